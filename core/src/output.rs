@@ -21,7 +21,8 @@ pub enum Output {
         op: OpId,
         /// What to ask.
         kind: RequestKind,
-        /// From here on the machine takes silence for [`Failure::Unknown`], told or not.
+        /// From here on the machine takes silence for [`Failure::Unknown`], told or not. Hand in a grant that
+        /// comes later all the same: it is then released (S7).
         respond_by: Instant,
     },
     /// Nothing more to say. Call `handle` when something happens, and at this instant at the latest

@@ -83,6 +83,9 @@ struct Exchange {
     op: OpId,
     request: Request,
     respond_by: Instant,
+    /// How long it is listened to where the caller's limit came first. The release may overtake it, and then only its
+    /// answer tells that there is something to give back (S7).
+    heard_until: Option<Instant>,
     /// `None`: whoever took it along [brings](Engine::bring) the answer.
     future: Option<Asking>,
 }
@@ -336,12 +339,15 @@ impl Engine {
         }
     }
 
-    /// Drops the requests that the machine has just taken for unanswered.
+    /// Drops the requests that the machine has just taken for unanswered, unless they are still listened to.
     fn time_out(&mut self, now: Instant) {
         let overdue = |exchange: &mut Exchange| exchange.respond_by <= now;
         let silent: Vec<Exchange> = self.exchanges.extract_if(.., overdue).collect();
         for exchange in silent {
             self.note_failure(&exchange.request, StoreError::unknown("it did not answer in time"));
+            if let Some(respond_by) = exchange.heard_until.filter(|until| *until > now) {
+                self.exchanges.push(Exchange { respond_by, ..exchange });
+            }
         }
     }
 
@@ -367,7 +373,9 @@ impl Engine {
             }
             _ => Some(request.clone().send(&self.setup, &self.notices, time_left)),
         };
-        self.exchanges.push(Exchange { op, request, respond_by, future });
+        let in_full = || now.checked_add(self.setup.config.attempt_timeout());
+        let heard_until = request.takes_at_once().then(in_full).flatten();
+        self.exchanges.push(Exchange { op, request, respond_by, heard_until, future });
     }
 
     /// Hands the machine what has come in. Whether anything had.
@@ -429,7 +437,8 @@ impl Engine {
 
     fn note_contention(&mut self, request: &Request, answered: &Answered) {
         // A quorum's node that was away may have another holder, who has no majority.
-        let Some(contended) = answered.contended().filter(|_| self.token.is_none()) else { return };
+        let wanted = self.token.is_none() && !self.ended;
+        let Some(contended) = answered.contended().filter(|_| wanted) else { return };
         let again = self.contended.replace(contended).is_some();
         if !again {
             metrics::contended();

@@ -260,6 +260,14 @@ impl Request {
         )
     }
 
+    /// Whether it takes a lease or a place, without waiting in the store.
+    pub(crate) const fn takes_at_once(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(RequestKind::Acquire { block: false, .. } | RequestKind::Enqueue { .. })
+        )
+    }
+
     /// The attempt to lock that a node's answer belongs to.
     pub(crate) const fn attempt(&self) -> Option<Nonce> {
         match *self {

@@ -199,6 +199,22 @@ async fn a_grant_that_its_release_overtook_is_released_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_grant_that_comes_after_the_callers_limit_is_released() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let lock = store.lock(&clock);
+    store.set_latency(Duration::from_millis(500));
+    let overtake = async {
+        sleep(Duration::from_millis(5)).await;
+        store.set_latency(Duration::ZERO);
+    };
+    let (denied, ()) = tokio::join!(lock.acquire_timeout(Duration::from_millis(10)), overtake);
+    assert!(denied.is_err() && clock.elapsed() < Duration::from_millis(20));
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(store.requests(), ["acquire", "release", "release"]);
+    assert!(store.is_free());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_late_grant_is_released_though_that_fails_at_first() {
     let (store, clock) = released_before_it_is_granted().await;
     store.set_latency(Duration::from_millis(100));
