@@ -3,11 +3,7 @@ use tenure_dialects::zookeeper::{LockPath, leader};
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 use zookeeper_client::{CreateMode, Error, MultiWriteError::OperationFailed};
 
-use crate::{
-    ZooKeeperStore,
-    link::Link,
-    store::{Holder, PATIENCE},
-};
+use crate::{ZooKeeperStore, link::Link, sessions::PATIENCE, store::Holder};
 
 impl Leaders for ZooKeeperStore {
     fn proclaim<'a>(

@@ -1,8 +1,12 @@
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use tenure_dialects::zookeeper::Pulse;
 use tenure_store::StoreError;
-use tokio::{runtime::Handle, sync::Mutex, task::JoinSet, time::timeout};
+use tokio::{runtime::Handle, sync::Mutex as AsyncMutex, time::timeout};
 use zookeeper_client::Error;
 
 use crate::{
@@ -15,6 +19,9 @@ use crate::{
 
 /// The term of a session that is opened for no lock in particular.
 pub(crate) const DEFAULT_TERM: Duration = Duration::from_secs(30);
+
+/// How long a request takes at most whose machine sets no limit.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// No server grants less by default.
 const SHORTEST_TERM: Duration = Duration::from_millis(500);
@@ -30,12 +37,20 @@ pub(crate) struct Sessions {
     /// which ends earlier.
     runtime: Handle,
     /// Whoever finds no session opens one while the others wait for this.
+    opening: Arc<AsyncMutex<()>>,
     open: Mutex<HashMap<Duration, Arc<Session>>>,
 }
 
 impl Sessions {
     pub(crate) fn new(address: Address, attempts: Arc<Attempts>, tick: Option<Duration>) -> Self {
-        Self { address, attempts, tick, runtime: Handle::current(), open: Mutex::default() }
+        Self {
+            address,
+            attempts,
+            tick,
+            runtime: Handle::current(),
+            opening: Arc::default(),
+            open: Mutex::default(),
+        }
     }
 
     pub(crate) const fn address(&self) -> &Address {
@@ -52,42 +67,64 @@ impl Sessions {
     ///
     /// Whatever was to be sent in it has not been sent.
     pub(crate) async fn of_term(
-        &self,
+        self: &Arc<Self>,
         term: Duration,
         patience: Duration,
     ) -> Result<Arc<Session>, StoreError> {
         let millis = u64::try_from(term.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         let longest = Duration::from_millis(i32::MAX.unsigned_abs().into());
         let term = Duration::from_millis(millis).clamp(SHORTEST_TERM, longest);
+        if let Some(session) = self.standing(term) {
+            return Ok(session);
+        }
         // In a box, or every request would be as large as the opening of a session.
-        timeout(patience, Box::pin(self.opened(term))).await.unwrap_or_else(|_| {
-            let address = &self.address;
-            Err(StoreError::not_sent(format!("{address}: no session within {patience:?}")))
-        })
+        let opened = timeout(patience, Box::pin(self.opened(term, patience.max(PATIENCE)))).await;
+        opened.map_err(|_| self.silent(patience))?
     }
 
     /// Takes in a session that was opened for [`DEFAULT_TERM`].
-    pub(crate) async fn adopt(&self, link: Link) {
+    pub(crate) fn adopt(&self, link: Link) {
         let session = self.with(link);
-        self.open.lock().await.insert(DEFAULT_TERM, session);
+        self.open().insert(DEFAULT_TERM, session);
     }
 
-    async fn opened(&self, term: Duration) -> Result<Arc<Session>, StoreError> {
-        let mut open = self.open.lock().await;
-        if let Some(session) = open.get(&term).filter(|session| !session.link().is_over()) {
-            return Ok(Arc::clone(session));
+    async fn opened(
+        self: &Arc<Self>,
+        term: Duration,
+        limit: Duration,
+    ) -> Result<Arc<Session>, StoreError> {
+        let turn = Arc::clone(&self.opening).lock_owned().await;
+        if let Some(session) = self.standing(term) {
+            return Ok(session);
         }
-        // Ends when it is not waited for any more.
-        let mut opening = JoinSet::new();
-        opening.spawn_on(link(self.address.clone(), term, self.tick), &self.runtime);
-        let Some(Ok(link)) = opening.join_next().await else {
+        // It goes on when it is not waited for any more, and the next finds it open. Broken off, it would leave the
+        // server with a session that nobody can close.
+        let sessions = Arc::clone(self);
+        let opening = self.runtime.spawn(async move {
+            let link = timeout(limit, link(&sessions.address, term, sessions.tick)).await;
+            let session = sessions.with(link.map_err(|_| sessions.silent(limit))??);
+            let mut open = sessions.open();
+            open.retain(|_, other| !other.link().is_over() && Arc::strong_count(other) > 1);
+            open.insert(term, Arc::clone(&session));
+            drop(turn);
+            Ok(session)
+        });
+        opening.await.unwrap_or_else(|_| {
             let text = "the runtime that the store was connected in has ended";
-            return Err(StoreError::not_sent(format!("{}: {text}", self.address)));
-        };
-        let session = self.with(link?);
-        open.retain(|_, other| !other.link().is_over() && Arc::strong_count(other) > 1);
-        open.insert(term, Arc::clone(&session));
-        Ok(session)
+            Err(StoreError::not_sent(format!("{}: {text}", self.address)))
+        })
+    }
+
+    fn standing(&self, term: Duration) -> Option<Arc<Session>> {
+        self.open().get(&term).filter(|session| !session.link().is_over()).cloned()
+    }
+
+    fn open(&self) -> MutexGuard<'_, HashMap<Duration, Arc<Session>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn silent(&self, time: Duration) -> StoreError {
+        StoreError::not_sent(format!("{}: no session within {time:?}", self.address))
     }
 
     fn with(&self, link: Link) -> Arc<Session> {
@@ -97,17 +134,17 @@ impl Sessions {
 }
 
 async fn link(
-    address: Address,
+    address: &Address,
     term: Duration,
     tick: Option<Duration>,
 ) -> Result<Link, StoreError> {
     loop {
         let opened = now();
         match address.open(term).await {
-            Ok(client) => return Ok(Link::new(client, &address, Pulse::new(opened, tick))),
+            Ok(client) => return Ok(Link::new(client, address, Pulse::new(opened, tick))),
             // A session's timeout is also the time that its opening has. Nothing was asked yet.
             Err(Error::Timeout) => {}
-            Err(error) => return Err(not_connected(&address, &error)),
+            Err(error) => return Err(not_connected(address, &error)),
         }
     }
 }

@@ -18,12 +18,9 @@ use crate::{
     link::{Link, now},
     self_check::{SetUp, assess, check_rights, count_voters},
     session::Session,
-    sessions::{DEFAULT_TERM, Sessions},
+    sessions::{DEFAULT_TERM, PATIENCE, Sessions},
     survey::Survey,
 };
-
-/// How long a request takes at most whose machine sets no limit.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
@@ -31,7 +28,7 @@ pub struct ZooKeeperStore(pub(crate) Arc<Shared>);
 
 #[derive(Debug)]
 pub(crate) struct Shared {
-    pub(crate) sessions: Sessions,
+    pub(crate) sessions: Arc<Sessions>,
     pub(crate) attempts: Arc<Attempts>,
     guarantees: Guarantees,
 }
@@ -79,8 +76,8 @@ impl ZooKeeperStore {
 
         let attempts = Arc::<Attempts>::default();
         let link = Link::new(client, &address, Pulse::new(opened, tick));
-        let sessions = Sessions::new(address, Arc::clone(&attempts), tick);
-        sessions.adopt(link).await;
+        let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
+        sessions.adopt(link);
         Ok(Self(Arc::new(Shared { sessions, attempts, guarantees })))
     }
 

@@ -336,3 +336,26 @@ fn a_session_outlives_a_runtime_that_it_was_only_asked_for_in() {
     drop(other);
     assert_eq!(own.block_on(ask(&store, &lock, renew(1))).unwrap(), RENEWED);
 }
+
+#[tokio::test]
+async fn a_session_that_nobody_waited_for_serves_the_next() {
+    let server = server(&[]);
+    let proxy = Proxy::before(server.port()).await.unwrap();
+    let (store, lock) = (store(proxy.port()).await, name("nightly"));
+    let term = Duration::from_secs(77);
+    let enqueue = |byte| RequestKind::Enqueue { nonce: nonce(byte), term };
+    let before = proxy.connections();
+    proxy.hold(true);
+    let opened = async {
+        while proxy.connections() == before {
+            proxy.answered().await;
+        }
+    };
+    tokio::select! {
+        answer = ask(&store, &lock, enqueue(1)) => panic!("{answer:?}"),
+        () = opened => {}
+    }
+    proxy.hold(false);
+    token(ask(&store, &lock, enqueue(2)).await.unwrap());
+    assert_eq!(proxy.connections(), before + 1);
+}
