@@ -8,7 +8,7 @@ use tenure_core::Nonce;
 use tenure_dialects::sql::Key;
 use tenure_store::Notices;
 
-type ByLock = HashMap<Key, Vec<(Nonce, Notices)>>;
+type ByLock = HashMap<Key, Vec<Watch>>;
 
 /// Who waits for which lock. A wake-up's payload only looks up; it is never kept.
 #[derive(Default)]
@@ -16,20 +16,33 @@ pub(crate) struct Watchers {
     by_lock: Mutex<ByLock>,
 }
 
+#[derive(Clone)]
+struct Watch {
+    nonce: Nonce,
+    notices: Notices,
+    /// It was told that the lock is free, and the others were not.
+    woken: bool,
+}
+
 impl Watchers {
     pub(crate) fn add(&self, lock: Key, nonce: Nonce, notices: &Notices) {
         let mut by_lock = self.lock();
         let waiting = by_lock.entry(lock).or_default();
-        waiting.retain(|&(other, _)| other != nonce);
-        waiting.push((nonce, notices.clone()));
+        waiting.retain(|watch| watch.nonce != nonce);
+        waiting.push(Watch { nonce, notices: notices.clone(), woken: false });
     }
 
+    /// Who was woken may leave without having asked, so the next is woken in its place.
     pub(crate) fn remove(&self, lock: Key, nonce: Nonce) {
+        let mut left = None;
         if let Entry::Occupied(mut waiting) = self.lock().entry(lock) {
-            waiting.get_mut().retain(|&(other, _)| other != nonce);
+            left = waiting.get_mut().extract_if(.., |watch| watch.nonce == nonce).next();
             if waiting.get().is_empty() {
                 waiting.remove();
             }
+        }
+        if left.is_some_and(|watch| watch.woken) {
+            self.wake(lock);
         }
     }
 
@@ -41,6 +54,7 @@ impl Watchers {
     /// vain.
     pub(crate) fn wake(&self, lock: Key) {
         let woken = self.lock().get_mut(&lock).and_then(|waiting| {
+            waiting.first_mut()?.woken = true;
             waiting.rotate_left(1);
             waiting.last().cloned()
         });
@@ -59,8 +73,8 @@ impl Watchers {
 }
 
 /// Outside of the lock: what a notice sets off is not ours.
-fn hint(woken: impl IntoIterator<Item = (Nonce, Notices)>) {
-    woken.into_iter().for_each(|(_, notices)| notices.hint());
+fn hint(woken: impl IntoIterator<Item = Watch>) {
+    woken.into_iter().for_each(|watch| watch.notices.hint());
 }
 
 impl fmt::Debug for Watchers {
@@ -102,8 +116,9 @@ mod tests {
         assert_eq!(heard(), [1, 1, 0]);
         watchers.remove(a, nonces[0]);
         watchers.remove(b, nonces[0]);
+        assert_eq!(heard(), [1, 2, 0], "who leaves passes its wake-up on");
         watchers.wake_all();
-        assert_eq!(heard(), [1, 2, 1]);
+        assert_eq!(heard(), [1, 3, 1]);
         watchers.remove(a, nonces[1]);
         watchers.remove(b, nonces[2]);
         assert!(watchers.is_empty());

@@ -30,6 +30,8 @@ struct Watch {
     since: Instant,
     /// It is its turn, under this token.
     turn: Option<Token>,
+    /// It was told that the lock is free, and the others were not.
+    woken: bool,
 }
 
 impl Watchers {
@@ -50,16 +52,21 @@ impl Watchers {
         // Asked again after silence, it may be called for what it asked first.
         if waiting.iter().all(|watch| watch.nonce != nonce) {
             let (notices, since) = (notices.clone(), SystemClock::default().now());
-            waiting.push(Watch { nonce, notices, since, turn: None });
+            waiting.push(Watch { nonce, notices, since, turn: None, woken: false });
         }
     }
 
+    /// Who was woken may leave without having asked, so the next is woken in its place.
     pub(crate) fn remove(&self, payload: &[u8], nonce: Nonce) {
+        let mut left = None;
         if let Entry::Occupied(mut waiting) = self.lock().entry(payload.to_vec()) {
-            waiting.get_mut().retain(|watch| watch.nonce != nonce);
+            left = waiting.get_mut().extract_if(.., |watch| watch.nonce == nonce).next();
             if waiting.get().is_empty() {
                 waiting.remove();
             }
+        }
+        if left.is_some_and(|watch| watch.woken) {
+            self.wake(payload);
         }
     }
 
@@ -67,13 +74,18 @@ impl Watchers {
         self.lock().is_empty()
     }
 
-    /// Hints everybody whom a message with `payload` is for.
+    /// Hints one whom a message with `payload` is for. Those who wait for a free lock take turns: only one can have it,
+    /// and the others would ask in vain.
     pub(crate) fn wake(&self, payload: &[u8]) {
         if self.in_line {
             Turn::read(payload).into_iter().for_each(|turn| self.call(turn));
             return;
         }
-        let woken = self.lock().get(payload).cloned().unwrap_or_default();
+        let woken = self.lock().get_mut(payload).and_then(|waiting| {
+            waiting.first_mut()?.woken = true;
+            waiting.rotate_left(1);
+            waiting.last().cloned()
+        });
         hint(woken);
     }
 
@@ -101,7 +113,7 @@ impl Watchers {
 
     /// Hints everybody: wake-ups may have been missed.
     pub(crate) fn wake_all(&self) {
-        let woken = self.lock().values().flatten().cloned().collect();
+        let woken: Vec<_> = self.lock().values().flatten().cloned().collect();
         hint(woken);
     }
 
@@ -143,8 +155,8 @@ impl Drop for Watching<'_> {
 }
 
 /// Outside of the lock: what a notice sets off is not ours.
-fn hint(woken: Vec<Watch>) {
-    woken.iter().for_each(|watch| watch.notices.hint());
+fn hint(woken: impl IntoIterator<Item = Watch>) {
+    woken.into_iter().for_each(|watch| watch.notices.hint());
 }
 
 impl fmt::Debug for Watchers {
@@ -163,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_who_watches_the_lock_is_woken() {
+    fn one_of_those_who_watch_the_lock_is_woken_in_turn() {
         let watchers = Watchers::new(None);
         let (a, b) = (b"a", b"b");
         let nonces = [1, 2, 3].map(|byte| Nonce::from_bytes([byte; 16]));
@@ -181,11 +193,14 @@ mod tests {
         watchers.add(b, nonces[2], &notices[2]);
         watchers.wake(b"a");
         watchers.wake(b"somebody's junk");
+        assert_eq!(heard(), [1, 0, 0]);
+        watchers.wake(b"a");
         assert_eq!(heard(), [1, 1, 0]);
         watchers.remove(a, nonces[0]);
         watchers.remove(b, nonces[0]);
+        assert_eq!(heard(), [1, 2, 0], "who leaves passes its wake-up on");
         watchers.wake_all();
-        assert_eq!(heard(), [1, 2, 1]);
+        assert_eq!(heard(), [1, 3, 1]);
         watchers.remove(a, nonces[1]);
         watchers.remove(b, nonces[2]);
         assert!(watchers.is_empty());
