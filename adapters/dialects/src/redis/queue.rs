@@ -210,7 +210,7 @@ mod tests {
         for junk in [&payload[..32], &payload[..33], b"", b":34", &payload[1..]] {
             assert_eq!(Turn::read(junk), None, "{}", junk.escape_ascii());
         }
-        let handed = alloc::format!("local HANDED = {}\n", HANDED.as_millis());
+        let handed = alloc::format!("local HANDED = '{}'\n", HANDED.as_millis());
         assert!(Script::QUEUE.source.contains(&handed));
     }
 

@@ -46,7 +46,7 @@ impl Script {
     /// Wait for it in its queue, take it, keep it and hand it on.
     pub const QUEUE: Self = Self {
         source: concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        sha1: "529454dfa816225c0630b44410cf8eb78b19d1d4",
+        sha1: "b9b1d805455e317a25bc05cfeefa264d634d9c9e",
     };
 
     /// Look at it.
