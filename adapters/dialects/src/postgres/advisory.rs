@@ -28,42 +28,28 @@ pub const STATEMENTS: [&str; 8] =
 /// for the simple query protocol.
 pub const LEARN_RESERVE: &str = include_str!("advisory_learn_reserve.sql");
 
-/// Has a token seen by others, and says how far the session can trust what it draws.
-macro_rules! marked {
-    ($draw:literal $(, $limit:literal)?) => {
-        concat!(
-            "SELECT token, current_setting('tenure.reserved', true), pg_backend_pid() FROM (\n    ",
-            include_str!($draw),
-            $($limit,)?
-            "    OFFSET 0\n) AS drawn (token)\n",
-            "WHERE pg_try_advisory_lock_shared($2::bigint | (token & 1099511627775)) IS NOT NULL",
-        )
+/// If `$condition` holds, and after the arm `$first`: draws a token, has it seen by others, and says how far the session
+/// can trust what it draws. `CASE` keeps that order, and takes the server less time than a subquery.
+///
+/// It does not wait for the disk: [`NEXT_TOKEN`] has, for as many tokens as it vouches for. One draw in 32 writes
+/// anything; the others are spared the setting, which is slow.
+macro_rules! draw {
+    ($(where $condition:literal,)? first $first:literal) => {
+        concat!("SELECT CASE ", $first, "\n", include_str!("advisory_draw.sql"), $("WHERE ", $condition)?)
     };
 }
 
-/// The same, without waiting for the disk: [`NEXT_TOKEN`] has, for as many tokens as it vouches for. One draw in 32
-/// writes anything; the others are spared the setting, which is slow.
-macro_rules! unsynced {
-    ($($part:literal),+) => {
-        concat!(
-            marked!($($part),+),
-            "\n    AND (txid_current_if_assigned() IS NULL",
-            " OR set_config('synchronous_commit', 'off', true) IS NOT NULL)",
-        )
-    };
-}
-
-const LOCK: &str = unsynced!("advisory_lock.sql");
-const LOCK_WITHIN: &str = unsynced!(
-    "advisory_lock.sql",
-    "    WHERE set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL\n"
+const LOCK: &str = draw!(first "WHEN pg_advisory_lock($1::bigint) IS NULL THEN NULL");
+const LOCK_WITHIN: &str = draw!(
+    where "set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL",
+    first "WHEN pg_advisory_lock($1::bigint) IS NULL THEN NULL"
 );
 /// It waits for no lock, but it could for the sequence.
-const TRY_LOCK: &str = unsynced!(
-    "advisory_try_lock.sql",
-    "    WHERE $3::bigint = 0 OR set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL\n"
+const TRY_LOCK: &str = draw!(
+    where "pg_try_advisory_lock($1::bigint)",
+    first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
 );
-const NEXT_TOKEN: &str = marked!("advisory_next_token.sql");
+const NEXT_TOKEN: &str = include_str!("advisory_next_token.sql");
 const HOLDER: &str = include_str!("advisory_inspect.sql");
 const PROBE: &str = "SELECT pg_backend_pid()";
 const UNLOCK: &str = include_str!("advisory_unlock.sql");
