@@ -17,6 +17,8 @@ use crate::{contest::Outcome, peers::Peer};
 
 /// Odd, so that there is a median.
 const ROUNDS: usize = 5;
+/// Of a ratio. One takes less than a second, and a shared machine is slow for many seconds on end.
+const ROUNDS_IN_TURN: usize = 61;
 const FEW: usize = 8;
 const MANY: usize = 200;
 
@@ -28,9 +30,9 @@ fn main() -> Result<()> {
         return contenders::run(contender, clients.parse()?, url);
     }
     println!(
-        "| | clients | of the limit | settled | hand-offs/s | p50 wait | p99 wait | most/least |"
+        "| | clients | of the limit | settled | hand-offs/s | p50 wait | p99 wait | to the ideal | most/least |"
     );
-    println!("|---|---|---|---|---|---|---|---|");
+    println!("|---|---|---|---|---|---|---|---|---|");
     for argument in arguments {
         let (server, url) = argument.split_once('=').context("write server=URL")?;
         match server {
@@ -75,7 +77,7 @@ fn postgres(url: &str) -> Result<()> {
 /// favours neither.
 fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) -> Result<()> {
     let (mut limits, mut locks, mut begun, mut settled) = (vec![], vec![], vec![], vec![]);
-    for _ in 0..ROUNDS {
+    for _ in 0..ROUNDS_IN_TURN {
         let at_best = contenders::contest(limit.1, clients, url)?;
         let ours = contenders::contest(lock.1, clients, url)?;
         begun.push(ours.begun / at_best.begun);
@@ -83,16 +85,16 @@ fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) ->
         limits.push(at_best);
         locks.push(ours);
     }
-    row(limit.0, clients, median(limits, |outcome| outcome.rate)?, Some([1.0; 2]));
-    let ratios = [median(begun, |ratio| *ratio)?, median(settled, |ratio| *ratio)?];
-    row(lock.0, clients, median(locks, |outcome| outcome.rate)?, Some(ratios));
+    row(limit.0, clients, median(limits, |outcome| outcome.rate)?, "1.00 | 1.00");
+    let ratios = format!("{} | {}", quartiles(begun), quartiles(settled));
+    row(lock.0, clients, median(locks, |outcome| outcome.rate)?, &ratios);
     Ok(())
 }
 
 /// A store whose server has nothing simpler to be held against.
 fn alone(name: &str, contender: &str, url: &str) -> Result<()> {
     let outcomes = (0..ROUNDS).map(|_| contenders::contest(contender, FEW, url));
-    row(name, FEW, median(outcomes.collect::<Result<_>>()?, |outcome| outcome.rate)?, None);
+    row(name, FEW, median(outcomes.collect::<Result<_>>()?, |outcome| outcome.rate)?, "– | –");
     Ok(())
 }
 
@@ -101,7 +103,7 @@ fn others(peers: &[Peer], url: &str) -> Result<()> {
     let port = port.context("the URL has no port")?;
     for peer in peers {
         let outcomes = (0..ROUNDS).map(|_| peer.contest(port)).collect::<Result<_>>()?;
-        row(peer.name, FEW, median(outcomes, |outcome| outcome.rate)?, None);
+        row(peer.name, FEW, median(outcomes, |outcome| outcome.rate)?, "– | –");
     }
     Ok(())
 }
@@ -112,11 +114,17 @@ fn median<T>(mut all: Vec<T>, by: impl Fn(&T) -> f64) -> Result<T> {
     all.into_iter().nth(middle).context("no round")
 }
 
-fn row(name: &str, clients: usize, outcome: Outcome, ratios: Option<[f64; 2]>) {
+/// The median, and where the middle half lies.
+fn quartiles(mut ratios: Vec<f64>) -> String {
+    ratios.sort_by(f64::total_cmp);
+    let [low, median, high] = [1, 2, 3].map(|quarter| ratios[ratios.len() * quarter / 4]);
+    format!("{median:.2} ({low:.2}–{high:.2})")
+}
+
+fn row(name: &str, clients: usize, outcome: Outcome, ratios: &str) {
     let Outcome { rate, p50, p99, spread, .. } = outcome;
-    let ratios = ratios.map_or_else(
-        || "– | –".to_owned(),
-        |[begun, settled]| format!("{begun:.2} | {settled:.2}"),
+    let to_ideal = p99.as_secs_f64() * rate / (clients - 1) as f64;
+    println!(
+        "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.2} | {spread:.2} |"
     );
-    println!("| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {spread:.2} |");
 }
