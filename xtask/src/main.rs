@@ -6,6 +6,7 @@ mod c;
 mod chaos;
 mod check;
 mod cross;
+mod crowd;
 mod determinism;
 mod elections;
 mod figures;
@@ -57,6 +58,8 @@ cargo xtask COMMAND
   chaos [--store NAME] [--seed N] [--seconds N]
                           processes that write under a lock through every kind of fault; draws
                           target/chaos/NAME.svg
+  crowd [--store NAME] [--seed N]
+                          500 wait for one lock and a tenth is killed; counts what remains
   elections [--store NAME] [--rounds N]
                           `tenure elect`, whose leaders are killed, stopped and cut off
   wasm                    the npm package: built, packed, and tested in Node, a browser and workerd
@@ -97,6 +100,7 @@ fn main() -> ExitCode {
         ["site"] => wasm::site(),
         ["interop"] => report::of(interop::steps),
         ["chaos", args @ ..] => chaos::run_with(args),
+        ["crowd", args @ ..] => crowd::run_with(args),
         ["elections", args @ ..] => elections::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
         ["c", args @ ..] => c::run_with(args),

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::{
     bench, c, chaos, check,
     cross::{self, Compiler},
-    determinism, elections, firmware, fuzz, interop, model, readme,
+    crowd, determinism, elections, firmware, fuzz, interop, model, readme,
     report::{self, Report},
     sabotage, setup,
     shell::cargo,
@@ -50,6 +50,7 @@ fn steps(report: &mut Report, length: Length) {
     firmware::steps(report, Compiler::find());
     interop::steps(report);
     chaos::steps(report, &["--seconds", if length == Length::Full { "60" } else { "15" }]);
+    crowd::steps(report, &[]);
     elections::steps(report, &["--rounds", if length == Length::Full { "50" } else { "3" }]);
     c::steps(report, if length == Length::Full { 10_000_000 } else { c::CALLS });
     wasm::steps(report);

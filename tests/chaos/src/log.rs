@@ -23,6 +23,8 @@ pub(crate) struct Event {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
+    /// It begins to wait for the lock.
+    Waits,
     /// It has the lock.
     Holds,
     /// Its term lasts. A session has none.
@@ -40,7 +42,8 @@ pub(crate) enum Act {
     Ends,
 }
 
-const ACTS: [Act; 8] = [
+const ACTS: [Act; 9] = [
+    Act::Waits,
     Act::Holds,
     Act::Valid,
     Act::Writes,

@@ -11,6 +11,7 @@
 //! all the time that its term lasts, and no two may do so at once.
 
 mod crew;
+mod crowd;
 mod elections;
 mod faults;
 mod log;
@@ -18,17 +19,17 @@ mod picture;
 mod registers;
 mod run;
 mod stores;
+mod trials;
 mod verdict;
 mod worker;
 
-use std::{env, process::ExitCode, sync::Arc};
+use std::{env, process::ExitCode};
 
 use anyhow::{Context as _, Result, bail};
-use libtest_mimic::{Arguments, Trial};
 use tenure_servers::postgres;
 use tokio::runtime::Runtime;
 
-use crate::{run::Plan, stores::STORES};
+use crate::run::Plan;
 
 /// How many stores are tried at the same time.
 const AT_ONCE: usize = 3;
@@ -40,6 +41,7 @@ fn main() -> ExitCode {
             worker::main(job).map(|()| ExitCode::SUCCESS)
         }
         Some((first, args)) if first == elections::ROLE => elections::main(args),
+        Some((first, args)) if first == crowd::ROLE => crowd::main(args),
         _ => try_out(&args),
     };
     outcome.unwrap_or_else(|error| {
@@ -60,25 +62,11 @@ fn try_out(args: &[String]) -> Result<ExitCode> {
             _ => bail!("[--store NAME] [--seed N] [--seconds N]"),
         }
     }
-    let stores: Vec<_> =
-        STORES.iter().filter(|store| only.is_none_or(|o| o == store.name)).collect();
-    if stores.is_empty() {
-        let names: Vec<_> = STORES.iter().map(|store| store.name).collect();
-        bail!("there is no such store: there are {}", names.join(", "));
-    }
+    let stores = trials::choose(only, |_| true)?;
     println!("seed {seed}");
 
-    let resource = Arc::new(postgres::start(&[("max_connections", "400")])?);
-    Runtime::new()?.block_on(registers::postgres::prepare(resource.port()))?;
-    let trials = stores.into_iter().map(|store| {
-        let plan = Plan { store, seed, seconds, resource: resource.port() };
-        Trial::test(store.name, move || {
-            Runtime::new()?.block_on(run::run(plan)).map_err(|error| format!("{error:#}").into())
-        })
-    });
-    let threads = Arguments { test_threads: Some(AT_ONCE), ..Arguments::default() };
-    let conclusion = libtest_mimic::run(&threads, trials.collect());
-    // Not at exit, which drops nothing: the server must end.
-    drop(resource);
-    Ok(conclusion.exit_code())
+    let server = postgres::start(&[("max_connections", "400")])?;
+    let resource = server.port();
+    Runtime::new()?.block_on(registers::postgres::prepare(resource))?;
+    Ok(trials::run(stores, AT_ONCE, move |store| run::run(Plan { store, seed, seconds, resource })))
 }

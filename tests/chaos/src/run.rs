@@ -66,18 +66,17 @@ struct Scene {
 impl Scene {
     async fn start(plan: &Plan) -> Result<Self> {
         let servers = block_in_place(plan.store.start)?;
-        // A disk, and not a folder of the system that may be in memory.
-        let folder = tempfile::tempdir_in(env::current_exe()?.parent().context("no folder")?)?;
+        let folder = Place::folder()?;
         let (store, resource) = (plan.store.name, plan.resource);
         prepare(store, &Place::of(&servers, folder.path())).await?;
         if store == FLUSHED {
             set_counter(&servers[0], IN_USE)?;
         }
-        let path = folder.path().to_path_buf();
+        let path = folder.path().display().to_string();
         let hire = move |ports: &[u16], number: usize| {
-            let ports: Vec<_> = ports.iter().map(u16::to_string).collect();
+            let place = Place { ports: ports.to_vec(), folder: path.clone() };
             let mut command = Command::new(env::current_exe()?);
-            command.args([ROLE, store, &ports.join(",")]).arg(&path);
+            command.args([ROLE, store]).args(place.words());
             command.args([resource.to_string(), number.to_string()]);
             Ok(command)
         };

@@ -1,6 +1,7 @@
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{env, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
+use tempfile::TempDir;
 use tenure::{
     Store,
     etcd::EtcdStore,
@@ -10,7 +11,8 @@ use tenure::{
     redis::{RedisStore, Redlock},
     zookeeper::ZooKeeperStore,
 };
-use tenure_servers::{Server, etcd, mariadb, redis, url, zookeeper};
+use tenure_servers::{Server, etcd, mariadb, redis, url, zookeeper::ZooKeeper};
+use tokio::time::{sleep, timeout};
 
 use crate::registers::{self, Register};
 
@@ -44,7 +46,17 @@ pub(crate) const STORES: &[Subject] = &[
         // Its shortest term is one and a half times the election's time-out.
         start: || Ok(vec![etcd::start(&["--heartbeat-interval=50", "--election-timeout=500"])?]),
     },
-    Subject { name: "zookeeper", start: || Ok(vec![zookeeper::start(&[])?]) },
+    Subject {
+        name: "zookeeper",
+        // It looks for empty containers once a minute otherwise.
+        start: || {
+            Ok(vec![
+                ZooKeeper::with(&["maxSessionTimeout=300000"])
+                    .option("-Dznode.container.checkIntervalMs=500")
+                    .start()?,
+            ])
+        },
+    },
 ];
 
 /// One that forgets nothing.
@@ -63,6 +75,22 @@ impl Place {
     pub(crate) fn of(servers: &[Server], folder: &Path) -> Self {
         let ports = servers.iter().map(Server::port).collect();
         Self { ports, folder: folder.display().to_string() }
+    }
+
+    /// On a disk, and not in a folder of the system that may be in memory.
+    pub(crate) fn folder() -> Result<TempDir> {
+        Ok(tempfile::tempdir_in(env::current_exe()?.parent().context("no folder")?)?)
+    }
+
+    /// As arguments, for another process to [read](Self::read).
+    pub(crate) fn words(&self) -> [String; 2] {
+        let ports: Vec<_> = self.ports.iter().map(u16::to_string).collect();
+        [ports.join(","), self.folder.clone()]
+    }
+
+    pub(crate) fn read(ports: &str, folder: &str) -> Result<Self> {
+        let ports = ports.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
+        Ok(Self { ports, folder: folder.to_owned() })
     }
 
     fn url(&self, scheme: &str) -> String {
@@ -86,10 +114,19 @@ pub(crate) async fn prepare(name: &str, place: &Place) -> Result<()> {
 }
 
 /// A client of the store, and the register in it, if it keeps data.
-pub(crate) async fn connect(
-    name: &str,
-    place: &Place,
-) -> Result<(Arc<dyn Store>, Option<Box<dyn Register>>)> {
+type Connected = (Arc<dyn Store>, Option<Box<dyn Register>>);
+
+/// Connects, however often it takes: a server that restarts, or is crowded, may refuse.
+pub(crate) async fn reach(name: &str, place: &Place) -> Connected {
+    loop {
+        if let Ok(Ok(connected)) = timeout(Duration::from_secs(5), connect(name, place)).await {
+            return connected;
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+pub(crate) async fn connect(name: &str, place: &Place) -> Result<Connected> {
     let port = || place.ports.first().copied().context("no server");
     Ok(match name {
         "file" => {

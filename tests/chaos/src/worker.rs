@@ -22,7 +22,7 @@ use tokio::{
 use crate::{
     log::{Act, Event},
     registers::{self, Register, is_stale},
-    stores::{Place, TERM, connect},
+    stores::{Place, TERM, reach},
 };
 
 /// The first argument of a process that is one.
@@ -53,30 +53,23 @@ pub(crate) fn desk(store: &str, in_store: Option<Box<dyn Register>>, resource: u
 pub(crate) fn main(job: &[String]) -> Result<()> {
     let [store, ports, folder, resource, number] = job else { anyhow::bail!("not five arguments") };
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    let ports = ports.split(',').filter(|port| !port.is_empty()).map(str::parse);
-    let place = Place { ports: ports.collect::<Result<_, _>>()?, folder: folder.clone() };
+    let place = Place::read(ports, folder)?;
     let resource = resource.parse().context("no port")?;
     let stops = listen();
     Runtime::new()?.block_on(async {
-        loop {
-            // A server that restarts may refuse.
-            let Ok(Ok((client, register))) = timeout(PATIENCE, connect(store, &place)).await else {
-                sleep(Duration::from_millis(100)).await;
-                continue;
-            };
-            let pause = (Duration::from_millis(10), Duration::from_millis(100));
-            let lock =
-                Lock::builder(client, LOCK).term(TERM).poll_pause(pause.0, pause.1).build()?;
-            let mut desk = desk(store, register, resource);
-            for turn in 0_u64.. {
-                // Whoever is told that the store is not there tries again.
-                if let Ok(guard) = lock.acquire().await {
-                    hold(guard, &mut desk, &format!("{number}.{turn}"), &stops).await;
-                }
-                // As long as the others sleep at most, so that each gets its turn.
-                sleep(pause.1).await;
+        let (client, register) = reach(store, &place).await;
+        let pause = (Duration::from_millis(10), Duration::from_millis(100));
+        let lock = Lock::builder(client, LOCK).term(TERM).poll_pause(pause.0, pause.1).build()?;
+        let mut desk = desk(store, register, resource);
+        for turn in 0_u64.. {
+            // Whoever is told that the store is not there tries again.
+            if let Ok(guard) = lock.acquire().await {
+                hold(guard, &mut desk, &format!("{number}.{turn}"), &stops).await;
             }
+            // As long as the others sleep at most, so that each gets its turn.
+            sleep(pause.1).await;
         }
+        Ok(())
     })
 }
 

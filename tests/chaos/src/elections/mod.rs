@@ -9,17 +9,17 @@ mod verdict;
 use std::{env, fs, os::unix::process::CommandExt as _, process::ExitCode, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
-use libtest_mimic::{Arguments, Trial};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use tenure_servers::url;
-use tokio::{process::Command, runtime::Runtime, task::block_in_place, time::sleep};
+use tokio::{process::Command, task::block_in_place, time::sleep};
 
 use crate::{
     crew::Crew,
     faults::Fault,
     log::{Act, Event},
     picture,
-    stores::{Place, STORES, Subject, TERM, prepare},
+    stores::{Place, Subject, TERM, prepare},
+    trials,
 };
 
 /// The first argument of a run, and of the processes that it starts.
@@ -49,20 +49,9 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
             _ => bail!("elections [--store NAME] [--rounds N]"),
         }
     }
-    let mut names = ELECTORATES.to_vec();
-    names.retain(|name| only.is_none_or(|only| only == *name));
-    if names.is_empty() {
-        bail!("there is no such store: there are {}", ELECTORATES.join(", "));
-    }
-    let trials = STORES.iter().filter(|store| names.contains(&store.name)).map(|store| {
-        Trial::test(store.name, move || {
-            let run = async { run(store, rounds).await };
-            Runtime::new()?.block_on(run).map_err(|error| format!("{error:#}").into())
-        })
-    });
+    let stores = trials::choose(only, |name| ELECTORATES.contains(&name))?;
     // They wait most of the time.
-    let threads = Arguments { test_threads: Some(ELECTORATES.len()), ..Arguments::default() };
-    Ok(libtest_mimic::run(&threads, trials.collect()).exit_code())
+    Ok(trials::run(stores, ELECTORATES.len(), move |store| run(store, rounds)))
 }
 
 async fn run(store: &'static Subject, rounds: usize) -> Result<()> {

@@ -76,7 +76,7 @@ impl Register for Postgres {
     }
 }
 
-async fn connect(port: u16) -> Result<Client> {
+pub(crate) async fn connect(port: u16) -> Result<Client> {
     let (client, connection) = tokio_postgres::connect(&url("postgres", &[port]), NoTls).await?;
     tokio::spawn(connection);
     Ok(client)

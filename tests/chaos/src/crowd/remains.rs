@@ -1,0 +1,201 @@
+//! What a store has that it should not while nobody wants a lock, by its server's own word.
+
+use std::{
+    fs::{self, File},
+    io::{Read as _, Write as _},
+    net::{Ipv4Addr, TcpStream},
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use tenure::mysql::mysql_async::{Conn, prelude::Queryable as _};
+use tenure_servers::{Server, etcd::etcdctl, redis::cli, url};
+use tokio::task::block_in_place;
+use zookeeper_client::Client;
+
+use super::LOCK;
+use crate::{
+    registers,
+    stores::{Place, SLACK},
+};
+
+/// What there may be besides what keeps the token.
+#[derive(Clone, Copy)]
+pub(super) struct Allowed {
+    /// Each is connected, and hears of releases.
+    pub(super) clients: usize,
+    /// Of etcd, without a key: kept for the next acquire, until their terms end.
+    pub(super) spare_leases: usize,
+}
+
+/// What must be found while a client holds the lock and waits for it.
+pub(super) fn signs_of_use(store: &str) -> &'static [&'static str] {
+    match store {
+        "file" => &["locked"],
+        "redis" => &["key room", "connections", "subscriptions"],
+        "redis-queue" => &["key room", ":queue:", ":place:", "connections", "subscriptions"],
+        "redlock" => &["key room", "connections"],
+        "postgres" => &["expires_at", "pg_stat_activity"],
+        "postgres-advisory" => &["pg_locks", "'idle'"],
+        "mysql" => &["expires_at", "processlist"],
+        "mysql-getlock" => &["is_free_lock", "processlist"],
+        "etcd" => &["key room/", "leases", "watches", "streams"],
+        "zookeeper" => &["node room", "watches", "sessions"],
+        _ => &["something"],
+    }
+}
+
+/// All of which there is too much, in words.
+pub(super) async fn of(
+    store: &str,
+    servers: &[Server],
+    place: &Place,
+    allowed: Allowed,
+) -> Result<String> {
+    let mut remains = Remains { allowed, found: Vec::new() };
+    match store {
+        "file" => remains.files(place)?,
+        "redis" | "redis-queue" | "redlock" => {
+            block_in_place(|| servers.iter().try_for_each(|server| remains.redis(server)))?;
+        }
+        "postgres" => remains.postgres(place.ports[0], 1).await?,
+        // Two are kept, and one may have been opened while these fell idle.
+        "postgres-advisory" => remains.postgres(place.ports[0], 3).await?,
+        "mysql" => remains.mysql(place.ports[0], 4).await?,
+        "mysql-getlock" => remains.mysql(place.ports[0], 1).await?,
+        "etcd" => block_in_place(|| remains.etcd(place.ports[0]))?,
+        "zookeeper" => remains.zookeeper(place.ports[0]).await?,
+        _ => bail!("nothing counts what remains in {store}"),
+    }
+    Ok(remains.found.join("; "))
+}
+
+struct Remains {
+    allowed: Allowed,
+    found: Vec<String>,
+}
+
+impl Remains {
+    fn at_most(&mut self, most: usize, what: &str, count: usize) {
+        if count > most {
+            self.found.push(format!("{count} {what}, of {most} at most"));
+        }
+    }
+
+    fn only<'a>(&mut self, kept: &[&str], what: &str, all: impl IntoIterator<Item = &'a str>) {
+        let others = all.into_iter().filter(|name| !kept.contains(name));
+        self.found.extend(others.map(|name| format!("{what} {name}")));
+    }
+
+    fn files(&mut self, place: &Place) -> Result<()> {
+        let kept = ["lock", "token"].map(|ending| format!("{LOCK}.{ending}"));
+        for file in fs::read_dir(format!("{}/locks", place.folder))? {
+            let file = file?;
+            self.only(&[&kept[0], &kept[1]], "the file", [&*file.file_name().to_string_lossy()]);
+        }
+        let locked = File::open(format!("{}/locks/{}", place.folder, kept[0]))?.try_lock().is_err();
+        self.at_most(0, "locked files", locked.into());
+        Ok(())
+    }
+
+    fn redis(&mut self, server: &Server) -> Result<()> {
+        let keys = cli(server, &["KEYS", "*"])?;
+        self.only(&["__tenure:1:token", "__tenure:1:quorum"], "the key", keys.lines());
+        let connections = cli(server, &["CLIENT", "LIST"])?;
+        self.at_most(self.allowed.clients, "connections", connections.lines().count() - 1);
+        let channels = connections.split(' ').filter_map(|field| field.strip_prefix("sub="));
+        let channels = channels.map(str::parse::<usize>).sum::<Result<_, _>>()?;
+        self.at_most(self.allowed.clients, "subscriptions", channels);
+        Ok(())
+    }
+
+    /// The server does not tell who listens. That ends with the session.
+    async fn postgres(&mut self, port: u16, idle_sessions: usize) -> Result<()> {
+        const OTHERS: &str =
+            "pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()";
+        let client = registers::postgres::connect(port).await?;
+        for (most, rows) in [
+            (1, "tenure_v1_lease"),
+            (0, "tenure_v1_lease WHERE expires_at > clock_timestamp()"),
+            (0, "tenure_v1_leader"),
+            (0, "tenure_v1_fence"),
+            (0, "pg_locks WHERE locktype = 'advisory'"),
+            (0, &format!("{OTHERS} AND state <> 'idle'")),
+            (idle_sessions * self.allowed.clients, OTHERS),
+        ] {
+            let count = client.query_one(&format!("SELECT count(*) FROM {rows}"), &[]).await?;
+            self.at_most(most, &format!("in {rows}"), count.get::<_, i64>(0).try_into()?);
+        }
+        Ok(())
+    }
+
+    async fn mysql(&mut self, port: u16, idle_sessions: usize) -> Result<()> {
+        const OTHERS: &str =
+            "information_schema.processlist WHERE db IS NOT NULL AND id <> connection_id()";
+        let mut client = Conn::from_url(url("mysql", &[port])).await?;
+        for (most, rows) in [
+            (1, "tenure_v1_lease"),
+            (0, "tenure_v1_lease WHERE expires_at > utc_timestamp(6)"),
+            (1, "tenure_v1_counter"),
+            (0, "tenure_v1_leader"),
+            (0, "tenure_v1_fence"),
+            (0, &format!("dual WHERE NOT is_free_lock('{LOCK}')")),
+            (0, "information_schema.innodb_trx"),
+            (0, &format!("{OTHERS} AND command <> 'Sleep'")),
+            (idle_sessions * self.allowed.clients, OTHERS),
+        ] {
+            let count = client.query_first(format!("SELECT count(*) FROM {rows}")).await?;
+            self.at_most(most, &format!("in {rows}"), count.context("no count")?);
+        }
+        Ok(client.disconnect().await?)
+    }
+
+    fn etcd(&mut self, port: u16) -> Result<()> {
+        let list = |words: &[&str]| {
+            let said = etcdctl(port).args(words).output()?;
+            ensure!(said.status.success(), "etcdctl: {}", String::from_utf8_lossy(&said.stderr));
+            Ok(String::from_utf8(said.stdout)?)
+        };
+        self.only(
+            &[],
+            "the key",
+            list(&["get", "--prefix", "--keys-only", ""])?.split_whitespace(),
+        );
+        self.at_most(
+            self.allowed.spare_leases,
+            "leases",
+            figure(&list(&["lease", "list"])?, "found")?,
+        );
+        let metrics = ask(port, "GET /metrics HTTP/1.0\r\n\r\n")?;
+        self.at_most(0, "watches", figure(&metrics, "etcd_debugging_mvcc_watcher_total")?);
+        let streams = figure(&metrics, "etcd_debugging_mvcc_watch_stream_total")?;
+        self.at_most(0, "streams", streams);
+        Ok(())
+    }
+
+    async fn zookeeper(&mut self, port: u16) -> Result<()> {
+        let metrics = block_in_place(|| ask(port, "mntr"))?;
+        self.at_most(0, "watches", figure(&metrics, "zk_watch_count")?);
+        self.at_most(self.allowed.clients, "sessions", figure(&metrics, "zk_global_sessions")?);
+        let client = Client::connect(&format!("127.0.0.1:{port}")).await?;
+        let nodes = client.list_children("/").await?;
+        self.only(&["zookeeper"], "the node", nodes.iter().map(String::as_str));
+        Ok(())
+    }
+}
+
+/// All that a server answers before it hangs up.
+fn ask(port: u16, question: &str) -> Result<String> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    stream.set_read_timeout(Some(SLACK))?;
+    stream.write_all(question.as_bytes())?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer)?;
+    Ok(answer)
+}
+
+/// The number after `name`, in the line that begins with it.
+fn figure(text: &str, name: &str) -> Result<usize> {
+    let mut lines = text.lines().map(str::split_whitespace);
+    let figure = lines.find_map(|mut words| (words.next()? == name).then(|| words.next())?);
+    Ok(figure.with_context(|| format!("no {name}"))?.parse()?)
+}

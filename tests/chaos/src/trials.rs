@@ -1,0 +1,33 @@
+//! One test for each store.
+
+use std::process::ExitCode;
+
+use anyhow::{Result, ensure};
+use libtest_mimic::{Arguments, Trial};
+use tokio::runtime::Runtime;
+
+use crate::stores::{STORES, Subject};
+
+/// The stores that `fit`, or `only` one of them.
+pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'static Subject>> {
+    let mut stores: Vec<_> = STORES.iter().filter(|store| fit(store.name)).collect();
+    let names: Vec<_> = stores.iter().map(|store| store.name).collect();
+    stores.retain(|store| only.is_none_or(|only| only == store.name));
+    ensure!(!stores.is_empty(), "there is no such store: there are {}", names.join(", "));
+    Ok(stores)
+}
+
+/// Each in a runtime of its own, and so many at once.
+pub(crate) fn run<F: Future<Output = Result<()>>>(
+    stores: Vec<&'static Subject>,
+    at_once: usize,
+    test: impl Fn(&'static Subject) -> F + Copy + Send + 'static,
+) -> ExitCode {
+    let trials = stores.into_iter().map(|store| {
+        Trial::test(store.name, move || {
+            Runtime::new()?.block_on(test(store)).map_err(|error| format!("{error:#}").into())
+        })
+    });
+    let threads = Arguments { test_threads: Some(at_once), ..Arguments::default() };
+    libtest_mimic::run(&threads, trials.collect()).exit_code()
+}
