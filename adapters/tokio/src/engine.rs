@@ -363,6 +363,12 @@ impl Engine {
     }
 
     fn start(&mut self, now: Instant, op: OpId, request: Request, respond_by: Instant) {
+        if let Request::Store(RequestKind::Unwatch { nonce }) = request {
+            // A watch that is still being set up would stand after this, and nobody would end it.
+            let watch = RequestKind::Watch { nonce };
+            self.exchanges
+                .retain(|other| !matches!(other.request, Request::Store(kind) if kind == watch));
+        }
         let time_left = (respond_by != Instant::NEVER).then(|| respond_by.saturating_since(now));
         let future = match (&request, time_left) {
             (&Request::Store(RequestKind::Renew { nonce, term }), Some(time_left))

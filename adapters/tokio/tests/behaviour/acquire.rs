@@ -102,6 +102,22 @@ async fn a_hint_wakes_the_waiter_before_its_next_poll() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_watch_that_is_slower_than_the_grant_is_not_left_behind() {
+    let store = TestStore::with(Waiting::PollAndWatch, Tenancy::Term);
+    let (clock, pause) = (VirtualClock::new(), Duration::from_millis(100));
+    let guard = store.lock(&clock).acquire().await.unwrap();
+    let waiting = store.builder(&clock).poll_pause(pause, pause).build().unwrap();
+    store.set_latency(Duration::from_millis(500));
+    let waiter = tokio::spawn(async move { waiting.acquire().await });
+    eventually("asked to watch", || store.requests().contains(&"watch")).await;
+    store.set_latency(Duration::ZERO);
+    guard.release().await;
+    let _held = waiter.await.unwrap().unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(store.watchers(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_blocks_is_asked_once() {
     let store = TestStore::with(Waiting::Block, Tenancy::Session);
     let clock = VirtualClock::new();
