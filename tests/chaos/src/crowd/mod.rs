@@ -169,9 +169,11 @@ impl Scene {
         self.count_until(allowed, str::is_empty).await
     }
 
-    /// For as long as what the dead had may last.
     async fn count_until(&self, allowed: Allowed, good: impl Fn(&str) -> bool) -> Result<()> {
-        let limit = Instant::now() + STORM.term + SLACK;
+        /// The longest that anything may last by right: the first session of a ZooKeeper's client, where a busy server
+        /// answered too late and was asked for another.
+        const LONGEST: Duration = Duration::from_secs(30);
+        let limit = Instant::now() + LONGEST + SLACK;
         loop {
             let overdue = Instant::now() > limit;
             let found = remains::of(self.store, &self.crew.servers, &self.place, allowed).await?;
