@@ -14,13 +14,13 @@ use tenure_dialects::{
 };
 use tenure_store::{
     Admitting, FenceError, Fences, Leaders, LockName, Looking, Proclaiming, Shown, StoreError,
-    until_committed,
+    Unanswered, until_committed,
 };
 use tokio::{spawn, sync::Mutex as AsyncMutex, time::sleep};
 
 use crate::{
     address::Address,
-    session::{Session, opened_within},
+    session::{PATIENCE, Session, opened_within},
 };
 
 /// How many connections there are at most, and how many statements in line at each make another one
@@ -47,7 +47,11 @@ impl Link {
         asked: (C, Step<'a, C::Reply>),
         time_left: Option<Duration>,
     ) -> Result<C::Reply, StoreError> {
-        self.session(time_left).await?.converse(asked, time_left).await
+        let session = self.session(time_left).await?;
+        let unanswered = Unanswered::new(time_left.unwrap_or(PATIENCE), || session.close());
+        let answer = session.converse(asked, time_left).await;
+        unanswered.over();
+        answer
     }
 
     async fn offer(&self, asked: (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {

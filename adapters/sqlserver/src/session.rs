@@ -104,7 +104,8 @@ impl Session {
         asked: (C, Step<'a, C::Reply>),
         time_left: Option<Duration>,
     ) -> Result<C::Reply, StoreError> {
-        let patience = shorter(time_left);
+        // A grant is listened for past a caller's limit, to be given back (S7).
+        let patience = shorter(time_left.max(Some(PATIENCE)));
         converse(&self.address, &mut Asking { session: self, patience }, asked).await
     }
 

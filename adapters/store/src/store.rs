@@ -111,7 +111,8 @@ pub struct Call<'a> {
     pub lock: &'a LockName,
     /// What to ask.
     pub request: RequestKind,
-    /// How long the machine will wait for the answer; `None`: as long as it takes.
+    /// How long the machine will wait for the answer; `None`: as long as it takes. Once a request has left, go on
+    /// listening until the future is dropped: a grant that comes later must be given back (S7).
     pub time_left: Option<Duration>,
     /// Where to leave hints (after `Watch`) and the end of a session.
     pub notices: &'a Notices,

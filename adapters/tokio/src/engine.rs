@@ -379,8 +379,8 @@ impl Engine {
             }
             _ => Some(request.clone().send(&self.setup, &self.notices, time_left)),
         };
-        let in_full = || now.checked_add(self.setup.config.attempt_timeout());
-        let heard_until = request.takes_at_once().then(in_full).flatten();
+        let full_time = request.full_time(self.setup.config.attempt_timeout());
+        let heard_until = full_time.and_then(|time| now.checked_add(time));
         self.exchanges.push(Exchange { op, request, respond_by, heard_until, future });
     }
 

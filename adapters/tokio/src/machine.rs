@@ -260,12 +260,16 @@ impl Request {
         )
     }
 
-    /// Whether it takes a lease or a place, without waiting in the store.
-    pub(crate) const fn takes_at_once(&self) -> bool {
-        matches!(
-            self,
-            Self::Store(RequestKind::Acquire { block: false, .. } | RequestKind::Enqueue { .. })
-        )
+    /// If it takes a lease or a place without waiting in the store: the time that it has where no caller is in a hurry.
+    pub(crate) fn full_time(&self, attempt_timeout: Duration) -> Option<Duration> {
+        match self {
+            Self::Store(
+                RequestKind::Acquire { block: false, .. } | RequestKind::Enqueue { .. },
+            ) => Some(attempt_timeout),
+            // The other half is for asking again, in a new connection.
+            Self::Node { kind: NodeRequest::Lock { .. }, .. } => Some(attempt_timeout / 2),
+            Self::Store(_) | Self::Node { .. } | Self::Proclaim { .. } => None,
+        }
     }
 
     /// The attempt to lock that a node's answer belongs to.

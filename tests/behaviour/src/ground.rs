@@ -135,6 +135,11 @@ impl Proxies {
         self.0.iter().for_each(|proxy| proxy.hold(on));
     }
 
+    /// One request waits, after so many others, and can be overtaken.
+    pub(crate) fn detain(&self, after: Option<usize>) {
+        self.0.iter().for_each(|proxy| proxy.detain(after));
+    }
+
     /// The next answer of a server from now on, even if it waits.
     pub(crate) fn answered(&self) -> impl Future<Output = Result<()>> {
         within("an answer", self.any(|proxy| Box::pin(proxy.answered())))

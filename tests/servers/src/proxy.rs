@@ -35,6 +35,9 @@ struct Wire {
     swallow: AtomicBool,
     refuse: AtomicBool,
     hold: watch::Sender<bool>,
+    /// How often clients have spoken, and which of these times waits on the way.
+    spoken: AtomicUsize,
+    detained: watch::Sender<Option<usize>>,
     cut: watch::Sender<u64>,
     heard: Notify,
     answered: Notify,
@@ -87,6 +90,13 @@ impl Proxy {
     /// From now on answers wait on the way, until they may go on.
     pub fn hold(&self, on: bool) {
         self.wire.hold.send_replace(on);
+    }
+
+    /// After clients have spoken so many more times, the next words wait on the way, and with them their connection
+    /// alone. With `None` they go on, even if their client has hung up.
+    pub fn detain(&self, after: Option<usize>) {
+        let spoken = self.wire.spoken.load(Ordering::SeqCst);
+        self.wire.detained.send_replace(after.map(|times| spoken + times));
     }
 
     /// From now on new connections are closed at once.
@@ -157,6 +167,8 @@ async fn requests(mut client: OwnedReadHalf, mut server: OwnedWriteHalf, wire: &
         }
         wire.heard.notify_waiters();
         let lost = wire.swallow.load(Ordering::SeqCst);
+        let these = Some(wire.spoken.fetch_add(1, Ordering::SeqCst));
+        let _ = wire.detained.subscribe().wait_for(|detained| *detained != these).await;
         if !lost && server.write_all(&buffer[..length]).await.is_err() {
             break;
         }

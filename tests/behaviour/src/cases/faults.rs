@@ -18,6 +18,8 @@ cases![
     #[needs(Proxy)]
     a_grant_that_comes_late_goes_back,
     #[needs(Proxy)]
+    a_request_that_comes_after_its_release_is_undone,
+    #[needs(Proxy)]
     a_request_that_got_lost_is_asked_again,
     #[needs(Proxy)]
     a_grant_whose_answer_got_lost_is_no_second_holder,
@@ -84,6 +86,26 @@ async fn a_grant_that_comes_late_goes_back(ground: &Ground) -> Result<()> {
     proxies.hold(false);
     give_back(take_freed(&other).await?).await?;
     give_back(take_freed(&lock).await?).await
+}
+
+/// It waits at the proxy until the caller's limit is past, and the release takes another connection if it can (S7).
+async fn a_request_that_comes_after_its_release_is_undone(ground: &Ground) -> Result<()> {
+    /// No event tells that a release will not overtake. Where this is too short, the case shows less, and passes.
+    const A_WHILE: Duration = Duration::from_millis(200);
+    let (client, proxies) = ground.proxied().await?;
+    let other = ground.lock().await?;
+    let lock = ground.lock_of(client)?;
+    // Some stores are read before they are written.
+    for step in 0..2 {
+        give_back(take_freed(&lock).await?).await?;
+        proxies.detain(Some(step));
+        drop(within("the end of patience", lock.acquire_timeout(A_WHILE)).await?);
+        tokio::time::sleep(A_WHILE).await;
+        proxies.detain(None);
+        tokio::time::sleep(A_WHILE).await;
+        give_back(take_freed(&other).await?).await?;
+    }
+    Ok(())
 }
 
 async fn a_request_that_got_lost_is_asked_again(ground: &Ground) -> Result<()> {
