@@ -4,11 +4,15 @@ use tenure_dialects::zookeeper::survey::{self, CONF, SRVR};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
+    spawn,
     time::timeout,
 };
 
 /// How long a server may take to tell about itself. It is not needed for a lock.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+/// How long a session is waited for, only to be closed.
+const LINGER: Duration = Duration::from_secs(30);
 
 /// No server says more.
 const LONGEST: u64 = 16 * 1024;
@@ -53,8 +57,9 @@ async fn text(host: &str, port: u16, question: &[u8]) -> Option<String> {
 
 /// The timeout that a session gets which asks for `millis`; the session is closed again.
 async fn granted(host: &str, port: u16, millis: i32) -> Option<Duration> {
-    let asked = async {
-        let mut stream = TcpStream::connect((host, port)).await.ok()?;
+    let server = (host.to_owned(), port);
+    let asked = async move {
+        let mut stream = timeout(PATIENCE, TcpStream::connect(server)).await.ok()?.ok()?;
         stream.write_all(&survey::open(millis)).await.ok()?;
         let mut answer = [0; 64];
         let mut length = 0;
@@ -72,5 +77,30 @@ async fn granted(host: &str, port: u16, millis: i32) -> Option<Duration> {
         let _ = stream.take(LONGEST).read_to_end(&mut Vec::new()).await;
         Some(granted)
     };
-    timeout(PATIENCE, asked).await.ok().flatten()
+    // It goes on when it is not waited for any more. Broken off, it would leave a session of the longest timeout.
+    let asking = spawn(timeout(LINGER, asked));
+    timeout(PATIENCE, asking).await.ok()?.ok()?.ok()?
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_session_that_is_granted_too_late_is_closed() {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = server.local_addr().unwrap().port();
+        assert_eq!(granted("127.0.0.1", port, i32::MAX).await, None);
+
+        let (mut client, _) = server.accept().await.unwrap();
+        let mut answer = [1; 41];
+        answer[..4].copy_from_slice(&37_i32.to_be_bytes());
+        client.write_all(&answer).await.unwrap();
+        let expected = [&survey::open(i32::MAX)[..], &survey::close()].concat();
+        let mut said = vec![0; expected.len()];
+        client.read_exact(&mut said).await.unwrap();
+        assert_eq!(said, expected);
+    }
 }
