@@ -7,7 +7,7 @@ local function grant(lock, counter, nonce, term)
         return raised
     end
     if raised < 1 then return redis.error_reply('TENURECOUNTER ' .. counter) end
-    local token = redis.call('GET', counter)
+    local token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
     local value = nonce .. ':' .. token
     local set = redis.pcall('SET', lock, value, 'PX', term)
     if set.err then return set end

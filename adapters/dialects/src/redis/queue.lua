@@ -31,9 +31,9 @@ if verb == 'release' and not ours then
     local handed = try('GET', place)
     if not handed then return 'gone' end
     if handed.err then return fault(handed) end
-    call('LREM', queue, '1', nonce .. client .. handed)
+    local waited = call('LREM', queue, '1', nonce .. client .. handed)
     call('DEL', place)
-    return 'released'
+    return waited == 1 and 'released' or 'gone'
 end
 
 -- It is given back, or its term ran out, or somebody freed it who knows of no queue. It goes to the first waiter whose
@@ -41,20 +41,16 @@ end
 if verb == 'release' or not value then
     local first, token
     repeat
-        first = try('LINDEX', queue, '0')
+        first = try('LPOP', queue)
         if not first or first.err then
             value = first
             break
         end
         local next = sub(first, 1, 32)
-        local kept = try('DEL', PLACE .. tag .. next)
-        if kept ~= 1 and kept ~= 0 then
-            value = fault(kept)
-            break
-        end
-        call('LPOP', queue)
-        if kept == 1 then value, token = grant(lock, counter, next, sub(first, 49)) end
-    until kept == 1
+        -- A place that is out of reach counts as kept, and runs out where it is.
+        local kept = try('DEL', PLACE .. tag .. next) ~= 0
+        if kept then value, token = grant(lock, counter, next, sub(first, 49)) end
+    until kept
 
     if token then
         local called = sub(first, 33, 48)

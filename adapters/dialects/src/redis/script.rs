@@ -17,11 +17,11 @@ pub struct Script {
 impl Script {
     /// Take the lock `KEYS[1]` for the nonce `ARGV[1]` and `ARGV[2]` ms, with a token from the counter `KEYS[2]`.
     ///
-    /// The counter is raised first, since no script is rolled back: a lock without a token must not be left. It is
-    /// then read as text: a Lua number is exact only up to 2^53, and slow to write out.
+    /// The counter is raised first, since no script is rolled back: a lock without a token must not be left. From 2^31
+    /// on it is then read as text: `%d` may have 32 bits, and a Lua number is exact only up to 2^53.
     pub const ACQUIRE: Self = Self {
         source: concat!(include_str!("grant.lua"), include_str!("acquire.lua")),
-        sha1: "c8945e14e24f175d614538a1fb5e9d26748da5d5",
+        sha1: "a681aee658ccb3f30deca85fbc43967639eeb49d",
     };
 
     /// Keep the lock `KEYS[1]` of the nonce `ARGV[1]` for another `ARGV[2]` ms. Never creates it.
@@ -46,7 +46,7 @@ impl Script {
     /// Wait for it in its queue, take it, keep it and hand it on.
     pub const QUEUE: Self = Self {
         source: concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        sha1: "b9b1d805455e317a25bc05cfeefa264d634d9c9e",
+        sha1: "da62bfb6f440ca458bf86bfc476621b438d80e03",
     };
 
     /// Look at it.

@@ -173,6 +173,8 @@ async fn tokens_are_exact_up_to_the_last_one() {
     let (store, lock) = (server.store().await, name("nightly"));
     // 2^53 + 1 is where a Lua number would start to err.
     for (last, next) in [
+        ("2147483646", 2_147_483_647),
+        ("2147483647", 2_147_483_648),
         ("9007199254740992", 9_007_199_254_740_993),
         ("9223372036854775805", 9_223_372_036_854_775_806),
         ("9223372036854775806", 9_223_372_036_854_775_807),

@@ -288,7 +288,8 @@ async fn nobody_loses_a_place_while_its_slot_moves() {
     let home = usize::from(slot) * 3 / 16_384;
     let next = (home + 1) % 3;
     ask(&store, &lock, enqueue(1)).await.unwrap();
-    wait(&store, &lock, 2, &deaf()).await;
+    let (notices, mut hints) = hints();
+    wait(&store, &lock, 2, &notices).await;
     let nobody_waits = name("{nightly}");
     ask(&store, &nobody_waits, enqueue(1)).await.unwrap();
 
@@ -303,10 +304,17 @@ async fn nobody_loses_a_place_while_its_slot_moves() {
         assert_eq!(failure(&store, &lock, request).await, REFUSED_FOR_NOW, "{request:?}");
     }
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    hinted(&mut hints).await;
+    assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), called(2, 3));
 
     let servers: Vec<_> = nodes.into_iter().map(|Server(server)| server).collect();
     redis_cluster::move_slot(&servers, &servers[home], &servers[next], slot).unwrap();
     assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), claimed(2, 3));
+    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Released);
+    // The key that went ahead is no place any more.
+    for request in [claim(2), renew(2), release(2)] {
+        assert_eq!(ask(&store, &lock, request).await.unwrap(), Reply::Gone, "{request:?}");
+    }
 }
 
 #[tokio::test]
