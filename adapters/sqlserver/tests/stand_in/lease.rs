@@ -93,6 +93,13 @@ async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     assert!(tokio::time::timeout(shortly, asked).await.is_err(), "the machine gives up first");
     proxy.swallow(false);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+
+    // Where nobody drops the request, the store gives up by itself.
+    proxy.swallow(true);
+    let unanswered = soon(ask_within(&store, &lock, acquire(1), Some(shortly))).await;
+    assert_eq!(unanswered.unwrap_err().failure(), Failure::Unknown);
+    proxy.swallow(false);
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 /// The server's name may lead to the primary one by now.
