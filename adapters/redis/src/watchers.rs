@@ -1,9 +1,9 @@
 use std::{
-    collections::{HashMap, hash_map::Entry},
     fmt,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use foldhash::HashMap;
 use tenure_core::{Instant, Nonce, Token};
 use tenure_dialects::redis::{
     CHANNEL, Word,
@@ -58,13 +58,13 @@ impl Watchers {
 
     /// Who was woken may leave without having asked, so the next is woken in its place.
     pub(crate) fn remove(&self, payload: &[u8], nonce: Nonce) {
-        let mut left = None;
-        if let Entry::Occupied(mut waiting) = self.lock().entry(payload.to_vec()) {
-            left = waiting.get_mut().extract_if(.., |watch| watch.nonce == nonce).next();
-            if waiting.get().is_empty() {
-                waiting.remove();
-            }
+        let mut by_payload = self.lock();
+        let Some(waiting) = by_payload.get_mut(payload) else { return };
+        let left = waiting.extract_if(.., |watch| watch.nonce == nonce).next();
+        if waiting.is_empty() {
+            by_payload.remove(payload);
         }
+        drop(by_payload);
         if left.is_some_and(|watch| watch.woken) {
             self.wake(payload);
         }

@@ -1,4 +1,4 @@
-use core::fmt::{self, Write as _};
+use core::fmt;
 
 use tenure_core::Nonce;
 
@@ -113,19 +113,33 @@ impl<'a> Word<'a> {
         }
     }
 
-    /// A text of at most 32 bytes; what is longer is cut off.
-    pub(super) fn text(text: fmt::Arguments<'_>) -> Self {
-        let mut made = Made { bytes: [0; 32], len: 0 };
-        let whole = made.write_fmt(text);
-        debug_assert!(whole.is_ok(), "longer than 32 bytes: {text}");
-        Self(Kind::Made(made))
+    /// Of at most 32 bytes together; what is longer is cut off. The words that are made here are made by hand, since
+    /// the formatter would take longer than all the rest of a command.
+    pub(super) fn joined(parts: &[&[u8]]) -> Self {
+        let (mut bytes, mut len) = ([0; 32], 0_u8);
+        for part in parts {
+            let room = bytes.get_mut(usize::from(len)..).unwrap_or_default();
+            debug_assert!(part.len() <= room.len(), "longer than 32 bytes");
+            for (place, byte) in room.iter_mut().zip(*part) {
+                (*place, len) = (*byte, len.saturating_add(1));
+            }
+        }
+        Self(Kind::Made(Made { bytes, len }))
+    }
+
+    pub(super) fn hex<const N: usize>(number: [u8; N]) -> Self {
+        const { assert!(N <= 16, "no word is longer") };
+        let mut bytes = [0; 32];
+        for ([high, low], byte) in bytes.as_chunks_mut().0.iter_mut().zip(number) {
+            (*high, *low) = (hex_digit(byte >> 4), hex_digit(byte & 0xf));
+        }
+        Self(Kind::Made(Made { bytes, len: u8::try_from(N.saturating_mul(2)).unwrap_or(0) }))
     }
 
     pub(super) const fn given(bytes: &'a [u8]) -> Self {
         Self(Kind::Given(bytes))
     }
 
-    /// By hand, as the nonce is.
     pub(super) fn number(mut number: u64) -> Self {
         let len = number.checked_ilog10().unwrap_or(0).saturating_add(1);
         let mut bytes = [0; 32];
@@ -156,28 +170,13 @@ impl From<&'static str> for Word<'_> {
 }
 
 impl From<Nonce> for Word<'_> {
-    /// As [`Nonce`] displays itself; by hand, since the formatter would take longer than all the rest.
+    /// As [`Nonce`] displays itself.
     fn from(nonce: Nonce) -> Self {
-        let mut bytes = [0; 32];
-        for ([high, low], byte) in bytes.as_chunks_mut().0.iter_mut().zip(nonce.to_bytes()) {
-            (*high, *low) = (hex_digit(byte >> 4), hex_digit(byte & 0xf));
-        }
-        Self(Kind::Made(Made { bytes, len: 32 }))
+        Self::hex(nonce.to_bytes())
     }
 }
 
 const fn hex_digit(nibble: u8) -> u8 {
     let first = if nibble < 10 { b'0' } else { b'a'.wrapping_sub(10) };
     first.wrapping_add(nibble)
-}
-
-impl fmt::Write for Made {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        for byte in text.bytes() {
-            let place = self.bytes.get_mut(usize::from(self.len)).ok_or(fmt::Error)?;
-            *place = byte;
-            self.len = self.len.saturating_add(1);
-        }
-        Ok(())
-    }
 }

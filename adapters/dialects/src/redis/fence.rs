@@ -8,14 +8,13 @@
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, number};
-use super::{Command, RESERVED, Script, Word, slot, tag};
+use super::{Command, Script, Word, layout::beside};
 
 /// What the key of a resource's fence begins with; the resource's own bytes follow. No lock has such a
 /// key, no two resources share one, and it hashes to the slot of the resource.
 #[must_use]
 pub fn key_prefix(resource: &[u8]) -> Word<'static> {
-    let [a, b, c, d] = tag(slot(resource)).map(char::from);
-    Word::text(format_args!("{RESERVED}1:fence:{{{a}{b}{c}{d}}}:"))
+    beside(resource, "fence", ":")
 }
 
 /// Starts to raise `fence` to `token`, so that no lower one is admitted from now on. Whoever may do
@@ -73,7 +72,7 @@ impl Ask for Offer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::Trouble;
+    use crate::redis::{Trouble, slot};
 
     #[test]
     fn a_fence_lives_beside_its_resource() {

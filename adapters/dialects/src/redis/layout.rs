@@ -26,12 +26,15 @@ impl Layout {
     pub fn counter(self, lock: &[u8]) -> Word<'static> {
         match self {
             Self::Standalone => Word::from(COUNTER),
-            Self::Cluster => {
-                let [a, b, c, d] = tag(slot(lock)).map(char::from);
-                Word::text(format_args!("{RESERVED}1:token:{{{a}{b}{c}{d}}}"))
-            }
+            Self::Cluster => beside(lock, "token", ""),
         }
     }
+}
+
+/// `__tenure:1:KIND:{tag}` and `end`: a key, or the beginning of one, in the slot of `key`.
+pub(super) fn beside(key: &[u8], kind: &str, end: &str) -> Word<'static> {
+    let (kind, tag) = (kind.as_bytes(), tag(slot(key)));
+    Word::joined(&[RESERVED.as_bytes(), b"1:", kind, b":{", &tag, b"}", end.as_bytes()])
 }
 
 /// The hash slot of `key`: CRC16 modulo 16384 of what is between the first `{` and the first `}`
@@ -118,16 +121,13 @@ const fn find(wanted: u8, mut text: &[u8]) -> Option<usize> {
     None
 }
 
-/// CRC-16/XMODEM.
+/// CRC-16/XMODEM, a byte at a time: its polynomial has the powers 12, 5 and 0.
 const fn crc16(mut text: &[u8]) -> u16 {
     let mut crc = 0_u16;
     while let [byte, rest @ ..] = text {
-        crc ^= (*byte as u16) << 8;
-        let mut rounds = 0xff_u8;
-        while rounds != 0 {
-            crc = if crc & 0x8000 == 0 { crc << 1 } else { crc << 1 ^ 0x1021 };
-            rounds >>= 1;
-        }
+        let high = crc >> 8 ^ *byte as u16;
+        let quotient = high ^ high >> 4;
+        crc = crc << 8 ^ quotient << 12 ^ quotient << 5 ^ quotient;
         text = rest;
     }
     crc

@@ -12,13 +12,12 @@ use core::time::Duration;
 use tenure_core::{Leader, Nonce, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, number, time_left};
-use super::{Command, RESERVED, Script, Word, slot, tag};
+use super::{Command, Script, Word, layout::beside};
 
 /// What the key of a leader's value begins with; the lock's own bytes follow.
 #[must_use]
 pub fn key_prefix(lock: &[u8]) -> Word<'static> {
-    let [a, b, c, d] = tag(slot(lock)).map(char::from);
-    Word::text(format_args!("{RESERVED}1:leader:{{{a}{b}{c}{d}}}:"))
+    beside(lock, "leader", ":")
 }
 
 /// Writes the key of a leader's value into `room`, where there is no allocator: 32 bytes and the lock's own.
@@ -43,8 +42,7 @@ pub fn proclaim<'a>(
     value: &'a [u8],
 ) -> (Conversation<'a, Proclaim>, Step<'a, bool>) {
     let Leader { nonce, edition, .. } = leader;
-    let args =
-        [Word::text(format_args!("{nonce}")), Word::number(edition.into()), Word::given(value)];
+    let args = [nonce.into(), Word::number(edition.into()), Word::given(value)];
     Conversation::run(
         Command::run(Script::PROCLAIM, [Word::given(lock), Word::given(key)], args),
         Proclaim,
@@ -125,6 +123,7 @@ impl<'v> Sight<'v> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::redis::slot;
 
     #[test]
     fn a_leader_and_its_value_are_read() {

@@ -21,14 +21,13 @@ use core::time::Duration;
 use tenure_core::{Nonce, Reply, RequestKind, Token};
 
 use super::conversation::{Conversation, Step, lock_key, number, time_to_live};
-use super::{Command, Layout, RESERVED, Script, Trouble, Word, slot, tag};
+use super::{Command, Layout, RESERVED, Script, Trouble, Word, layout::beside};
 
 /// What the key of a lock's queue begins with; the lock's own name follows. It hashes to the slot of the
 /// lock.
 #[must_use]
 pub fn key_prefix(lock: &[u8]) -> Word<'static> {
-    let [a, b, c, d] = tag(slot(lock)).map(char::from);
-    Word::text(format_args!("{RESERVED}1:queue:{{{a}{b}{c}{d}}}:"))
+    beside(lock, "queue", ":")
 }
 
 /// Who is called for all attempts of one process. Random: no two may share one.
@@ -46,11 +45,11 @@ impl Client {
     /// knows a nonce that waits, so nobody else can call in vain.
     #[must_use]
     pub fn channel(self) -> Word<'static> {
-        Word::text(format_args!("{RESERVED}1:turn:{:016x}", u64::from_be_bytes(self.0)))
+        Word::joined(&[RESERVED.as_bytes(), b"1:turn:", self.name().as_bytes()])
     }
 
     fn name(self) -> Word<'static> {
-        Word::text(format_args!("{:016x}", u64::from_be_bytes(self.0)))
+        Word::hex(self.0)
     }
 }
 
@@ -132,7 +131,7 @@ mod tests {
     use tenure_core::Promise;
 
     use super::*;
-    use crate::redis::{Answer, CHANNEL};
+    use crate::redis::{Answer, CHANNEL, slot};
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
     const TERM: Duration = Duration::from_secs(30);

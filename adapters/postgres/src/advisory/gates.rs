@@ -1,8 +1,6 @@
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex as StdMutex, PoisonError},
-};
+use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 
+use foldhash::HashMap;
 use tokio::sync::{Mutex, MutexGuard};
 
 /// One waiter of this process for each lock at the server, and the others in line behind it: a crowd

@@ -1,5 +1,4 @@
 use std::{
-    collections::{HashMap, HashSet},
     fmt,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError, Weak,
@@ -8,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use foldhash::{HashMap, HashSet};
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
     postgres::advisory::{self, STATEMENTS},
@@ -150,7 +150,8 @@ impl Pool {
     pub(crate) async fn undo(&self, attempt: Attempt, patience: Duration) {
         let slot = self.state().undo(attempt);
         if let Some(Slot::Held(Holding { host, .. }) | Slot::Asking(host)) = &slot {
-            self.unlock(host, attempt.key, patience).await;
+            // Rare, and larger than the rest of any request.
+            Box::pin(self.unlock(host, attempt.key, patience)).await;
         }
         if let Some(Slot::Held(Holding { host, .. })) = slot {
             self.state().free(&host, attempt.key);
@@ -183,15 +184,6 @@ impl Pool {
         if !matches!(unlocked, Ok(Ok(_))) {
             self.close(host);
         }
-    }
-
-    /// A session to ask for this attempt. `None`: it was undone meanwhile.
-    async fn seat(
-        &self,
-        attempt: Attempt,
-        manner: Manner,
-    ) -> Result<Option<Arc<Host>>, StoreError> {
-        self.find(|state| state.seat(attempt, manner)).await
     }
 
     /// What is found among the sessions, of which there is one more each time that nothing is.
@@ -241,13 +233,14 @@ impl Pool {
 }
 
 /// Nothing ends a session but its connection, what is reserved is on the disk, and a client that is gone
-/// without a word is noticed within half a minute. A setting that this version lacks is left out.
+/// without a word is noticed within half a minute. No plan here depends on a value, so none is made for each of a
+/// statement's first five runs, while others wait. A setting that this version lacks is left out.
 const SETTINGS: &str = "\
 SELECT set_config(name, value, false) FROM (VALUES
     ('default_transaction_isolation', 'read committed'), ('statement_timeout', '0'),
     ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
     ('tcp_keepalives_idle', '15'), ('tcp_keepalives_interval', '5'), ('tcp_keepalives_count', '3'),
-    ('tcp_user_timeout', '30s')
+    ('tcp_user_timeout', '30s'), ('plan_cache_mode', 'force_generic_plan')
 ) AS wanted (name, value) JOIN pg_settings USING (name);
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
@@ -256,7 +249,7 @@ const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";
 
 impl State {
     fn add(&mut self, host: Arc<Host>) {
-        self.hosts.push(Entry { host, families: HashSet::new(), asking: 0, waiting: false });
+        self.hosts.push(Entry { host, families: HashSet::default(), asking: 0, waiting: false });
     }
 
     /// The one that holds the fewest: who may wait for a row holds up the others in it.
@@ -370,14 +363,19 @@ impl Taking<'_> {
         manner: Manner,
         time_left: Option<Duration>,
     ) -> Result<Option<Seat<'_>>, StoreError> {
+        let Self { pool, attempt } = *self;
+        let seat = |state: &mut State| state.seat(attempt, manner);
+        // Almost always there is room, and then no timer is needed.
+        if let Some(host) = seat(&mut pool.state()) {
+            return Ok(host.map(|host| Seat { pool, host }));
+        }
         // A little less than the machine gives, so that it hears "not sent" rather than nothing.
         let patience = time_left.unwrap_or(PATIENCE).mul_f32(0.9).min(PATIENCE);
-        let seated = timeout(patience, self.pool.seat(self.attempt, manner)).await;
-        let host = seated.unwrap_or_else(|_| {
-            let address = &self.pool.address;
+        let host = Box::pin(timeout(patience, pool.find(seat))).await.unwrap_or_else(|_| {
+            let address = &pool.address;
             Err(StoreError::not_sent(format!("{address}: no connection within {patience:?}")))
         })?;
-        Ok(host.map(|host| Seat { pool: self.pool, host }))
+        Ok(host.map(|host| Seat { pool, host }))
     }
 
     /// The session does not have it; the attempt may ask again.
