@@ -102,7 +102,7 @@ impl Crew {
         Ok(Worker { process, handle })
     }
 
-    /// Has this happen now. What takes a time ends by itself.
+    /// Has this happen now. What a worker suffers for a time ends by itself; a server is back on return.
     pub(crate) async fn suffer(&mut self, fault: Fault) -> Result<()> {
         self.suffered.push((now(), fault));
         match fault {
@@ -139,6 +139,11 @@ impl Crew {
                         proxy.cut();
                     });
                 }
+            }
+            Fault::Freeze { server, time } => {
+                self.servers[server].freeze();
+                sleep(time).await;
+                self.servers[server].thaw();
             }
             Fault::Restart { server } => block_in_place(|| self.servers[server].restart())?,
             Fault::Flush => bail!("only a Redis forgets everything"),

@@ -1,5 +1,5 @@
 //! Eight processes write to registers under one lock, while they are stopped, killed and cut off, and
-//! while the lock's servers restart.
+//! while the lock's servers stand still and restart.
 //!
 //! A register's value is its own history: who writes reads it, adds an entry, and writes all of it
 //! back. So whatever was overwritten is missing at the end. Two registers refuse stale tokens, one in
@@ -35,6 +35,9 @@ use crate::run::Plan;
 const AT_ONCE: usize = 3;
 
 fn main() -> ExitCode {
+    if tenure_mock_sqlserver::served() {
+        return ExitCode::FAILURE;
+    }
     let args: Vec<String> = env::args().skip(1).collect();
     let outcome = match args.split_first() {
         Some((first, job)) if first == worker::ROLE => {

@@ -65,6 +65,10 @@ pub(crate) fn draw(
                 bar(&mut front, left, y(worker) + 2.0, 2.0, 34.0, sudden)?;
                 label(&mut front, left + 4.0, y(worker) + 40.0, &fault.to_string())?;
             }
+            Fault::Freeze { time, .. } => {
+                bar(&mut back, left, y(rows) - 4.0, long(time), 4.0, sudden)?;
+                label(&mut front, left, y(rows) + 12.0, &fault.to_string())?;
+            }
             Fault::Restart { .. } | Fault::Flush => {
                 bar(&mut front, left, TOP, 2.0, y(rows) - TOP, sudden)?;
                 label(&mut front, left + 4.0, y(rows) + 12.0, &fault.to_string())?;

@@ -9,7 +9,7 @@ use tokio::{io::AsyncWriteExt as _, process::Command, task::block_in_place, time
 
 use crate::{
     crew::Crew,
-    faults::{self, Fault},
+    faults::{self, Fault, Targets},
     log::{Act, Event, now},
     picture,
     stores::{Place, SLACK, Subject, TERM, connect, prepare},
@@ -22,9 +22,15 @@ const WORKERS: usize = 8;
 /// The store whose server is made to forget everything.
 const FLUSHED: &str = "redis";
 
+/// The stores whose emulators have no disk: restarted, they would not even have the container of the locks.
+const IN_MEMORY: [&str; 3] = ["azure-blob", "azure-table", "cosmos"];
+
 /// Where its counter begins, as that of a server which has been in use. Counted anew from 1 it then repeats no token of
 /// this run before it is put right: no fence tells two holders of one token apart (`Fencing::LostWithData`).
 const IN_USE: u64 = 1_000_000;
+
+/// The judge's token: nobody writes after it. A higher one Azurite would round, as JavaScript does.
+const LAST: Token = Token::new(1 << 52).expect("a token");
 
 /// What is tried, and for how long.
 pub(crate) struct Plan {
@@ -87,8 +93,13 @@ impl Scene {
     /// All faults, and the end. How long the lock was not to be had then.
     async fn play(&mut self, plan: &Plan) -> Result<Duration> {
         self.depose_a_writer().await?;
-        let (servers, flush) = (self.crew.servers.len(), self.store == FLUSHED);
-        for (pause, fault) in faults::plan(plan.seed, plan.seconds, WORKERS, servers, flush) {
+        let targets = Targets {
+            workers: WORKERS,
+            servers: self.crew.servers.len(),
+            restart: !IN_MEMORY.contains(&self.store),
+            flush: self.store == FLUSHED,
+        };
+        for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
             sleep(pause).await;
             let suffered = if matches!(fault, Fault::Flush) {
                 self.flush().await
@@ -109,14 +120,14 @@ impl Scene {
         events: &[(usize, Event)],
         overwritten: &mut BTreeSet<String>,
     ) -> Result<()> {
-        let (_, register) = connect(self.store, &self.place()).await?;
+        let (client, register) = connect(self.store, &self.place()).await?;
+        let term = TERM.max(client.profile().terms.0);
         let fenced: Vec<_> =
             events.iter().filter(|(_, event)| !self.had_no_fence(event)).cloned().collect();
         let mut story = String::new();
         for (name, mut register) in desk(self.store, register, plan.resource) {
             let mut texts = if name == "store" { self.flushed.clone() } else { Vec::new() };
-            // Nobody writes after this read.
-            texts.push(register.read(Token::MAX).await?);
+            texts.push(register.read(LAST).await?);
             if name == UNFENCED {
                 *overwritten = verdict::count(name, &texts, events).overwritten;
             } else {
@@ -129,7 +140,7 @@ impl Scene {
         let (lost, seconds) = (overwritten.len(), free_after.as_secs_f64());
         println!("{}: {story}{lost} lost without a fence; free after {seconds:.1} s", self.store);
         ensure!(lost > 0, "nothing was overwritten without a fence, so this shows nothing");
-        ensure!(free_after < TERM + SLACK, "the lock was free only after {free_after:?}");
+        ensure!(free_after < term + SLACK, "the lock was free only after {free_after:?}");
         Ok(())
     }
 

@@ -4,19 +4,29 @@ use anyhow::{Context as _, Result, bail};
 use tempfile::TempDir;
 use tenure::{
     Store,
+    azure_blob::{self, AzureBlobStore},
+    cosmos::{self, RecordStore},
     etcd::EtcdStore,
     file::FileStore,
     mysql::{self, MySqlGetLockStore, MySqlStore},
     postgres::{self, PostgresAdvisoryStore, PostgresStore},
     redis::{RedisStore, Redlock},
+    sqlserver::{self, SqlServerAppLockStore, SqlServerStore},
     zookeeper::ZooKeeperStore,
 };
-use tenure_servers::{Server, etcd, mariadb, redis, url, zookeeper::ZooKeeper};
+use tenure_dialects::redis::{SLOTS, slot};
+use tenure_mock_sqlserver as stand_in;
+use tenure_servers::{
+    Server, azurite, etcd, mariadb, redis, redis_cluster, this_program, url, zookeeper::ZooKeeper,
+};
 use tokio::time::{sleep, timeout};
 
-use crate::registers::{self, Register};
+use crate::{
+    registers::{self, Register},
+    worker::LOCK,
+};
 
-/// The term that every lock is asked for.
+/// The term that every lock is asked for. A store may have none so short.
 pub(crate) const TERM: Duration = Duration::from_secs(3);
 
 /// What the end of a term or of a session may take besides, on a busy machine.
@@ -30,9 +40,15 @@ pub(crate) struct Subject {
 }
 
 pub(crate) const STORES: &[Subject] = &[
+    // It takes longest, since no term is shorter than 15 s there.
+    Subject { name: "azure-blob", start: || Ok(vec![azurite::start_blobs()?]) },
+    Subject { name: "azure-table", start: || Ok(vec![azurite::start_tables()?]) },
+    Subject { name: "cosmos", start: || Ok(vec![tenure_servers::cosmos::start()?]) },
     Subject { name: "file", start: || Ok(Vec::new()) },
     Subject { name: "redis", start: || Ok(vec![durable_redis()?]) },
     Subject { name: "redis-queue", start: || Ok(vec![durable_redis()?]) },
+    Subject { name: "redis-cluster", start: || redis_cluster::start(3, DURABLE) },
+    Subject { name: "redis-cluster-queue", start: || redis_cluster::start(3, DURABLE) },
     Subject { name: "redlock", start: || (0..3).map(|_| durable_redis()).collect() },
     Subject { name: "postgres", start: || Ok(vec![tenure_servers::postgres::start(&[])?]) },
     Subject {
@@ -41,6 +57,11 @@ pub(crate) const STORES: &[Subject] = &[
     },
     Subject { name: "mysql", start: || Ok(vec![mariadb::start(&[])?]) },
     Subject { name: "mysql-getlock", start: || Ok(vec![mariadb::start(&[])?]) },
+    Subject { name: "sqlserver", start: || Ok(vec![this_program::start(stand_in::VARIABLE)?]) },
+    Subject {
+        name: "sqlserver-applock",
+        start: || Ok(vec![this_program::start(stand_in::VARIABLE)?]),
+    },
     Subject {
         name: "etcd",
         // Its shortest term is one and a half times the election's time-out.
@@ -59,9 +80,11 @@ pub(crate) const STORES: &[Subject] = &[
     },
 ];
 
-/// One that forgets nothing.
+/// What makes a Redis forget nothing.
+const DURABLE: &[&str] = &["--appendonly", "yes", "--appendfsync", "always"];
+
 fn durable_redis() -> Result<Server> {
-    redis::start(&["--appendonly", "yes", "--appendfsync", "always"])
+    redis::start(DURABLE)
 }
 
 /// Where a client finds the store: the ports of its servers, or of proxies before them, and a folder.
@@ -96,6 +119,12 @@ impl Place {
     fn url(&self, scheme: &str) -> String {
         url(scheme, &self.ports)
     }
+
+    /// Of the one Redis, or of the node of a cluster that has `key`.
+    fn redis_url(&self, key: &str) -> String {
+        let node = usize::from(slot(key.as_bytes())) * self.ports.len() / usize::from(SLOTS);
+        url("redis", &self.ports[node..=node])
+    }
 }
 
 /// Creates the tables, where the store has any.
@@ -109,6 +138,15 @@ pub(crate) async fn prepare(name: &str, place: &Place) -> Result<()> {
             mysql::init(&place.url("mysql")).await?;
             registers::mysql::prepare(&place.url("mysql")).await
         }
+        "sqlserver" | "sqlserver-applock" => {
+            Ok(sqlserver::init(&stand_in::url("sqlserver", place.ports[0])).await?)
+        }
+        "azure-blob" => {
+            let url = place.url("azure-blob+http");
+            azure_blob::init(&url).await?;
+            registers::azure_blob::prepare(&url).await
+        }
+        "azure-table" | "cosmos" => Ok(cosmos::init(&place.url(&format!("{name}+http"))).await?),
         _ => Ok(()),
     }
 }
@@ -133,10 +171,11 @@ pub(crate) async fn connect(name: &str, place: &Place) -> Result<Connected> {
             let store = FileStore::open(format!("{}/locks", place.folder))?;
             (Arc::new(store), Some(Box::new(registers::file::register(&place.folder)?)))
         }
-        "redis" | "redis-queue" => {
-            let url = place.url("redis");
-            let queue = if name == "redis" { "" } else { "?queue=fair" };
-            let store = Arc::new(RedisStore::connect(&format!("{url}{queue}")).await?);
+        "redis" | "redis-queue" | "redis-cluster" | "redis-cluster-queue" => {
+            let queue = if name.ends_with("-queue") { "?queue=fair" } else { "" };
+            // Nodes tell of each other past any proxy, so a worker begins at the one that it needs.
+            let store = Arc::new(RedisStore::connect(&(place.redis_url(LOCK) + queue)).await?);
+            let url = place.redis_url(registers::NAME);
             (Arc::clone(&store) as _, Some(Box::new(registers::redis::register(store, &url)?)))
         }
         "redlock" => {
@@ -159,6 +198,27 @@ pub(crate) async fn connect(name: &str, place: &Place) -> Result<Connected> {
         "mysql-getlock" => {
             let store = MySqlGetLockStore::connect(&place.url("mysql+getlock")).await?;
             (Arc::new(store), Some(Box::new(registers::mysql::register(place.url("mysql")))))
+        }
+        // The stand-in executes no SQL, so it can keep no register.
+        "sqlserver" => {
+            (Arc::new(SqlServerStore::connect(&stand_in::url("sqlserver", port()?)).await?), None)
+        }
+        "sqlserver-applock" => {
+            let url = stand_in::url("sqlserver+applock", port()?);
+            (Arc::new(SqlServerAppLockStore::connect(&url).await?), None)
+        }
+        "azure-blob" => {
+            let url = place.url("azure-blob+http");
+            let store = AzureBlobStore::connect(&url).await?;
+            (Arc::new(store.clone()), Some(Box::new(registers::azure_blob::register(store, url))))
+        }
+        // Its entities are changed with a client of its own, and not through a fence of ours.
+        "azure-table" => {
+            (Arc::new(RecordStore::connect(&place.url("azure-table+http")).await?), None)
+        }
+        "cosmos" => {
+            let store = RecordStore::connect(&place.url("cosmos+http")).await?;
+            (Arc::new(store.clone()), Some(Box::new(registers::cosmos::register(store))))
         }
         "etcd" => {
             let store = Arc::new(EtcdStore::connect(&place.url("etcd")).await?);

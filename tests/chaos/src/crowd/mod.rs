@@ -53,7 +53,7 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
             _ => bail!("crowd [--store NAME] [--seed N]"),
         }
     }
-    let stores = trials::choose(only, |_| true)?;
+    let stores = trials::choose(only, |store| remains::signs_of_use(store).is_some())?;
     println!("seed {seed}");
     let run = move |store| async move { run(store, seed).await.context(format!("seed {seed}")) };
     Ok(trials::run(stores, AT_ONCE, run))
@@ -135,7 +135,8 @@ impl Scene {
         let victim = self.living.remove(0);
         let from = self.begin(Round { keeps: true, ..STORM }, &[victim]).await?;
         self.all_said(from, &[victim], Act::Stops).await?;
-        let signs = remains::signs_of_use(self.store);
+        let signs =
+            remains::signs_of_use(self.store).context("nothing counts what is in this store")?;
         let all_seen = |found: &str| signs.iter().all(|sign| found.contains(sign));
         let seen = self.count_until(Allowed { clients: 0, spare_leases: 0 }, all_seen).await;
         seen.with_context(|| format!("a count that misses one of {signs:?} now shows nothing"))?;

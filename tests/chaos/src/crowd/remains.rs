@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tenure::mysql::mysql_async::{Conn, prelude::Queryable as _};
+use tenure_dialects::redis::Layout;
 use tenure_servers::{Server, etcd::etcdctl, redis::cli, url};
 use tokio::task::block_in_place;
 use zookeeper_client::Client;
@@ -27,12 +28,15 @@ pub(super) struct Allowed {
     pub(super) spare_leases: usize,
 }
 
-/// What must be found while a client holds the lock and waits for it.
-pub(super) fn signs_of_use(store: &str) -> &'static [&'static str] {
-    match store {
+/// What must be found while a client holds the lock and waits for it. `None` for emulators and stand-ins: their
+/// word says nothing of a server's.
+pub(super) fn signs_of_use(store: &str) -> Option<&'static [&'static str]> {
+    Some(match store {
         "file" => &["locked"],
-        "redis" => &["key room", "connections", "subscriptions"],
-        "redis-queue" => &["key room", ":queue:", ":place:", "connections", "subscriptions"],
+        "redis" | "redis-cluster" => &["key room", "connections", "subscriptions"],
+        "redis-queue" | "redis-cluster-queue" => {
+            &["key room", ":queue:", ":place:", "connections", "subscriptions"]
+        }
         "redlock" => &["key room", "connections"],
         "postgres" => &["expires_at", "pg_stat_activity"],
         "postgres-advisory" => &["pg_locks", "'idle'"],
@@ -40,8 +44,8 @@ pub(super) fn signs_of_use(store: &str) -> &'static [&'static str] {
         "mysql-getlock" => &["is_free_lock", "processlist"],
         "etcd" => &["key room/", "leases", "watches", "streams"],
         "zookeeper" => &["node room", "watches", "sessions"],
-        _ => &["something"],
-    }
+        _ => return None,
+    })
 }
 
 /// All of which there is too much, in words.
@@ -54,7 +58,7 @@ pub(super) async fn of(
     let mut remains = Remains { allowed, found: Vec::new() };
     match store {
         "file" => remains.files(place)?,
-        "redis" | "redis-queue" | "redlock" => {
+        "redis" | "redis-queue" | "redis-cluster" | "redis-cluster-queue" | "redlock" => {
             block_in_place(|| servers.iter().try_for_each(|server| remains.redis(server)))?;
         }
         "postgres" => remains.postgres(place.ports[0], 1).await?,
@@ -99,7 +103,9 @@ impl Remains {
 
     fn redis(&mut self, server: &Server) -> Result<()> {
         let keys = cli(server, &["KEYS", "*"])?;
-        self.only(&["__tenure:1:token", "__tenure:1:quorum"], "the key", keys.lines());
+        let counter = Layout::Cluster.counter(LOCK.as_bytes());
+        let kept = ["__tenure:1:token", str::from_utf8(counter.as_bytes())?, "__tenure:1:quorum"];
+        self.only(&kept, "the key", keys.lines());
         let connections = cli(server, &["CLIENT", "LIST"])?;
         self.at_most(self.allowed.clients, "connections", connections.lines().count() - 1);
         let channels = connections.split(' ').filter_map(|field| field.strip_prefix("sub="));

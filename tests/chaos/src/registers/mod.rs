@@ -1,5 +1,7 @@
 //! Where holders write.
 
+pub(crate) mod azure_blob;
+pub(crate) mod cosmos;
 pub(crate) mod etcd;
 pub(crate) mod file;
 pub(crate) mod mysql;
@@ -13,7 +15,7 @@ use anyhow::{Error, Result};
 use tenure::{FenceError, Token};
 
 /// What the fence and the value are called.
-const NAME: &str = "register";
+pub(crate) const NAME: &str = "register";
 
 /// A text that is read and written whole. A connection that failed is not used again.
 pub(crate) trait Register: Send {
