@@ -1,5 +1,5 @@
-"""Eight threads take turns at one lock of a peer. Prints turns a second, the median and the 99th percentile of the waits
-in microseconds, and the turns of the luckiest for each of the unluckiest."""
+"""Eight threads take turns at one lock of a peer. Prints hand-offs (turns of another than the last) a second, the median
+and the 99th percentile of their waits in microseconds, and the turns of the luckiest for each of the unluckiest."""
 
 import os
 import sys
@@ -36,25 +36,25 @@ def psycopg():
     )
 
 
-def take_turns(take, give, start, waits):
+def take_turns(take, give, start, number):
     start.wait()
     end = time.monotonic() + SECONDS
     while (asked := time.monotonic()) < end:
         take()
-        waits.append(time.monotonic() - asked)
+        turns.append((number, time.monotonic() - asked))
         give()
 
 
 clients = [globals()[PEER]() for _ in range(CLIENTS)]
 start = threading.Barrier(CLIENTS)
-waits = [[] for _ in clients]
-threads = [threading.Thread(target=take_turns, args=(*client, start, own)) for client, own in zip(clients, waits)]
+turns = []
+threads = [threading.Thread(target=take_turns, args=(*client, start, number)) for number, client in enumerate(clients)]
 for thread in threads:
     thread.start()
 for thread in threads:
     thread.join()
-every = sorted(wait for own in waits for wait in own)
-counts = [len(own) for own in waits]
+every = sorted(wait for (last, _), (who, wait) in zip(turns, turns[1:]) if who != last)
+counts = [sum(who == number for who, _ in turns) for number in range(CLIENTS)]
 at = lambda part: every[len(every) * part // 100] * 1e6
 print(len(every) / SECONDS, at(50), at(99), max(counts) / max(min(counts), 1), flush=True)
 # Some clients have threads that would go on.

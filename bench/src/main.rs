@@ -5,7 +5,7 @@ mod raw;
 
 use std::{env, hint::black_box, time::Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use tenure::{Lock, redis::RedisStore};
 use tokio::runtime::Builder;
 
@@ -15,18 +15,24 @@ use crate::raw::RawLock;
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 2_000;
 
+/// Of the raw client's rate, as under `#[tokio::main]`.
+const AIM: f64 = 0.9;
+
 fn main() -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
     println!("| runtime | raw client, pairs/s | Tenure, pairs/s | ratio | least to most |");
     println!("|---|---|---|---|---|");
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(compare("multi-thread, in `main`", url.clone()))?;
+    let ratio = runtime.block_on(compare("multi-thread, in `main`", url.clone()))?;
     runtime.block_on(runtime.spawn(compare("multi-thread, in a task", url.clone())))??;
-    Builder::new_current_thread().enable_all().build()?.block_on(compare("current-thread", url))
+    Builder::new_current_thread().enable_all().build()?.block_on(compare("current-thread", url))?;
+    println!("\nThe aim is at least {AIM} in `main`; the other rows have none.");
+    ensure!(ratio >= AIM, "{ratio:.2} of the raw client's rate; the aim is at least {AIM}");
+    Ok(())
 }
 
-/// Prints the round with the median ratio.
-async fn compare(runtime: &str, url: String) -> Result<()> {
+/// Prints the round with the median ratio, and gives that.
+async fn compare(runtime: &str, url: String) -> Result<f64> {
     let lock = Lock::new(RedisStore::connect(&url).await?, "bench-tenure")?;
     let mut raw = RawLock::connect(&url, "bench-raw").await?;
 
@@ -50,7 +56,7 @@ async fn compare(runtime: &str, url: String) -> Result<()> {
     let (ours, theirs) = rounds[ROUNDS / 2];
     let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
     println!("| {runtime} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
-    Ok(())
+    Ok(median)
 }
 
 async fn by_tenure(lock: &Lock) -> Result<f64> {

@@ -1,19 +1,20 @@
 //! How fast one lock goes round among clients that all want it, by Tenure, by other locks, and by what each
 //! server can do at best. Arguments: `redis=URL`, `postgres=URL`, `etcd=URL` and `zookeeper=URL`, each if wanted.
-//! Prints a table in Markdown.
+//! Prints tables in Markdown, and fails if a figure misses its aim.
 //!
 //! Each contest has a process of its own, since the first in a process is slower than those after it.
 
+mod aims;
 mod contenders;
 mod contest;
 mod peers;
 mod raw;
 
-use std::env;
+use std::{env, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{contest::Outcome, peers::Peer};
+use crate::{aims::Aims, contest::Outcome, peers::Peer};
 
 /// Odd, so that there is a median.
 const ROUNDS: usize = 5;
@@ -33,49 +34,65 @@ fn main() -> Result<()> {
         "| | clients | of the limit | settled | hand-offs/s | p50 wait | p99 wait | to the ideal | most/least |"
     );
     println!("|---|---|---|---|---|---|---|---|---|");
+    let mut aims = Aims::default();
     for argument in arguments {
         let (server, url) = argument.split_once('=').context("write server=URL")?;
         match server {
-            "redis" => redis(url)?,
-            "postgres" => postgres(url)?,
-            "etcd" => alone("Tenure, etcd", "etcd", url)?,
-            "zookeeper" => {
-                alone("Tenure, ZooKeeper", "zookeeper", url)?;
-                others(peers::ZOOKEEPER, url)?;
-            }
+            "redis" => redis(url, &mut aims)?,
+            "postgres" => postgres(url, &mut aims)?,
+            "etcd" => etcd(url, &mut aims)?,
+            "zookeeper" => zookeeper(url, &mut aims)?,
             _ => bail!("there is no benchmark of {server}"),
         }
     }
+    aims.judge()
+}
+
+fn redis(url: &str, aims: &mut Aims) -> Result<()> {
+    let limit = ("Redis: a token in a list, BLPOP, no expiry", "blpop");
+    let queue = ("Tenure, Redis, fair queue", "redis-fair");
+    let (of_the_limit, few) = beside(FEW, limit, queue, url)?;
+    aims.at_least("Fair queue, of the limit", of_the_limit, 0.5);
+    aims.at_most("Fair queue, most/least", few.spread, 1.2);
+    let (_, many) = beside(MANY, limit, queue, url)?;
+    aims.at_most("Fair queue, 200 clients, to the ideal", to_the_ideal(many, MANY), 2.0);
+    alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
+    other(&peers::REDIS_PY, url)?;
+    other(&peers::REDLOCK, url).map(drop)
+}
+
+fn postgres(url: &str, aims: &mut Aims) -> Result<()> {
+    let limit = ("Postgres: pg_advisory_lock, no token", "pg_advisory_lock");
+    let advisory = ("Tenure, Postgres, advisory lock", "postgres-advisory");
+    let (of_the_limit, _) = beside(FEW, limit, advisory, url)?;
+    aims.at_least("Advisory lock, of the limit", of_the_limit, 0.7);
+    alone("Tenure, Postgres, lease table", "postgres", url)?;
+    other(&peers::PSYCOPG, url).map(drop)
+}
+
+fn etcd(url: &str, aims: &mut Aims) -> Result<()> {
+    aims.at_least("etcd, hand-offs/s", alone("Tenure, etcd", "etcd", url)?.rate, 150.0);
     Ok(())
 }
 
-fn redis(url: &str) -> Result<()> {
-    for clients in [FEW, MANY] {
-        beside(
-            clients,
-            ("Redis: a token in a list, BLPOP, no expiry", "blpop"),
-            ("Tenure, Redis, fair queue", "redis-fair"),
-            url,
-        )?;
-    }
-    alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
-    others(peers::REDIS, url)
-}
-
-fn postgres(url: &str) -> Result<()> {
-    beside(
-        FEW,
-        ("Postgres: pg_advisory_lock, no token", "pg_advisory_lock"),
-        ("Tenure, Postgres, advisory lock", "postgres-advisory"),
-        url,
-    )?;
-    alone("Tenure, Postgres, lease table", "postgres", url)?;
-    others(peers::POSTGRES, url)
+fn zookeeper(url: &str, aims: &mut Aims) -> Result<()> {
+    let ours = alone("Tenure, ZooKeeper", "zookeeper", url)?;
+    aims.at_least(
+        "ZooKeeper, of Curator's rate",
+        ours.rate / other(&peers::CURATOR, url)?.rate,
+        1.0,
+    );
+    other(&peers::KAZOO, url).map(drop)
 }
 
 /// What a server does at best, without a lock's promises, and a lock: in turn, so that a machine that slows down
-/// favours neither.
-fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) -> Result<()> {
+/// favours neither. Gives the lock's part of the former's rate, to begin with, and how it went.
+fn beside(
+    clients: usize,
+    limit: (&str, &str),
+    lock: (&str, &str),
+    url: &str,
+) -> Result<(f64, Outcome)> {
     let (mut limits, mut locks, mut begun, mut settled) = (vec![], vec![], vec![], vec![]);
     for _ in 0..ROUNDS_IN_TURN {
         let at_best = contenders::contest(limit.1, clients, url)?;
@@ -85,46 +102,50 @@ fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) ->
         limits.push(at_best);
         locks.push(ours);
     }
-    row(limit.0, clients, median(limits, |outcome| outcome.rate)?, "1.00 | 1.00");
-    let ratios = format!("{} | {}", quartiles(begun), quartiles(settled));
-    row(lock.0, clients, median(locks, |outcome| outcome.rate)?, &ratios);
-    Ok(())
+    row(limit.0, clients, limits, "1.00 | 1.00");
+    let ratios = [begun, settled].map(quartiles);
+    let shown = ratios.map(|[low, median, high]| format!("{median:.2} ({low:.2}–{high:.2})"));
+    Ok((ratios[0][1], row(lock.0, clients, locks, &shown.join(" | "))))
 }
 
 /// A store whose server has nothing simpler to be held against.
-fn alone(name: &str, contender: &str, url: &str) -> Result<()> {
+fn alone(name: &str, contender: &str, url: &str) -> Result<Outcome> {
     let outcomes = (0..ROUNDS).map(|_| contenders::contest(contender, FEW, url));
-    row(name, FEW, median(outcomes.collect::<Result<_>>()?, |outcome| outcome.rate)?, "– | –");
-    Ok(())
+    Ok(row(name, FEW, outcomes.collect::<Result<_>>()?, "– | –"))
 }
 
-fn others(peers: &[Peer], url: &str) -> Result<()> {
+fn other(peer: &Peer, url: &str) -> Result<Outcome> {
     let port = url.rsplit(':').next().and_then(|rest| rest.split('/').next());
     let port = port.context("the URL has no port")?;
-    for peer in peers {
-        let outcomes = (0..ROUNDS).map(|_| peer.contest(port)).collect::<Result<_>>()?;
-        row(peer.name, FEW, median(outcomes, |outcome| outcome.rate)?, "– | –");
-    }
-    Ok(())
+    let outcomes = (0..ROUNDS).map(|_| peer.contest(port));
+    Ok(row(peer.name, FEW, outcomes.collect::<Result<_>>()?, "– | –"))
 }
 
-fn median<T>(mut all: Vec<T>, by: impl Fn(&T) -> f64) -> Result<T> {
-    all.sort_by(|one, other| by(one).total_cmp(&by(other)));
-    let middle = all.len() / 2;
-    all.into_iter().nth(middle).context("no round")
-}
-
-/// The median, and where the middle half lies.
-fn quartiles(mut ratios: Vec<f64>) -> String {
-    ratios.sort_by(f64::total_cmp);
-    let [low, median, high] = [1, 2, 3].map(|quarter| ratios[ratios.len() * quarter / 4]);
-    format!("{median:.2} ({low:.2}–{high:.2})")
-}
-
-fn row(name: &str, clients: usize, outcome: Outcome, ratios: &str) {
-    let Outcome { rate, p50, p99, spread, .. } = outcome;
-    let to_ideal = p99.as_secs_f64() * rate / (clients - 1) as f64;
+/// Prints the median of each figure, and gives them.
+fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) -> Outcome {
+    let median = |of: fn(&Outcome) -> f64| quartiles(outcomes.iter().map(of).collect())[1];
+    let outcome = Outcome {
+        begun: median(|outcome| outcome.begun),
+        rate: median(|outcome| outcome.rate),
+        p50: Duration::from_secs_f64(median(|outcome| outcome.p50.as_secs_f64())),
+        p99: Duration::from_secs_f64(median(|outcome| outcome.p99.as_secs_f64())),
+        spread: median(|outcome| outcome.spread),
+    };
+    let (Outcome { rate, p50, p99, spread, .. }, to_ideal) =
+        (outcome, to_the_ideal(outcome, clients));
     println!(
         "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.2} | {spread:.2} |"
     );
+    outcome
+}
+
+/// The median, between the ends of the middle half.
+fn quartiles(mut figures: Vec<f64>) -> [f64; 3] {
+    figures.sort_by(f64::total_cmp);
+    [1, 2, 3].map(|quarter| figures[figures.len() * quarter / 4])
+}
+
+/// The p99 wait, in turns of all the others.
+fn to_the_ideal(outcome: Outcome, clients: usize) -> f64 {
+    outcome.p99.as_secs_f64() * outcome.rate / (clients - 1) as f64
 }

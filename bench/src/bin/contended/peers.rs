@@ -11,18 +11,13 @@ pub(crate) struct Peer {
     program: fn() -> Result<Command>,
 }
 
-pub(crate) const REDIS: &[Peer] = &[
-    Peer { name: "redis-py `Lock`", program: || python("redis_py") },
-    Peer { name: "npm redlock", program: || Ok(with(Command::new("node"), "contest.js")) },
-];
-
-pub(crate) const POSTGRES: &[Peer] =
-    &[Peer { name: "psycopg `pg_advisory_lock`, no token", program: || python("psycopg") }];
-
-pub(crate) const ZOOKEEPER: &[Peer] = &[
-    Peer { name: "Curator `InterProcessMutex`", program: curator },
-    Peer { name: "kazoo `Lock`", program: || python("kazoo") },
-];
+pub(crate) const REDIS_PY: Peer = Peer { name: "redis-py `Lock`", program: || python("redis_py") };
+pub(crate) const REDLOCK: Peer =
+    Peer { name: "npm redlock", program: || Ok(with(Command::new("node"), "contest.js")) };
+pub(crate) const PSYCOPG: Peer =
+    Peer { name: "psycopg `pg_advisory_lock`, no token", program: || python("psycopg") };
+pub(crate) const CURATOR: Peer = Peer { name: "Curator `InterProcessMutex`", program: curator };
+pub(crate) const KAZOO: Peer = Peer { name: "kazoo `Lock`", program: || python("kazoo") };
 
 impl Peer {
     /// Eight clients that take turns, as ours do once they have settled.
