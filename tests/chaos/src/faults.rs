@@ -2,8 +2,6 @@ use std::{fmt, time::Duration};
 
 use fastrand::Rng;
 
-use crate::stores::TERM;
-
 /// Something that happens to a worker, by its place, or to a server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
@@ -30,45 +28,39 @@ pub(crate) enum Fault {
 pub(crate) struct Targets {
     pub(crate) workers: usize,
     pub(crate) servers: usize,
+    /// The store's. Some faults outlast it.
+    pub(crate) term: Duration,
     pub(crate) restart: bool,
     pub(crate) flush: bool,
 }
 
-/// Makes a fault of a worker, a server and a time.
-type Kind = fn(usize, usize, Duration) -> Fault;
-
-/// The faults of a run, with the pause before each: two a second. Each kind comes at least once, and
-/// the same seed gives the same ones.
+/// The faults of a run, with the pause before each: two a second. Each kind comes at least once, to each server just
+/// once, since that holds everybody up. The same seed gives the same ones.
 pub(crate) fn plan(seed: u64, seconds: u64, targets: Targets) -> Vec<(Duration, Fault)> {
-    let served = targets.servers > 0;
-    let often: [(bool, Kind); 5] = [
-        (true, |worker, _, time| Fault::Stop { worker, time }),
-        (true, |worker, _, _| Fault::Kill { worker }),
-        (served, |worker, _, _| Fault::Cut { worker }),
-        (served, |worker, _, time| Fault::Delay { worker, time: time / 4 }),
-        (served, |worker, _, time| Fault::HalfOpen { worker, time }),
+    const OF_WORKERS: [fn(usize, Duration) -> Fault; 5] = [
+        |worker, time| Fault::Stop { worker, time },
+        |worker, _| Fault::Kill { worker },
+        |worker, _| Fault::Cut { worker },
+        |worker, time| Fault::Delay { worker, time: time / 4 },
+        |worker, time| Fault::HalfOpen { worker, time },
     ];
-    // They hold everybody up.
-    let once: [(bool, Kind); 3] = [
-        (served, |_, server, time| Fault::Freeze { server, time }),
-        (served && targets.restart, |_, server, _| Fault::Restart { server }),
-        (targets.flush, |_, _, _| Fault::Flush),
-    ];
-    let possible = |(possible, kind): (bool, Kind)| possible.then_some(kind);
-    let often: Vec<_> = often.into_iter().filter_map(possible).collect();
-    let mut kinds: Vec<_> = once.into_iter().filter_map(possible).chain(often.clone()).collect();
-
+    // Without a server there is no connection.
+    let kinds = if targets.servers == 0 { &OF_WORKERS[..2] } else { &OF_WORKERS };
     let mut rng = Rng::with_seed(seed);
-    while kinds.len() < usize::try_from(seconds * 2).unwrap_or(usize::MAX) {
-        kinds.extend(rng.choice(&often));
+    let time = |rng: &mut Rng| targets.term.mul_f64(rng.f64() * 1.5);
+
+    let mut faults = Vec::from_iter(targets.flush.then_some(Fault::Flush));
+    for server in 0..targets.servers {
+        faults.push(Fault::Freeze { server, time: time(&mut rng) });
+        faults.extend(targets.restart.then_some(Fault::Restart { server }));
     }
-    rng.shuffle(&mut kinds);
-    let any = |kind: Kind| {
-        let (worker, server) = (rng.usize(..targets.workers), rng.usize(..targets.servers.max(1)));
-        let fault = kind(worker, server, TERM.mul_f64(rng.f64() * 1.5));
-        (Duration::from_millis(rng.u64(100..900)), fault)
-    };
-    kinds.into_iter().map(any).collect()
+    let count = usize::try_from(seconds * 2).unwrap_or(usize::MAX).saturating_sub(faults.len());
+    for number in 0..count.max(kinds.len()) {
+        let kind = kinds.get(number).unwrap_or_else(|| &kinds[rng.usize(..kinds.len())]);
+        faults.push(kind(rng.usize(..targets.workers), time(&mut rng)));
+    }
+    rng.shuffle(&mut faults);
+    faults.into_iter().map(|fault| (Duration::from_millis(rng.u64(100..900)), fault)).collect()
 }
 
 impl fmt::Display for Fault {
@@ -91,10 +83,11 @@ mod tests {
     use std::{collections::BTreeSet, mem::discriminant};
 
     use super::*;
+    use crate::stores::TERM;
 
     #[test]
     fn a_seed_gives_the_same_faults_again_and_each_kind_of_them() {
-        let all = Targets { workers: 8, servers: 3, restart: true, flush: true };
+        let all = Targets { workers: 8, servers: 3, term: TERM, restart: true, flush: true };
         for seed in 0..50 {
             let told = || format!("{:?}", plan(seed, 4, all));
             assert_eq!(told(), told());

@@ -61,6 +61,10 @@ struct Scene {
     store: &'static str,
     folder: TempDir,
     crew: Crew,
+    /// The one that the store grants.
+    term: Duration,
+    /// The names of the registers.
+    registers: Vec<&'static str>,
     /// What was in the store's register when the server forgot it.
     flushed: Vec<String>,
     /// When terms may last that the server forgot.
@@ -74,7 +78,11 @@ impl Scene {
         let servers = block_in_place(plan.store.start)?;
         let folder = Place::folder()?;
         let (store, resource) = (plan.store.name, plan.resource);
-        prepare(store, &Place::of(&servers, folder.path())).await?;
+        let place = Place::of(&servers, folder.path());
+        prepare(store, &place).await?;
+        let (client, register) = connect(store, &place).await?;
+        let term = TERM.max(client.profile().terms.0);
+        let registers = desk(store, register, resource).iter().map(|(name, _)| *name).collect();
         if store == FLUSHED {
             set_counter(&servers[0], IN_USE)?;
         }
@@ -87,7 +95,16 @@ impl Scene {
             Ok(command)
         };
         let crew = Crew::of(WORKERS, servers, Box::new(hire)).await?;
-        Ok(Self { store, folder, crew, flushed: Vec::new(), forgotten: 0..0, mended: 0 })
+        Ok(Self {
+            store,
+            folder,
+            crew,
+            term,
+            registers,
+            flushed: Vec::new(),
+            forgotten: 0..0,
+            mended: 0,
+        })
     }
 
     /// All faults, and the end. How long the lock was not to be had then.
@@ -96,6 +113,7 @@ impl Scene {
         let targets = Targets {
             workers: WORKERS,
             servers: self.crew.servers.len(),
+            term: self.term,
             restart: !IN_MEMORY.contains(&self.store),
             flush: self.store == FLUSHED,
         };
@@ -120,8 +138,7 @@ impl Scene {
         events: &[(usize, Event)],
         overwritten: &mut BTreeSet<String>,
     ) -> Result<()> {
-        let (client, register) = connect(self.store, &self.place()).await?;
-        let term = TERM.max(client.profile().terms.0);
+        let (_, register) = connect(self.store, &self.place()).await?;
         let fenced: Vec<_> =
             events.iter().filter(|(_, event)| !self.had_no_fence(event)).cloned().collect();
         let mut story = String::new();
@@ -140,7 +157,7 @@ impl Scene {
         let (lost, seconds) = (overwritten.len(), free_after.as_secs_f64());
         println!("{}: {story}{lost} lost without a fence; free after {seconds:.1} s", self.store);
         ensure!(lost > 0, "nothing was overwritten without a fence, so this shows nothing");
-        ensure!(free_after < term + SLACK, "the lock was free only after {free_after:?}");
+        ensure!(free_after < self.term + SLACK, "the lock was free only after {free_after:?}");
         Ok(())
     }
 
@@ -149,7 +166,8 @@ impl Scene {
         Place::of(&self.crew.servers, self.folder.path())
     }
 
-    /// Stops a holder between its last look at the lease and its write, until another one has written.
+    /// Stops a holder between its last look at the lease and its write, until another one has written. Each
+    /// fence must then refuse it.
     async fn depose_a_writer(&mut self) -> Result<()> {
         const WRITER: usize = 0;
         let log = Arc::clone(&self.crew.log);
@@ -157,18 +175,37 @@ impl Scene {
         input.write_all(b"stop\n").await?;
         let stopped = |place, event: &Event| place == WRITER && event.act == Act::Stops;
         let from = log.until(0, "a holder stopped", stopped).await?;
-        self.crew.suffered.push((now(), Fault::Stop { worker: WRITER, time: TERM }));
+        self.crew.suffered.push((now(), Fault::Stop { worker: WRITER, time: self.term }));
         // A session goes on as long as its connection does, and a file's lock as long as the file.
         self.crew.proxies[WRITER].iter().for_each(Proxy::cut);
         if self.crew.servers.is_empty() {
             fs::remove_file(self.folder.path().join("locks").join(LOCK).with_extension("lock"))?;
         }
-        let wrote = |event: &Event| event.act == Act::Wrote && event.register == UNFENCED;
-        let another = |place, event: &Event| place != WRITER && wrote(event);
-        let from = log.until(from, "the next holder wrote", another).await?;
+        self.all_are_written().await?;
         self.crew.workers[WRITER].signal(Signal::CONT);
-        log.until(from, "the stopped one wrote", |place, event| place == WRITER && wrote(event))
-            .await?;
+        for &name in &self.registers {
+            let answered = |place, event: &Event| {
+                place == WRITER
+                    && event.register == name
+                    && matches!(event.act, Act::Wrote | Act::Refused)
+            };
+            let next =
+                log.until(from, &format!("the stopped one wrote to {name}"), answered).await?;
+            let taken = log.events()[next - 1].1.act == Act::Wrote;
+            ensure!(!taken || name == UNFENCED, "{name}: the fence took a deposed holder's write");
+        }
+        Ok(())
+    }
+
+    /// Waits for a write to each register. By the clock: an earlier one may be heard of only now.
+    async fn all_are_written(&self) -> Result<()> {
+        let (from, since) = (self.crew.log.events().len(), now());
+        for &name in &self.registers {
+            let wrote = |_, event: &Event| {
+                event.act == Act::Wrote && event.register == name && event.micros > since
+            };
+            self.crew.log.until(from, &format!("somebody wrote to {name}"), wrote).await?;
+        }
         Ok(())
     }
 
@@ -210,7 +247,8 @@ impl Scene {
             let what = format!("worker {} wrote after all that", worker + 1);
             self.crew.log.until(from, &what, wrote).await?;
         }
-        Ok(())
+        // A cluster's node that has the register may be back later than the lock's.
+        self.all_are_written().await
     }
 
     /// Kills all workers where they are. How long the lock was not to be had then.

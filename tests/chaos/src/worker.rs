@@ -116,7 +116,8 @@ async fn write(
     }
     if guard.held().is_some() {
         // From here to the write nothing but a fence can help.
-        if texts.iter().all(Option::is_some) && stops.swap(false, Ordering::Relaxed) {
+        let stopped = texts.iter().all(Option::is_some) && stops.swap(false, Ordering::Relaxed);
+        if stopped {
             say(Act::Stops, "-");
             let _ = kill_process(getpid(), Signal::STOP);
         }
@@ -124,10 +125,14 @@ async fn write(
             let Some(text) = text else { continue };
             say(Act::Writes, name);
             let text = format!("{text} {token}.{turn}");
-            let act = match timeout(PATIENCE, register.write(token, text.trim())).await {
-                Ok(Ok(())) => Act::Wrote,
-                Ok(Err(error)) if is_stale(&error) => Act::Refused,
-                Ok(Err(_)) | Err(_) => Act::Failed,
+            let act = loop {
+                match timeout(PATIENCE, register.write(token, text.trim())).await {
+                    Ok(Ok(())) => break Act::Wrote,
+                    Ok(Err(error)) if is_stale(&error) => break Act::Refused,
+                    // This write is to meet the fence, and not only a connection that has ended meanwhile.
+                    Ok(Err(_)) | Err(_) if stopped => sleep(Duration::from_millis(100)).await,
+                    Ok(Err(_)) | Err(_) => break Act::Failed,
+                }
             };
             say(act, name);
         }
