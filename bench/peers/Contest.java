@@ -11,6 +11,8 @@ import org.apache.curator.retry.RetryOneTime;
 final class Contest {
     private static final int CLIENTS = 8;
     private static final long SECONDS = 5;
+    /** Before those that count, for the compiler. */
+    private static final long SECONDS_TO_SETTLE = 5;
 
     private record Turn(int who, long waited) {}
 
@@ -41,10 +43,14 @@ final class Contest {
             lock.acquire();
             lock.release();
             start.await();
-            var end = System.nanoTime() + SECONDS * 1_000_000_000;
+            var begin = System.nanoTime() + SECONDS_TO_SETTLE * 1_000_000_000;
+            var end = begin + SECONDS * 1_000_000_000;
             for (long asked; (asked = System.nanoTime()) < end;) {
                 lock.acquire();
-                turns.add(new Turn(who, System.nanoTime() - asked));
+                var granted = System.nanoTime();
+                if (begin <= granted && granted < end) {
+                    turns.add(new Turn(who, granted - asked));
+                }
                 lock.release();
             }
         } catch (Exception failed) {

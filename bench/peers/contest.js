@@ -12,7 +12,8 @@ async function takeTurns(who, turns) {
   const end = performance.now() + SECONDS * 1000;
   for (let asked; (asked = performance.now()) < end; ) {
     const lock = await redlock.lock("bench-peer", 30_000);
-    turns.push({ who, wait: performance.now() - asked });
+    const granted = performance.now();
+    if (granted < end) turns.push({ who, wait: granted - asked });
     await lock.unlock();
   }
   await redis.quit();

@@ -41,7 +41,8 @@ def take_turns(take, give, start, number):
     end = time.monotonic() + SECONDS
     while (asked := time.monotonic()) < end:
         take()
-        turns.append((number, time.monotonic() - asked))
+        if (granted := time.monotonic()) < end:
+            turns.append((number, granted - asked))
         give()
 
 

@@ -58,7 +58,7 @@ fn redis(url: &str, aims: &mut Aims) -> Result<()> {
     aims.at_most("Fair queue, 200 clients, to the ideal", to_the_ideal(many, MANY), 2.0);
     alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
     other(&peers::REDIS_PY, url)?;
-    other(&peers::REDLOCK, url).map(drop)
+    other(&peers::REDLOCK, url)
 }
 
 fn postgres(url: &str, aims: &mut Aims) -> Result<()> {
@@ -67,7 +67,7 @@ fn postgres(url: &str, aims: &mut Aims) -> Result<()> {
     let (of_the_limit, _) = beside(FEW, limit, advisory, url)?;
     aims.at_least("Advisory lock, of the limit", of_the_limit, 0.7);
     alone("Tenure, Postgres, lease table", "postgres", url)?;
-    other(&peers::PSYCOPG, url).map(drop)
+    other(&peers::PSYCOPG, url)
 }
 
 fn etcd(url: &str, aims: &mut Aims) -> Result<()> {
@@ -76,13 +76,16 @@ fn etcd(url: &str, aims: &mut Aims) -> Result<()> {
 }
 
 fn zookeeper(url: &str, aims: &mut Aims) -> Result<()> {
-    let ours = alone("Tenure, ZooKeeper", "zookeeper", url)?;
-    aims.at_least(
-        "ZooKeeper, of Curator's rate",
-        ours.rate / other(&peers::CURATOR, url)?.rate,
-        1.0,
-    );
-    other(&peers::KAZOO, url).map(drop)
+    let (mut ours, mut curators) = (vec![], vec![]);
+    for _ in 0..ROUNDS {
+        ours.push(contenders::contest("zookeeper", FEW, url)?);
+        curators.push(peers::CURATOR.contest(url)?);
+    }
+    let ratios = ours.iter().zip(&curators).map(|(ours, curator)| ours.rate / curator.rate);
+    aims.at_least("ZooKeeper, of Curator's rate", quartiles(ratios.collect())[1], 1.0);
+    row("Tenure, ZooKeeper", FEW, ours, "– | –");
+    row(peers::CURATOR.name, FEW, curators, "– | –");
+    other(&peers::KAZOO, url)
 }
 
 /// What a server does at best, without a lock's promises, and a lock: in turn, so that a machine that slows down
@@ -114,11 +117,10 @@ fn alone(name: &str, contender: &str, url: &str) -> Result<Outcome> {
     Ok(row(name, FEW, outcomes.collect::<Result<_>>()?, "– | –"))
 }
 
-fn other(peer: &Peer, url: &str) -> Result<Outcome> {
-    let port = url.rsplit(':').next().and_then(|rest| rest.split('/').next());
-    let port = port.context("the URL has no port")?;
-    let outcomes = (0..ROUNDS).map(|_| peer.contest(port));
-    Ok(row(peer.name, FEW, outcomes.collect::<Result<_>>()?, "– | –"))
+fn other(peer: &Peer, url: &str) -> Result<()> {
+    let outcomes = (0..ROUNDS).map(|_| peer.contest(url));
+    row(peer.name, FEW, outcomes.collect::<Result<_>>()?, "– | –");
+    Ok(())
 }
 
 /// Prints the median of each figure, and gives them.

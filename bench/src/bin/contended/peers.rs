@@ -21,7 +21,9 @@ pub(crate) const KAZOO: Peer = Peer { name: "kazoo `Lock`", program: || python("
 
 impl Peer {
     /// Eight clients that take turns, as ours do once they have settled.
-    pub(crate) fn contest(&self, port: &str) -> Result<Outcome> {
+    pub(crate) fn contest(&self, url: &str) -> Result<Outcome> {
+        let port = url.rsplit(':').next().and_then(|rest| rest.split('/').next());
+        let port = port.context("the URL has no port")?;
         let output = (self.program)()?.arg(port).output()?;
         ensure!(output.status.success(), "{}: {}", self.name, output.status);
         let numbers = String::from_utf8(output.stdout)?;
