@@ -75,11 +75,29 @@ pub enum ConnectError {
     Unsafe(String),
 }
 
+impl ConnectError {
+    /// Creates the error for a malformed address of `store`, such as "MySQL". The message gives the
+    /// `cause`, the `expected` forms, and the characters to escape in a password. Neither argument
+    /// may contain a part of the address.
+    #[must_use]
+    pub fn invalid_url(store: &str, cause: impl fmt::Display, expected: &str) -> Self {
+        Self::Invalid(format!(
+            "invalid {store} URL: {cause}; expected {expected} (in a user name or password, write \
+             % as %25, @ as %40, : as %3A, / as %2F, ? as %3F and # as %23)"
+        ))
+    }
+}
+
 impl fmt::Display for ConnectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Invalid(text) | Self::Unsafe(text) => f.write_str(text),
-            Self::Unreachable(error) => write!(f, "cannot reach the store: {error}"),
+            Self::Unreachable(error) => match error.failure() {
+                Failure::Refused { .. } => write!(f, "the store refused the request: {error}"),
+                Failure::NotSent | Failure::Unknown | _ => {
+                    write!(f, "cannot reach the store: {error}")
+                }
+            },
         }
     }
 }

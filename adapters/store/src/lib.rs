@@ -13,8 +13,10 @@ mod name;
 mod nodes;
 mod notices;
 mod renewals;
+mod secret;
 mod store;
 mod unanswered;
+mod url;
 
 pub use clock::{Clock, SystemClock};
 pub use error::{ConnectError, StoreError};
@@ -27,5 +29,7 @@ pub use name::{EmptyName, LockName};
 pub use nodes::{Asking, NodeCall, Nodes};
 pub use notices::Notices;
 pub use renewals::{Renewal, Renewals, Renewing};
+pub use secret::Secret;
 pub use store::{Answer, Call, Executing, Inspecting, Inspection, Profile, Store};
 pub use unanswered::Unanswered;
+pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};

@@ -16,6 +16,13 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
     /// What a lease here is worth.
     fn guarantees(&self) -> &Guarantees;
 
+    /// Describes the scope that this client resolved: the database, schema or folder within which a
+    /// name means one lock with one token counter. Clients with different scopes do not exclude
+    /// each other. The text is for people, and contains no secret.
+    fn scope(&self) -> Option<&str> {
+        None
+    }
+
     /// Executes one request: one exchange where the store allows it. Nothing is sent before the
     /// future is first polled.
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a>;
@@ -53,6 +60,10 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn guarantees(&self) -> &Guarantees {
         (**self).guarantees()
+    }
+
+    fn scope(&self) -> Option<&str> {
+        (**self).scope()
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
