@@ -72,6 +72,7 @@
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```
 
+mod concern;
 mod error_codes;
 pub mod fence;
 pub mod get_lock;
@@ -79,6 +80,7 @@ mod layout;
 pub mod leader;
 pub mod lease;
 mod lock_name;
+pub mod settings;
 
 pub use layout::{SCHEMA, SESSION, SILENCE};
 pub use lock_name::UserLock;
