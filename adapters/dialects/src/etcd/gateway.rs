@@ -66,6 +66,7 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
     let json = json.get("result").unwrap_or(json);
     let Some(header) = json.get("header") else { return hear(GARBLED) };
     let number = |name| json.get(name).and_then(Json::number).unwrap_or(0);
+    let flag = |name| json.get(name).is_some_and(Json::is_true);
     match operation {
         Operation::Grant { .. } => hear(Answer::Granted { id: number("ID"), ttl: number("TTL") }),
         Operation::TimeToLive { .. } => {
@@ -75,9 +76,7 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
             hear(Answer::KeptAlive { id: number("ID"), ttl: number("TTL") })
         }
         Operation::Revoke { .. } => hear(Answer::Revoked),
-        Operation::Watch { .. } if json.get("created").is_some_and(Json::is_true) => {
-            hear(Answer::Watching)
-        }
+        Operation::Watch { .. } if flag("created") && !flag("canceled") => hear(Answer::Watching),
         Operation::Range(range) => {
             let mut place = [0; MOST_BYTES];
             let found = found(json, &range.key, &mut Decoder(&mut place));
@@ -102,7 +101,7 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
                 [&first, &second].map(|found| found.as_ref().map_or(&[][..], Option::as_slice));
             let count = usize::from(first.is_some()).saturating_add(usize::from(second.is_some()));
             hear(Answer::Txn {
-                succeeded: json.get("succeeded").is_some_and(Json::is_true),
+                succeeded: flag("succeeded"),
                 revision: header.get("revision").and_then(Json::number).unwrap_or(0),
                 found: lists.get(..count).unwrap_or_default(),
             })
@@ -114,10 +113,14 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
 /// What no rule knows, so that etcd may have executed it.
 const GARBLED: Answer<'static> = Answer::Error { code: 2, message: "" };
 
-/// The code and the message of an error; that of a stream is one level deeper.
-fn error(json: Json<'_>) -> Option<(u32, &str)> {
-    let error = json.get("error")?;
-    let inner = if error.text().is_some() { json } else { error };
+/// The code and the message of an error. A stream nests them in `error`. Otherwise they are at the
+/// top, beside a text `error` up to etcd 3.5 and alone from 3.6.
+pub(super) fn error(json: Json<'_>) -> Option<(u32, &str)> {
+    let inner = match json.get("error") {
+        Some(error) if error.text().is_none() => error,
+        Some(_) => json,
+        None => json.get("code").map(|_| json)?,
+    };
     let code = inner.get("code").or_else(|| inner.get("grpc_code")).and_then(Json::number);
     let message = inner.get("message").and_then(Json::text).unwrap_or_default();
     let code = code.and_then(|code| u32::try_from(code).ok()).unwrap_or(2);
@@ -230,7 +233,7 @@ mod tests {
     use alloc::{format, string::ToString as _};
     use core::time::Duration;
 
-    use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+    use tenure_core::{Failure, Leader, Nonce, Promise, Reply, RequestKind, Token};
 
     use super::{super::*, *};
 
@@ -303,6 +306,57 @@ mod tests {
         for text in [&b""[..], b"<html>"] {
             read(&operation, text, |answer| assert_eq!(answer, GARBLED));
         }
+    }
+
+    #[test]
+    fn errors_of_etcd_3_6_are_read() {
+        let (_, operation) = enqueue();
+        for text in [
+            &br#"{"code":7,"message":"no"}"#[..],
+            br#"{"code":7, "message":"no", "details":[]}"#,
+            // From a stream.
+            br#"{"error":{"code":7,"message":"no"}}"#,
+        ] {
+            read(&operation, text, |answer| {
+                assert_eq!(answer, Answer::Error { code: 7, message: "no" });
+            });
+        }
+        // A proxy's own error is no proof that etcd did not execute the request.
+        for text in [&br#"{"message":"Forbidden"}"#[..], br#"{"code":502,"message":"no"}"#] {
+            let step = read(&operation, text, |answer| enqueue().0.next(answer));
+            assert!(matches!(step, Step::Done(Err(why)) if why.failure() == Failure::Unknown));
+        }
+    }
+
+    #[test]
+    fn releasing_an_expired_lease_on_etcd_3_6_reports_gone() {
+        let request = RequestKind::Release { nonce: NONCE };
+        let (mut conversation, step) = start(b"nightly", request, Seat::own(NONCE));
+        let expired = br#"{"code":5,"message":"etcdserver: requested lease not found"}"#;
+        let step = read(&sent(step), expired, |answer| conversation.next(answer));
+        assert!(matches!(step, Step::Done(Ok(Reply::Gone))), "{step:?}");
+    }
+
+    #[test]
+    fn a_proclamation_keeps_the_key_on_its_lease_on_etcd_3_7() {
+        let leader = Leader { nonce: NONCE, token: Token::new(34).unwrap(), edition: 1 };
+        let (mut proclaim, step) = leader::proclaim(b"nightly", leader, LeaseId::of(NONCE), b"a");
+        // A keys-only read is answered from the index, which does not know the lease.
+        let own = br#"{"header":{"revision":"34"},"count":"1","kvs":[{"version":"1",
+            "key":"bmlnaHRseS83MDcwNzA3MDcwNzA3MDc=","create_revision":"34","mod_revision":"34"}]}"#;
+        let put = sent(read(&sent(step), own, |answer| proclaim.next(answer)));
+        let text = body(&put).to_string();
+        assert!(text.contains(r#""lease":"506381209866536711""#), "{text}");
+    }
+
+    #[test]
+    fn a_watch_that_etcd_cancels_at_once_is_an_error() {
+        let watch = Operation::Watch { key: key(b"nightly", LeaseId::of(NONCE)) };
+        let canceled = br#"{"result":{"header":{},"watch_id":"-1","created":true,"canceled":true,
+            "cancel_reason":"rpc error: code = PermissionDenied desc = etcdserver: permission denied"}}"#;
+        read(&watch, canceled, |answer| assert_eq!(answer, GARBLED));
+        let created = br#"{"result":{"header":{},"created":true}}"#;
+        read(&watch, created, |answer| assert_eq!(answer, Answer::Watching));
     }
 
     #[test]

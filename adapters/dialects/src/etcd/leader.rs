@@ -27,13 +27,17 @@ pub fn proclaim<'a>(
 ) -> (Proclaim<'a>, Step<'a, bool>) {
     let key = key(lock, lease);
     let read = Range { keys_only: true, ..Range::of_key(key) };
-    (Proclaim { key, token: leader.token, value, put: false }, Step::Send(Operation::Range(read)))
+    (
+        Proclaim { key, lease, token: leader.token, value, put: false },
+        Step::Send(Operation::Range(read)),
+    )
 }
 
 /// A value on its way: a look at the leader's key, and a change of it if nobody else came in between.
 #[derive(Clone, Debug)]
 pub struct Proclaim<'a> {
     key: Bytes<'a>,
+    lease: LeaseId,
     token: Token,
     value: &'a [u8],
     put: bool,
@@ -63,7 +67,10 @@ impl<'a> Proclaim<'a> {
         self.put = true;
         let unchanged =
             Compare::new(self.key, Relation::Equal, Property::ModRevision(own.mod_revision));
-        let put = Act::Put { key: self.key, value: Bytes::from(self.value), lease: own.lease() };
+        // Not `own.lease`: etcd 3.7 omits it from a keys-only read, and a put without a lease
+        // leaves a key that never expires.
+        let lease = Some(self.lease);
+        let put = Act::Put { key: self.key, value: Bytes::from(self.value), lease };
         Step::Send(Operation::Txn(Txn::when(unchanged, [Some(put), None], [None; 2])))
     }
 }

@@ -10,11 +10,7 @@ impl Status {
     /// Reads a gRPC status: its code and its message.
     #[must_use]
     pub fn read(code: u32, message: &str) -> Self {
-        // `str::contains` is larger, and can panic for all that the compiler knows.
-        let says = |text: &str| {
-            let mut parts = message.as_bytes().windows(text.len().max(1));
-            text.is_empty() || parts.any(|part| part == text.as_bytes())
-        };
+        let says = |text| contains(message.as_bytes(), text);
         let known = RULES.iter().find(|rule| rule.code == code && says(rule.text));
         Self(known.unwrap_or(&UNKNOWN))
     }
@@ -69,6 +65,16 @@ impl fmt::Display for Status {
 }
 
 impl error::Error for Status {}
+
+/// `str::contains` is larger, and the compiler cannot prove that it does not panic.
+pub(super) fn contains(message: &[u8], text: &str) -> bool {
+    text.is_empty() || message.windows(text.len().max(1)).any(|part| part == text.as_bytes())
+}
+
+/// What a learner answers to nearly every request.
+pub(super) const LEARNER: &str = "not supported for learner";
+const LEARNER_ADVICE: &str =
+    "this member is a learner and takes no locks: name the voting members in the address";
 
 #[derive(Debug, PartialEq, Eq)]
 struct Rule {
@@ -131,7 +137,9 @@ const RULES: &[Rule] = &[
     rule(INVALID_ARGUMENT, "revision of auth store is old", Meaning::LogIn, "users or roles were changed since the log-in"),
 
     rule(UNAVAILABLE, "etcdserver: no leader", Meaning::Elsewhere, "this member knows no leader: too few members are up, or it is cut off from them"),
-    rule(UNAVAILABLE, "not supported for learner", Meaning::Elsewhere, "this member is a learner and takes no locks: name the voting members in the address"),
+    rule(UNAVAILABLE, LEARNER, Meaning::Elsewhere, LEARNER_ADVICE),
+    // The same error from etcd 3.6 on.
+    rule(FAILED_PRECONDITION, LEARNER, Meaning::Elsewhere, LEARNER_ADVICE),
     rule(RESOURCE_EXHAUSTED, "database space exceeded", Meaning::Later, "etcd's database is full, and it takes no writes: compact and defragment it, then `etcdctl alarm disarm`"),
     rule(RESOURCE_EXHAUSTED, "too many requests", Meaning::Later, "etcd is overloaded and takes no more requests"),
     rule(DATA_LOSS, "corrupt cluster", Meaning::Later, "etcd found its members' data to differ, and takes no writes: see `etcdctl alarm list`"),
@@ -192,6 +200,16 @@ mod tests {
             (u32::MAX, "etcdserver: permission denied", Failure::Unknown),
         ] {
             assert_eq!(Status::read(code, message).failure(), failure, "{code} {message}");
+        }
+    }
+
+    #[test]
+    fn a_learner_is_left_whichever_code_it_uses() {
+        // 14 up to etcd 3.5, and 9 from 3.6.
+        for code in [14, 9] {
+            let status = Status::read(code, "etcdserver: rpc not supported for learner");
+            assert!(status.wants_another_member(), "{code}");
+            assert_eq!(status.failure(), LATER);
         }
     }
 
