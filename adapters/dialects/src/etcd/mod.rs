@@ -58,6 +58,7 @@ mod inspect;
 mod layout;
 pub mod leader;
 mod operation;
+pub mod settings;
 mod status;
 mod trouble;
 
