@@ -42,7 +42,11 @@ impl<'n> BlobName<'n> {
 
     fn with(role: &'static str, name: &'n [u8]) -> Self {
         // It counts as .NET does.
-        let fits = |name: &str| name.encode_utf16().count() <= LONGEST.saturating_sub(role.len());
+        let fits = |name: &str| {
+            let separators = role.bytes().chain(name.bytes()).filter(|byte| b"/\\".contains(byte));
+            name.encode_utf16().count() <= LONGEST.saturating_sub(role.len())
+                && separators.count() < MAX_SEGMENTS
+        };
         let plain = str::from_utf8(name).ok().filter(|name| fits(name) && is_taken(name));
         let hashed = || Spelling::Hashed(Sha256::digest(name).into());
         Self { role, name: plain.map_or_else(hashed, Spelling::Plain) }
@@ -51,6 +55,9 @@ impl<'n> BlobName<'n> {
 
 /// The longest name of a blob, in characters.
 const LONGEST: usize = 1_024;
+
+/// The most path segments that a blob name may have.
+const MAX_SEGMENTS: usize = 254;
 
 fn is_taken(name: &str) -> bool {
     !name.chars().any(char::is_control)
@@ -65,6 +72,9 @@ impl fmt::Display for BlobName<'_> {
         match self.name {
             Spelling::Plain(name) => name.bytes().try_for_each(|byte| match byte {
                 b'-' | b'_' | b'.' => write!(f, "{}", char::from(byte)),
+                // The service stores `\` as `/`. Hashing the name instead would move the lock away
+                // from the blob that existing clients lease.
+                b'\\' => f.write_str("%2F"),
                 _ if byte.is_ascii_alphanumeric() => write!(f, "{}", char::from(byte)),
                 _ => write!(f, "%{byte:02X}"),
             }),
@@ -91,6 +101,23 @@ mod tests {
             ("%2e%2e", "%252e%252e"),
         ] {
             assert_eq!(BlobName::of(name.as_bytes()).to_string(), path);
+        }
+    }
+
+    #[test]
+    fn backslash_is_a_slash_as_on_the_service() {
+        assert_eq!(BlobName::of(b"a\\b").to_string(), "a%2Fb");
+        assert_eq!(BlobName::of_fence(b"a\\b").to_string(), "~fence/a%2Fb");
+    }
+
+    #[test]
+    fn name_with_too_many_segments_is_hashed() {
+        for separator in ["/", "\\"] {
+            let name = |segments| vec!["a"; segments].join(separator).into_bytes();
+            assert!(BlobName::of(&name(254)).to_string().starts_with("a%2F"));
+            assert!(BlobName::of(&name(255)).to_string().starts_with('~'));
+            assert!(BlobName::of_leader(&name(253)).to_string().starts_with("~leader/a%2F"));
+            assert!(BlobName::of_leader(&name(254)).to_string().starts_with("~leader/~"));
         }
     }
 
