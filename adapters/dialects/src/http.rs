@@ -2,11 +2,13 @@
 
 /// The value of a header, of a head that has one a line: `name: value`.
 pub(crate) fn header<'v>(headers: &'v str, name: &str) -> Option<&'v str> {
-    // By sets of letters: a search for a single one can panic for all that the compiler knows.
-    let lines = headers.split(['\r', '\n']);
-    let headers = lines.filter_map(|line| line.split_once([':']));
-    let mut named = headers.filter(|(one, _)| one.eq_ignore_ascii_case(name));
-    named.next().map(|(_, value)| value.trim())
+    fields(headers).find(|(one, _)| one.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+}
+
+/// Returns the name and the untrimmed value of each header.
+pub(crate) fn fields(headers: &str) -> impl Iterator<Item = (&str, &str)> {
+    // The compiler cannot prove that a search for a single `char` never panics.
+    headers.split(['\r', '\n']).filter_map(|line| line.split_once([':']))
 }
 
 /// An `ETag`: what a version of something is called. It says nothing of which is newer.

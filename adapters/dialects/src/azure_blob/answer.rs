@@ -26,6 +26,14 @@ impl<'v> Answer<'v> {
         http::header(self.headers, name)
     }
 
+    /// Returns whether any metadata item is visible.
+    pub(super) fn has_metadata(&self) -> bool {
+        const PREFIX: &[u8] = b"x-ms-meta-";
+        let mut starts =
+            http::fields(self.headers).filter_map(|(name, _)| name.as_bytes().get(..PREFIX.len()));
+        starts.any(|start| start.eq_ignore_ascii_case(PREFIX))
+    }
+
     /// The service's own name for what went wrong.
     pub(super) fn code(&self) -> &'v str {
         self.header("x-ms-error-code").unwrap_or_default()

@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Answer, Operation, Trouble};
+use super::{Answer, Operation, Trouble, operation::LOCK_CONTENT_TYPE};
 use crate::http::Version;
 
 /// The shortest term that the service grants, and what it makes of a shorter one.
@@ -60,10 +60,17 @@ pub struct Conversation {
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    Acquiring { created: bool },
+    Acquiring {
+        created: bool,
+    },
     Creating,
     Looking,
-    Counting(Token),
+    Counting {
+        token: Token,
+        verify: bool,
+    },
+    /// Reading back the first token, to prove that the counter is visible to this client.
+    Verifying(Token),
     GivingBack,
     Renewing,
     Releasing,
@@ -94,10 +101,19 @@ impl Conversation {
                 self.acquire(Stage::Acquiring { created: true })
             }
             // Whoever may write has the lease, and perhaps may not look.
-            (Stage::Looking, 200 | 403, _) => self.count(answer).unwrap_or_else(|| {
-                self.send(Stage::GivingBack, Operation::Release { nonce: self.nonce })
-            }),
-            (Stage::Counting(token), 200, _) => self.granted(token),
+            (Stage::Looking, 200 | 403, _) => {
+                self.count(answer).unwrap_or_else(|| self.give_back())
+            }
+            (Stage::Counting { token, verify: false }, 200, _) => self.granted(token),
+            (Stage::Counting { token, verify: true }, 200, _) => {
+                self.send(Stage::Verifying(token), Operation::Look)
+            }
+            (Stage::Verifying(token), 200, _) => match answer.header("x-ms-meta-tenure1") {
+                Some(last) if last_grant(last) == Some((self.nonce, token)) => self.granted(token),
+                // The lease has expired and has a new holder.
+                Some(_) => Step::Done(Ok(Reply::Busy { retry_after: None, holder: None })),
+                None => self.give_back(),
+            },
             (Stage::GivingBack, 200 | 404 | 409 | 412, _) => {
                 self.changed = false;
                 Step::Done(Err(Trouble::NoToken))
@@ -123,19 +139,26 @@ impl Conversation {
     /// Counts up from what the blob shows, unless this attempt has done so already (S14). `None` if it shows no
     /// token.
     fn count(&mut self, seen: Answer<'_>) -> Option<Step> {
-        let last = match seen.header("x-ms-meta-tenure1").map(last_grant) {
+        let (last, verify) = match seen.header("x-ms-meta-tenure1").map(last_grant) {
             Some(last) => match last? {
                 (nonce, token) if nonce == self.nonce => return Some(self.granted(token)),
-                (_, token) => token.get(),
+                (_, token) => (token.get(), false),
             },
-            None if seen.header("content-length") == Some("0") => 0,
-            // Whoever writes a blob replaces its metadata, and this one was written.
+            // Writing a blob replaces its metadata, so a blob with content has lost its counter.
+            None if seen.header("content-length") != Some("0") => return None,
+            // The first token replaces this marker.
+            None if seen.header("x-ms-meta-tenure0").is_some() => (0, false),
+            None if is_unmarked_and_unused(seen) => (0, true),
             None => return None,
         };
         let version = Version::read(seen.header("etag")?)?;
         let token = Token::new(last.saturating_add(1))?;
         let count = Operation::Count { nonce: self.nonce, token, version };
-        Some(self.send(Stage::Counting(token), count))
+        Some(self.send(Stage::Counting { token, verify }, count))
+    }
+
+    const fn give_back(&mut self) -> Step {
+        self.send(Stage::GivingBack, Operation::Release { nonce: self.nonce })
     }
 
     /// The term counts from the first request, which was the one that started it.
@@ -148,6 +171,18 @@ impl Conversation {
         self.stage = stage;
         Step::Send(operation)
     }
+}
+
+/// Returns whether an empty blob without a visible counter really has none.
+///
+/// A CORS rule can hide the counter, and writing the first token would then overwrite it. Older
+/// clients and other programs create blobs without the `tenure0` marker. Such a blob counts as
+/// unused if other metadata is visible, or if it has not been modified since it was created.
+fn is_unmarked_and_unused(seen: Answer<'_>) -> bool {
+    // Browsers always show `last-modified`, but other drivers need not pass it on.
+    let unmodified = |created| seen.header("last-modified").is_none_or(|last| last == created);
+    seen.header("content-type") != Some(LOCK_CONTENT_TYPE)
+        && (seen.has_metadata() || seen.header("x-ms-creation-time").is_some_and(unmodified))
 }
 
 /// What the service makes of a term.
@@ -207,7 +242,7 @@ mod tests {
     #[test]
     fn the_first_attempt_makes_the_blob() {
         let missing = "404\nx-ms-error-code: BlobNotFound";
-        let made = "200\netag: \"1\"\ncontent-length: 0";
+        let made = "200\netag: \"1\"\ncontent-length: 0\nx-ms-meta-tenure0: new";
         let answers = [missing, "201", "201", made, "200"];
         let (sent, outcome) = converse(ACQUIRE, &answers);
         assert_eq!(sent, "PUT comp=lease|PUT |PUT comp=lease|HEAD |PUT comp=metadata|");
@@ -219,6 +254,38 @@ mod tests {
         for written in ["200\netag: \"1\"\ncontent-length: 3", "200\netag: \"1\""] {
             let (sent, outcome) = converse(ACQUIRE, &["201", written, "200"]);
             assert_eq!((&*sent, outcome), ("PUT comp=lease|HEAD |PUT comp=lease|", NEVER));
+        }
+    }
+
+    const EMPTY: &str = "200\netag: \"1\"\ncontent-length: 0\n";
+
+    #[test]
+    fn counter_that_may_be_hidden_is_not_overwritten() {
+        for visible in [
+            "",
+            "last-modified: Mon",
+            "x-ms-creation-time: Mon\nlast-modified: Tue",
+            "x-ms-creation-time: Mon\nlast-modified: Mon\ncontent-type: application/x-tenure-lock",
+        ] {
+            let (sent, outcome) = converse(ACQUIRE, &["201", &[EMPTY, visible].concat(), "200"]);
+            assert_eq!((&*sent, outcome), ("PUT comp=lease|HEAD |PUT comp=lease|", NEVER));
+        }
+    }
+
+    #[test]
+    fn first_token_of_an_unmarked_blob_is_granted_only_if_it_reads_back() {
+        let ours = "200\nx-ms-meta-tenure1: abababababababababababababababab:1";
+        let theirs = "200\nx-ms-meta-tenure1: 00000000000000000000000000000000:2";
+        let busy = Ok(Reply::Busy { retry_after: None, holder: None });
+        for visible in [
+            "x-ms-creation-time: Mon\nlast-modified: Mon",
+            "x-ms-creation-time: Mon",
+            "x-ms-creation-time: Mon\nlast-modified: Tue\nX-Ms-Meta-Owner: other",
+        ] {
+            let seen = &*[EMPTY, visible].concat();
+            assert_eq!(converse(ACQUIRE, &["201", seen, "200", ours]).1, granted(1));
+            assert_eq!(converse(ACQUIRE, &["201", seen, "200", theirs]).1, busy);
+            assert_eq!(converse(ACQUIRE, &["201", seen, "200", seen, "200"]).1, NEVER);
         }
     }
 
@@ -242,11 +309,12 @@ mod tests {
     #[test]
     fn every_answer_has_its_meaning() {
         let busy = Ok(Reply::Busy { retry_after: None, holder: None });
-        let seen = "200\netag: \"1\"\ncontent-length: 0";
+        let seen = "200\netag: \"1\"\ncontent-length: 0\nx-ms-meta-tenure0: new";
         for (request, answers, outcome) in [
             (ACQUIRE, &["409\nx-ms-error-code: LeaseAlreadyPresent"][..], busy),
             (ACQUIRE, &["404\nx-ms-error-code: ContainerNotFound"], NEVER),
             (ACQUIRE, &["403"], NEVER),
+            (ACQUIRE, &["400\nx-ms-error-code: InvalidUri"], NEVER),
             (ACQUIRE, &["503"], Err(Failure::Unknown)),
             (ACQUIRE, &["429\nretry-after: 2"], LATER),
             (RENEW, &["429\nretry-after: 2"], LATER),

@@ -35,7 +35,8 @@ impl Sight {
                 let last = answer.header("x-ms-meta-tenure1").and_then(last_grant);
                 Ok(Self::Held { last })
             }
-            (200, _) => Ok(Self::Free),
+            (200, Some("unlocked")) => Ok(Self::Free),
+            (200, _) => Err(Trouble::HiddenHeaders),
             (404, _) if answer.code() != "ContainerNotFound" => Ok(Self::Free),
             _ => Err(Trouble::of(answer)),
         }
@@ -57,6 +58,7 @@ mod tests {
             ("200\nx-ms-lease-status: unlocked", Ok(Sight::Free)),
             ("404\nx-ms-error-code: BlobNotFound", Ok(Sight::Free)),
             ("404\nx-ms-error-code: ContainerNotFound", Err(Trouble::NoContainer)),
+            ("200\netag: 7", Err(Trouble::HiddenHeaders)),
             ("403", Err(Trouble::Denied)),
             ("503", Err(Trouble::Answered(503))),
         ] {

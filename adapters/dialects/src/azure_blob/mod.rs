@@ -44,6 +44,7 @@ pub mod leader;
 pub mod mark;
 mod name;
 mod operation;
+pub mod settings;
 mod trouble;
 
 pub use crate::http::Version;

@@ -7,6 +7,9 @@ use crate::http::Version;
 /// The version of the service's interface that all of this is written for.
 pub const VERSION: &str = "2021-12-02";
 
+/// The content type of a lock blob that was created with metadata. CORS never hides it.
+pub(super) const LOCK_CONTENT_TYPE: &str = "application/x-tenure-lock";
+
 /// One request to a blob. Only [`Write`](Self::Write) and [`Show`](Self::Show) have a body.
 ///
 /// It displays itself as a line with the method and the query, and then one header a line.
@@ -132,7 +135,11 @@ impl fmt::Display for Headers<'_> {
                 writeln!(f, "x-ms-lease-action: acquire\nx-ms-lease-duration: {seconds}")?;
                 writeln!(f, "x-ms-proposed-lease-id: {}", LeaseId(*nonce))?;
             }
-            Operation::Create => f.write_str("x-ms-blob-type: BlockBlob\nif-none-match: *\n")?,
+            // Not `tenure1` with a token of 0: clients of the first release would refuse that.
+            Operation::Create => {
+                f.write_str("x-ms-blob-type: BlockBlob\nif-none-match: *\n")?;
+                writeln!(f, "x-ms-blob-content-type: {LOCK_CONTENT_TYPE}\nx-ms-meta-tenure0: new")?;
+            }
             Operation::Look | Operation::Read => {}
             Operation::LookUnder { nonce } => writeln!(f, "x-ms-lease-id: {}", LeaseId(*nonce))?,
             Operation::Show { leader: Leader { nonce, token, edition }, version } => {

@@ -26,6 +26,10 @@ pub enum Trouble {
     },
     /// The service, or what is between, answered with this status.
     Answered(u16),
+    /// The service rejects the name of the container or blob.
+    InvalidName,
+    /// The response lacks a header that the service always sends. A CORS rule may hide it.
+    HiddenHeaders,
 }
 
 impl Trouble {
@@ -35,6 +39,7 @@ impl Trouble {
         match (answer.status, answer.code()) {
             (401 | 403, _) => Self::Denied,
             (404, "ContainerNotFound") => Self::NoContainer,
+            (400, "InvalidUri" | "InvalidResourceName" | "OutOfRangeInput") => Self::InvalidName,
             (429, _) => {
                 let seconds = answer.header("retry-after").and_then(|text| text.parse().ok());
                 Self::Throttled { retry_after: seconds.map(Duration::from_secs) }
@@ -53,6 +58,8 @@ impl Trouble {
             | Self::Denied
             | Self::NoContainer
             | Self::NoToken
+            | Self::InvalidName
+            | Self::HiddenHeaders
             | Self::NoSequenceNumber => Failure::Refused { permanent: true, retry_after: None },
         }
     }
@@ -65,9 +72,12 @@ impl fmt::Display for Trouble {
             Self::Denied => "the storage account does not let us in: it takes read, write and create",
             Self::NoContainer => "there is no such container: create it, as `tenure store init` does",
             Self::NoToken => {
-                "the blob's metadata item tenure1 cannot be read: let us read it, or set it to 32 zeros, \
-                 a colon and the highest token ever given"
+                "cannot read the token counter, the blob's metadata item tenure1: allow reads and, \
+                 for browsers, expose x-ms-* and etag in the CORS rule; if the item was lost, set \
+                 it to 32 zeros, a colon and the highest token ever issued"
             }
+            Self::InvalidName => "the storage account rejects the name of the container or blob",
+            Self::HiddenHeaders => "response headers are hidden: expose x-ms-* in the CORS rule",
             Self::NoSequenceNumber => {
                 "no page blob shows its sequence number: create it, not under a lock's name, and let a \
                  browser read x-ms- headers"
