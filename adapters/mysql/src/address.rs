@@ -1,48 +1,71 @@
-use std::{fmt, fs, path::PathBuf, time::Duration};
+use std::{env, fmt, path::PathBuf, time::Duration};
 
 use mysql_async::{ClientIdentity, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
 use rustls::crypto::{CryptoProvider, ring};
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError};
+
+const PORT: u16 = 3306;
 
 /// Where the server is and who we are there. Shows no secret.
 #[derive(Clone)]
-pub(crate) struct Address(Opts);
+pub(crate) struct Address(Opts, Scheme);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scheme {
+    Lease,
+    GetLock,
+}
 
 impl Address {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let rest = ["mysql://", "mariadb://", "mysql+getlock://", "mariadb+getlock://"]
-            .iter()
-            .find_map(|scheme| url.strip_prefix(scheme))
-            .ok_or_else(malformed)?;
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        // Of a password that is not escaped, a part would be taken for the host, and shown.
-        if place.split_once('/').is_some_and(|(_, database)| database.contains('@')) {
-            return Err(malformed());
+        Self::parse_with(url, env::var("MYSQL_TCP_PORT").ok().as_deref())
+    }
+
+    fn parse_with(url: &str, env_port: Option<&str>) -> Result<Self, ConnectError> {
+        let mut url = StoreUrl::parse(url).map_err(invalid)?;
+        let scheme = match url.scheme() {
+            "mysql" | "mariadb" => Scheme::Lease,
+            "mysql+getlock" | "mariadb+getlock" => Scheme::GetLock,
+            _ => return Err(invalid(UrlError::Scheme)),
+        };
+        let mode = url.options().take("ssl-mode");
+        let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
+        let socket = url.options().take("socket");
+        url.options().refuse_rest("ssl-mode, ssl-ca, ssl-cert, ssl-key and socket")?;
+        let host = match url.hosts() {
+            [host] if !host.name().is_empty() => host,
+            _ => return Err(invalid("it must name exactly one host")),
+        };
+        let other_port = env_port.is_some_and(|port| !["", "3306"].contains(&port));
+        if other_port && host.port().is_none() && socket.is_none() {
+            return Err(ConnectError::Invalid(
+                "MYSQL_TCP_PORT is set, but Tenure does not read it: write the port in the URL"
+                    .into(),
+            ));
         }
-        let mut parameters = Parameters::default();
-        query
-            .split('&')
-            .filter(|pair| !pair.is_empty())
-            .try_for_each(|pair| parameters.take(pair))?;
-        let opts = Opts::from_url(&format!("mysql://{place}")).map_err(|_| malformed())?;
-        if opts.db_name().is_none() {
-            return Err(malformed());
+        let tls = tls(mode.as_deref(), &files)?;
+        if tls.is_some() && socket.is_some() {
+            return Err(ConnectError::Invalid(
+                "the URL option `socket` cannot be combined with TLS: remove it or the ssl- options"
+                    .into(),
+            ));
         }
-        let tls = parameters.tls()?;
         if tls.is_some() && CryptoProvider::get_default().is_none() {
             // The client library would panic if this process has several and has chosen none.
             let _ = ring::default_provider().install_default();
         }
-        // The client library would look up an IPv6 address together with its brackets.
-        let host = opts.ip_or_hostname().trim_matches(['[', ']']).to_owned();
-        let opts = OptsBuilder::from_opts(opts)
-            .ip_or_hostname(host)
+        let opts = OptsBuilder::default()
+            .ip_or_hostname(host.name())
+            .tcp_port(host.port().unwrap_or(PORT))
+            .user(url.user())
+            .pass(url.password().map(Secret::expose).filter(|password| !password.is_empty()))
+            .db_name(Some(database(url.raw_path())?))
             .ssl_opts(tls)
-            .socket(parameters.socket)
+            .socket(socket)
             // What goes through a proxy or over TLS shall go on so.
             .prefer_socket(false)
             // We then hear of a server that is gone.
@@ -51,93 +74,67 @@ impl Address {
             .max_allowed_packet(Some(1 << 20))
             .wait_timeout(Some(0))
             .connect_attribute("program_name", concat!("tenure/", env!("CARGO_PKG_VERSION")));
-        Ok(Self(opts.into()))
+        Ok(Self(opts.into(), scheme))
     }
 
     pub(crate) fn opts(&self) -> Opts {
         self.0.clone()
     }
-}
 
-/// What the address says besides the place, in the words of the `mysql` client.
-#[derive(Default)]
-struct Parameters {
-    mode: Option<String>,
-    root: Option<String>,
-    certificate: Option<String>,
-    key: Option<String>,
-    socket: Option<String>,
-}
-
-impl Parameters {
-    fn take(&mut self, pair: &str) -> Result<(), ConnectError> {
-        let (name, value) = pair.split_once('=').ok_or_else(malformed)?;
-        let place = match name {
-            "ssl-mode" => &mut self.mode,
-            "ssl-ca" => &mut self.root,
-            "ssl-cert" => &mut self.certificate,
-            "ssl-key" => &mut self.key,
-            "socket" => &mut self.socket,
-            _ => {
-                return Err(ConnectError::Invalid(
-                    "the parameters of this address are ssl-mode, ssl-ca, ssl-cert, ssl-key and socket"
-                        .into(),
-                ));
-            }
-        };
-        let value = percent_decode_str(value).decode_utf8().map_err(|_| malformed())?;
-        *place = Some(value.into_owned());
-        Ok(())
+    pub(crate) fn database(&self) -> &str {
+        self.0.db_name().unwrap_or_default()
     }
 
-    fn tls(&self) -> Result<Option<SslOpts>, ConnectError> {
-        let mode = self.mode.as_deref().map(|mode| mode.to_ascii_lowercase().replace('_', "-"));
-        let verifies = match mode.as_deref() {
-            None | Some("disabled") => return Ok(None),
-            Some("required") => false,
-            Some("verify-identity") => true,
-            Some(_) => {
-                return Err(ConnectError::Invalid(
-                    "ssl-mode is one of disabled, required and verify-identity".into(),
-                ));
-            }
-        };
-        let mut tls = SslOpts::default().with_danger_accept_invalid_certs(!verifies);
-        if let Some(root) = &self.root {
-            tls =
-                tls.with_root_certs(vec![readable(root)?.into()]).with_disable_built_in_roots(true);
+    pub(crate) fn is_get_lock(&self) -> bool {
+        self.1 == Scheme::GetLock
+    }
+}
+
+fn database(raw_path: &str) -> Result<String, ConnectError> {
+    let (path, fragment) = raw_path.split_once('#').unwrap_or((raw_path, ""));
+    let name = path.trim_matches('/');
+    if name.is_empty() {
+        return Err(invalid("the database is missing"));
+    }
+    if name.contains('/') || fragment.contains('=') {
+        return Err(invalid("text follows the database; options start with ?"));
+    }
+    Ok(percent_decode_str(name).decode_utf8_lossy().into_owned())
+}
+
+/// A certificate option turns TLS on, and a CA is always checked. The client library reads the
+/// files again for each connection.
+fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<SslOpts>, ConnectError> {
+    let [ca, cert, key] = files.paths().map(|path| path.map(PathBuf::from));
+    let mode = mode.map(|mode| mode.to_ascii_lowercase().replace('_', "-"));
+    let verifies = match mode.as_deref() {
+        None if files.first_given().is_none() => return Ok(None),
+        Some("disabled") => {
+            return files.refuse_without_tls("remove it or ssl-mode=disabled").map(|()| None);
         }
-        match (&self.certificate, &self.key) {
-            (Some(certificate), Some(key)) => {
-                let identity =
-                    ClientIdentity::new(readable(certificate)?.into(), readable(key)?.into());
-                Ok(Some(tls.with_client_identity(Some(identity))))
-            }
-            (None, None) => Ok(Some(tls)),
-            (Some(_), None) | (None, Some(_)) => Err(ConnectError::Invalid(
-                "a client certificate takes both ssl-cert=FILE and ssl-key=FILE".into(),
-            )),
+        None | Some("required") => ca.is_some(),
+        Some("verify-identity") => true,
+        Some(_) => {
+            return Err(ConnectError::Invalid(
+                "ssl-mode is one of disabled, required and verify-identity".into(),
+            ));
         }
-    }
+    };
+    files.ca()?;
+    files.identity()?;
+    let identity = cert.zip(key).map(|(cert, key)| ClientIdentity::new(cert.into(), key.into()));
+    let tls = SslOpts::default()
+        .with_danger_accept_invalid_certs(!verifies)
+        .with_disable_built_in_roots(ca.is_some())
+        .with_root_certs(ca.into_iter().map(Into::into).collect())
+        .with_client_identity(identity);
+    Ok(Some(tls))
 }
 
-/// The file, which is read again for every connection.
-fn readable(file: &str) -> Result<PathBuf, ConnectError> {
-    match fs::File::open(file) {
-        Ok(_) => Ok(file.into()),
-        Err(error) => Err(ConnectError::Invalid(format!("cannot read {file}: {error}"))),
-    }
-}
-
-fn malformed() -> ConnectError {
-    // Neither the address nor the parser's words: both may hold the password.
-    ConnectError::Invalid(
-        "this is no address of a database of MariaDB or MySQL: write \
-         mysql://user:password@host:3306/database, with ?ssl-mode=verify-identity for TLS, or \
-         mysql+getlock://... for locks of GET_LOCK; in a password, write % as %25, @ as %40, : as %3A \
-         and / as %2F"
-            .into(),
-    )
+fn invalid(cause: impl fmt::Display) -> ConnectError {
+    let expected = "mysql://user:password@host:3306/database, with ?ssl-mode=verify-identity for \
+                    TLS, or mysql+getlock://... for GET_LOCK locks";
+    ConnectError::invalid_url("MySQL", cause, expected)
 }
 
 impl fmt::Display for Address {
@@ -178,6 +175,39 @@ mod tests {
     }
 
     #[test]
+    fn released_spellings_keep_their_meaning() {
+        for (url, password, database) in [
+            ("mysql://u:a@b@h/app", "a@b", "app"),
+            ("mysql://u:a:b@h:1/app/", "a:b", "app"),
+            ("mysql://u:a%zb@h/app#note", "a%zb", "app"),
+            ("mysql://u:a%2541@[::ffff:127.0.0.1]:1/a%2Fb \r\n", "a%41", "a/b"),
+            ("mysql://u:a%23%3F%2F@h/app?ssl-mode=DISABLED&socket=/s", "a#?/", "app"),
+        ] {
+            let address = Address::parse(url).unwrap();
+            assert_eq!((address.0.pass(), address.database()), (Some(password), database));
+        }
+    }
+
+    #[test]
+    fn nothing_that_selects_a_server_or_encryption_is_ignored() {
+        for (rest, env_port, word) in [
+            ("h/d?ssl-mode=disabled&ssl-ca=ca.pem", None, "`ssl-ca`"),
+            ("h/d?ssl-ca=/nowhere.pem", None, "`ssl-ca`"),
+            ("h/d?ssl-key=key.pem", None, "ssl-cert"),
+            ("h/d?ssl-mode=required&socket=/s", None, "`socket`"),
+            ("h/d?sslmode=require", None, "`sslmode`"),
+            ("h/d#ssl-mode=required", None, "options start with ?"),
+            ("h/d/e", None, "follows the database"),
+            ("h/d", Some("3307"), "MYSQL_TCP_PORT"),
+            ("u:a?b@h/d", None, "? as %3F"),
+        ] {
+            let error = Address::parse_with(&format!("mysql://{rest}"), env_port).unwrap_err();
+            assert!(error.to_string().contains(word), "{rest}: {error}");
+        }
+        Address::parse_with("mysql://h:3306/d", Some("3307")).unwrap();
+    }
+
+    #[test]
     fn a_server_proves_who_it_is_only_if_asked_to() {
         let accepts_anybody = |mode: &str| {
             let address = Address::parse(&format!("mysql://h/d?ssl-mode={mode}")).unwrap();
@@ -200,7 +230,8 @@ mod tests {
             "mysql://user:secret@host/",
             "mysql://user:secret@host:secret/d",
             "mysql://user:12/secret@host/d",
-            "mysql://user:secret@host/d?secret=1",
+            "mysql://user:secret@host/d?secret",
+            "mysql://user:secret@host/d?unknown=secret",
             "mysql://user:secret@host/d?ssl-mode=secret",
             "mysql://user:secret@host/d?ssl-mode=required&ssl-cert=secret",
             "mysql://user:secret@host/d?ssl-mode=required&ssl-ca=/nowhere",

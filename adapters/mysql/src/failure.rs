@@ -3,7 +3,7 @@ use std::fmt::Display;
 use mysql_async::{Error, ServerError};
 use tenure_core::Failure;
 use tenure_dialects::{mysql, sql::ErrorCode};
-use tenure_store::StoreError;
+use tenure_store::{ConnectError, StoreError};
 
 use crate::address::Address;
 
@@ -19,6 +19,21 @@ pub(crate) fn not_connected(address: &Address, error: &Error) -> StoreError {
             StoreError::new(failure, format!("{address}: {reply}"))
         }
     }
+}
+
+/// Converts the failure of a reconnect. An unsafe server may be a failover in progress.
+pub(crate) fn not_reconnected(address: &Address, error: ConnectError) -> StoreError {
+    match error {
+        ConnectError::Unreachable(error) => error,
+        error @ (ConnectError::Invalid(_) | ConnectError::Unsafe(_) | _) => {
+            StoreError::refused_for_now(format!("{address}: {error}"))
+        }
+    }
+}
+
+/// A lock state that a later version of the dialect added. It must not be reported as free.
+pub(crate) fn unknown_state() -> StoreError {
+    StoreError::unknown("the lock is in a state that this version of Tenure does not know")
 }
 
 /// The connection ended after the statement had left.

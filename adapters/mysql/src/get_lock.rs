@@ -10,18 +10,19 @@ use tenure_dialects::mysql::{
     leader::Kind,
 };
 use tenure_store::{
-    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName,
-    Profile, Store, StoreError, Tenancy,
+    Call, ConnectError, Executing, Fences, Finding, Guarantees, Inspecting, Inspection, Leaders,
+    LockName, Profile, Store, StoreError,
 };
 use tokio::{spawn, sync::Mutex as AsyncMutex, time::timeout};
 
 use crate::{
     address::Address,
+    counters::{Counters, quoted},
+    failure::{not_reconnected, unknown_state},
     holder::Holder,
     lease::within_patience,
     link::{Link, locked},
-    self_check::self_check,
-    session::{PATIENCE, opened_within},
+    session::{PATIENCE, Session, opened_within},
 };
 
 /// Locks of `GET_LOCK`, with tokens. Cheap to clone.
@@ -35,6 +36,7 @@ pub struct MySqlGetLockStore(Arc<Shared>);
 struct Shared {
     address: Address,
     guarantees: Guarantees,
+    scope: String,
     /// The last one; it may be over.
     holder: Arc<Mutex<Arc<Holder>>>,
     /// Only one is opened at a time.
@@ -61,12 +63,40 @@ impl MySqlGetLockStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let guarantees = self_check(&address, Tenancy::Session).await?;
-        let holder = Holder::open(&address).await.map_err(ConnectError::Unreachable)?;
+        let (holder, (guarantees, scope)) = {
+            let (session, ended) = Holder::connect(&address).await?;
+            let described =
+                describe(&address, &session).await.map_err(ConnectError::Unreachable)?;
+            (Holder::start(&address, session, ended), described)
+        };
         let (holder, opening) = (Arc::new(Mutex::new(Arc::new(holder))), Arc::default());
         let link = Link::new(address.clone(), Kind::GetLock, &[]);
-        Ok(Self(Arc::new(Shared { address, guarantees, holder, opening, link })))
+        Ok(Self(Arc::new(Shared { address, guarantees, scope, holder, opening, link })))
     }
+}
+
+/// Returns the guarantees and the scope, both with the other counters on the server.
+async fn describe(
+    address: &Address,
+    mut session: &Session,
+) -> Result<(Guarantees, String), StoreError> {
+    let mut guarantees = session.guarantees.clone();
+    let counters = Counters::list(address, &mut session).await?;
+    if let Some(other) = counters.find(address, &mut session, None).await? {
+        guarantees.findings.push(Finding::new(format!(
+            "database {other} also counts GET_LOCK tokens, and GET_LOCK names are server-wide: a \
+             name that was used there is refused here; give all clients the same database"
+        )));
+    }
+    let database = quoted(address.database());
+    let mut scope = format!("all databases on {address}, with tokens in database {database}");
+    if let Some(other) = counters.others.first() {
+        scope += &format!(
+            "; never use the same lock name with another database, such as {}",
+            quoted(other)
+        );
+    }
+    Ok((guarantees, scope))
 }
 
 impl Shared {
@@ -110,7 +140,12 @@ impl Shared {
         // Whoever asks may have less patience than it takes. The next finds it open.
         let (address, last) = (self.address.clone(), Arc::clone(&self.holder));
         let opened = spawn(async move {
-            let opened = Holder::open(&address);
+            let opened = async {
+                let connected = Holder::connect(&address).await;
+                let (session, ended) =
+                    connected.map_err(|error| not_reconnected(&address, error))?;
+                Ok(Holder::start(&address, session, ended))
+            };
             let holder = Arc::new(opened_within(&address, None, opened).await?);
             *locked(&last) = Arc::clone(&holder);
             drop(opening);
@@ -126,7 +161,8 @@ impl Shared {
                 remaining: None,
                 holder: Some(format!("connection {connection}; see SHOW PROCESSLIST")),
             }),
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 }
@@ -138,6 +174,10 @@ impl Store for MySqlGetLockStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

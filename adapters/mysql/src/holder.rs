@@ -1,5 +1,5 @@
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     time::Duration,
 };
 
@@ -8,7 +8,8 @@ use tenure_dialects::mysql::{
     UserLock,
     get_lock::{self, Locked},
 };
-use tenure_store::{Call, LockName, Notices, StoreError};
+use tenure_dialects::sql::Key;
+use tenure_store::{Call, ConnectError, LockName, Notices, StoreError, Tenancy};
 use tokio::{
     sync::{mpsc, oneshot},
     task::AbortHandle,
@@ -17,6 +18,8 @@ use tokio::{
 
 use crate::{
     address::Address,
+    converse::Channel as _,
+    counters::Counters,
     session::{PATIENCE, Session},
 };
 
@@ -39,15 +42,24 @@ struct Order {
 }
 
 impl Holder {
-    /// # Errors
-    ///
-    /// No connection could be had.
-    pub(crate) async fn open(address: &Address) -> Result<Self, StoreError> {
+    /// Opens and checks a connection for locks. The receiver completes when the connection ends.
+    pub(crate) async fn connect(
+        address: &Address,
+    ) -> Result<(Session, oneshot::Receiver<()>), ConnectError> {
         let (end, ended) = oneshot::channel();
-        let session = Session::open(address, &get_lock::STATEMENTS, || drop(end)).await?;
+        let statements = &get_lock::PINNED_STATEMENTS;
+        let session = Session::open(address, Tenancy::Session, statements, || drop(end)).await?;
+        // The markers only help other clients, so a server that refuses them is still usable.
+        let announced = (&session).query(get_lock::ANNOUNCE.into(), Vec::new()).await;
+        announced.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))?;
+        Ok((session, ended))
+    }
+
+    /// Starts to serve requests on a connection from [`connect`](Self::connect).
+    pub(crate) fn start(address: &Address, session: Session, ended: oneshot::Receiver<()>) -> Self {
         let (orders, arrivals) = mpsc::unbounded_channel();
         let carrier = tokio::spawn(carry(session, arrivals, ended)).abort_handle();
-        Ok(Self { address: address.clone(), orders, carrier })
+        Self { address: address.clone(), orders, carrier }
     }
 
     pub(crate) async fn execute(&self, call: &Call<'_>) -> Result<Reply, StoreError> {
@@ -138,7 +150,14 @@ impl Line {
 
 /// What the connection has. Whoever has something in it hears of its end.
 #[derive(Default)]
-struct Holdings(HashMap<UserLock, Holding>);
+struct Holdings {
+    held: HashMap<UserLock, Holding>,
+    /// Locks that were found to have no counter in another database.
+    checked: HashSet<UserLock>,
+}
+
+/// How many checked locks a connection remembers.
+const CHECKED_MAX: usize = 4096;
 
 struct Holding {
     nonce: Nonce,
@@ -200,17 +219,53 @@ impl Holdings {
         if let Some(reply) = self.known(lock, nonce) {
             return Ok(reply);
         }
-        let locked = session.converse(get_lock::acquire(lock)).await?;
+        if let Some(busy) = session.converse(get_lock::try_lock(lock, session.id)).await? {
+            return Ok(busy.reply(nonce));
+        }
+        if let Err(error) = self.check_counters(session, lock).await {
+            if session.converse(get_lock::release(UserLock::of(lock))).await.is_err() {
+                session.close();
+            }
+            return Err(error);
+        }
+        let locked = session.converse(get_lock::count(lock, session.id)).await?;
         if let Locked::Granted { token, connection, .. } = locked {
             let holding = Holding { nonce, token, connection, notices: notices.clone() };
-            self.0.insert(UserLock::of(lock), holding);
+            self.held.insert(UserLock::of(lock), holding);
         }
         Ok(locked.reply(nonce))
     }
 
+    /// Refuses a lock that another database has counted. The connection holds the lock meanwhile,
+    /// so no other client can start a counter for it.
+    async fn check_counters(
+        &mut self,
+        mut session: &Session,
+        lock: &[u8],
+    ) -> Result<(), StoreError> {
+        if self.checked.contains(&UserLock::of(lock)) {
+            return Ok(());
+        }
+        let address = &session.address;
+        let counters = Counters::list(address, &mut session).await?;
+        if let Some(other) = counters.find(address, &mut session, Some(Key::of(lock))).await? {
+            return Err(StoreError::refused(format!(
+                "{address}: this lock has a token counter in database {other}, and GET_LOCK names \
+                 are server-wide, so a second counter would make its tokens go back: give all \
+                 clients of the lock the same database (keep only the tenure_v1_counter row with \
+                 the highest token), or use another lock name or the lease table (mysql://)"
+            )));
+        }
+        if self.checked.len() >= CHECKED_MAX {
+            self.checked.clear();
+        }
+        self.checked.insert(UserLock::of(lock));
+        Ok(())
+    }
+
     /// What an acquire is answered without asking the server, which would give the lock again.
     fn known(&self, lock: &[u8], nonce: Nonce) -> Option<Reply> {
-        let Holding { nonce: holder, token, .. } = self.0.get(&UserLock::of(lock))?;
+        let Holding { nonce: holder, token, .. } = self.held.get(&UserLock::of(lock))?;
         Some(if *holder == nonce {
             Reply::Granted { nonce, token: *token, promise: Promise::Session }
         } else {
@@ -229,7 +284,7 @@ impl Holdings {
         let Some(connection) = self.connection(lock, nonce) else { return Ok(Reply::Gone) };
         let probed = session.converse(get_lock::probe(lock, connection, term)).await?;
         if probed == Reply::Gone {
-            self.0.remove(&lock);
+            self.held.remove(&lock);
             session.close();
         }
         Ok(probed)
@@ -246,19 +301,19 @@ impl Holdings {
             return Ok(Reply::Gone);
         }
         let released = session.converse(get_lock::release(lock)).await?;
-        self.0.remove(&lock);
+        self.held.remove(&lock);
         Ok(released)
     }
 
     /// The connection that this attempt has the lock in.
     fn connection(&self, lock: UserLock, nonce: Nonce) -> Option<i64> {
-        let holding = self.0.get(&lock).filter(|holding| holding.nonce == nonce)?;
+        let holding = self.held.get(&lock).filter(|holding| holding.nonce == nonce)?;
         Some(holding.connection)
     }
 }
 
 impl Drop for Holdings {
     fn drop(&mut self) {
-        self.0.values().for_each(|holding| holding.notices.session_lost(holding.nonce));
+        self.held.values().for_each(|holding| holding.notices.session_lost(holding.nonce));
     }
 }

@@ -7,11 +7,13 @@ use tenure_dialects::mysql::{
 };
 use tenure_store::{
     Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName,
-    Profile, Store, StoreError, Tenancy,
+    Profile, Store, StoreError,
 };
 use tokio::time::timeout;
 
-use crate::{address::Address, link::Link, self_check::self_check, session::PATIENCE};
+use crate::{
+    address::Address, counters::quoted, failure::unknown_state, link::Link, session::PATIENCE,
+};
 
 /// Leases in a table of a database of MariaDB or MySQL. Cheap to clone; all clones share up to four
 /// connections.
@@ -21,6 +23,7 @@ pub struct MySqlStore(Arc<Shared>);
 struct Shared {
     link: Link,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl MySqlStore {
@@ -44,10 +47,10 @@ impl MySqlStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let guarantees = self_check(&address, Tenancy::Term).await?;
+        let scope = format!("database {} on {address}", quoted(address.database()));
         let link = Link::new(address, Kind::Lease, &lease::STATEMENTS);
-        link.session(None).await.map_err(ConnectError::Unreachable)?;
-        Ok(Self(Arc::new(Shared { link, guarantees })))
+        let guarantees = link.connect().await?;
+        Ok(Self(Arc::new(Shared { link, guarantees, scope })))
     }
 }
 
@@ -75,7 +78,8 @@ impl Shared {
                 remaining: Some(remaining),
                 holder: None,
             }),
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 }
@@ -87,6 +91,10 @@ impl Store for MySqlStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -108,7 +116,7 @@ impl Store for MySqlStore {
 
 impl fmt::Debug for MySqlStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { link, guarantees } = &*self.0;
+        let Shared { link, guarantees, .. } = &*self.0;
         f.debug_struct("MySqlStore")
             .field("link", link)
             .field("guarantees", guarantees)

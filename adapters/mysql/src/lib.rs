@@ -2,6 +2,7 @@
 
 mod address;
 mod converse;
+mod counters;
 mod failure;
 pub mod fence;
 mod get_lock;

@@ -13,8 +13,8 @@ use tenure_dialects::{
     sql::{Conversation, Step},
 };
 use tenure_store::{
-    Admitting, FenceError, Fences, Leaders, LockName, Looking, Proclaiming, Shown, StoreError,
-    Unanswered, until_committed,
+    Admitting, ConnectError, FenceError, Fences, Guarantees, Leaders, LockName, Looking,
+    Proclaiming, Shown, StoreError, Tenancy, Unanswered, until_committed,
 };
 use tokio::{
     spawn,
@@ -24,6 +24,7 @@ use tokio::{
 
 use crate::{
     address::Address,
+    failure::not_reconnected,
     session::{PATIENCE, Session, opened_within},
 };
 
@@ -52,6 +53,14 @@ impl Link {
     pub(crate) fn new(address: Address, kind: Kind, statements: &'static [&'static str]) -> Self {
         let (opening, sessions) = (Arc::default(), Arc::default());
         Self { address, kind, statements, opening, sessions }
+    }
+
+    /// Opens the first connection, and returns the guarantees of its server.
+    pub(crate) async fn connect(&self) -> Result<Guarantees, ConnectError> {
+        let session = Session::open(&self.address, Tenancy::Term, self.statements, || {}).await?;
+        let guarantees = session.guarantees.clone();
+        self.sessions().push(Arc::new(session));
+        Ok(guarantees)
     }
 
     /// Has a whole conversation.
@@ -88,10 +97,7 @@ impl Link {
     /// # Errors
     ///
     /// Whatever was to be sent in it has not been sent.
-    pub(crate) async fn session(
-        &self,
-        time_left: Option<Duration>,
-    ) -> Result<Arc<Session>, StoreError> {
+    async fn session(&self, time_left: Option<Duration>) -> Result<Arc<Session>, StoreError> {
         if let Some(session) = self.with_room() {
             return Ok(session);
         }
@@ -109,7 +115,10 @@ impl Link {
         let (address, statements) = (self.address.clone(), self.statements);
         let sessions = Arc::clone(&self.sessions);
         let opened = spawn(async move {
-            let opened = Session::open(&address, statements, || {});
+            let opened = async {
+                let opened = Session::open(&address, Tenancy::Term, statements, || {}).await;
+                opened.map_err(|error| not_reconnected(&address, error))
+            };
             let session = Arc::new(opened_within(&address, None, opened).await?);
             locked(&sessions).push(Arc::clone(&session));
             drop(opening);

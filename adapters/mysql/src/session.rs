@@ -1,4 +1,5 @@
 use std::{
+    borrow::Cow,
     fmt, io,
     net::IpAddr,
     sync::{
@@ -12,9 +13,9 @@ use mysql_async::{Conn, Error, Opts, OptsBuilder, Value, prelude::Queryable as _
 use tenure_core::Failure;
 use tenure_dialects::{
     mysql,
-    sql::{Conversation, ErrorCode, Statement, Step},
+    sql::{Conversation, ErrorCode, Step},
 };
-use tenure_store::StoreError;
+use tenure_store::{ConnectError, Guarantees, StoreError, Tenancy};
 use tokio::{
     net::lookup_host,
     sync::{mpsc, oneshot},
@@ -24,8 +25,9 @@ use tokio::{
 
 use crate::{
     address::Address,
-    converse::{Channel, Said, converse, values},
+    converse::{Channel, Said, converse},
     failure::{cut_off, not_connected},
+    self_check::{assess, gather},
 };
 
 /// How long a request takes at most whose machine sets no limit.
@@ -49,7 +51,10 @@ const TURN: Duration = Duration::from_secs(1);
 /// executed to the end whether the answer is still waited for or not. Dropped, it is closed at once,
 /// whatever is under way.
 pub(crate) struct Session {
-    address: Address,
+    /// The connection ID from the handshake.
+    pub(crate) id: u32,
+    pub(crate) guarantees: Guarantees,
+    pub(crate) address: Address,
     orders: mpsc::UnboundedSender<Order>,
     state: Arc<State>,
     carrier: AbortHandle,
@@ -63,24 +68,29 @@ struct State {
 }
 
 struct Order {
-    text: &'static str,
+    text: Cow<'static, str>,
     values: Vec<Value>,
     reply: oneshot::Sender<Result<Said, Error>>,
 }
 
 impl Session {
-    /// A connection with these statements prepared. `ended` is called when it ends by itself.
+    /// Opens a connection, checks the server behind it, and prepares `statements`. `ended` is
+    /// called when the connection ends by itself.
     ///
-    /// # Errors
-    ///
-    /// Whatever was to be sent in it has not been sent.
+    /// Every connection is checked, because a host name may lead to a different server each time.
     pub(crate) async fn open(
         address: &Address,
+        tenancy: Tenancy,
         statements: &[&'static str],
         ended: impl FnOnce() + Send + 'static,
-    ) -> Result<Self, StoreError> {
-        let opening = open(address, statements).await;
-        let connection = opening.map_err(|error| not_connected(address, &error))?;
+    ) -> Result<Self, ConnectError> {
+        let unreachable = |error| ConnectError::Unreachable(not_connected(address, &error));
+        let mut connection = open(address).await.map_err(unreachable)?;
+        let settings = Box::pin(gather(&mut connection)).await.map_err(unreachable)?;
+        let (id, guarantees) = (connection.id(), assess(&settings, tenancy)?);
+        for statement in statements {
+            connection.prep(*statement).await.map_err(unreachable)?;
+        }
         let (orders, arrivals) = mpsc::unbounded_channel();
         let (opened, broken, pending) =
             (Instant::now(), AtomicBool::default(), AtomicUsize::default());
@@ -94,7 +104,7 @@ impl Session {
             }
         })
         .abort_handle();
-        Ok(Self { address: address.clone(), orders, state, carrier })
+        Ok(Self { id, guarantees, address: address.clone(), orders, state, carrier })
     }
 
     /// Has a whole conversation.
@@ -121,9 +131,13 @@ impl Session {
 }
 
 impl Channel for &Session {
-    async fn ask(&mut self, statement: &Statement<'_>) -> Result<Said, StoreError> {
+    async fn query(
+        &mut self,
+        text: Cow<'static, str>,
+        values: Vec<Value>,
+    ) -> Result<Said, StoreError> {
         let (reply, answer) = oneshot::channel();
-        let order = Order { text: statement.text(), values: values(statement), reply };
+        let order = Order { text, values, reply };
         self.state.pending.fetch_add(1, Ordering::Relaxed);
         if self.orders.send(order).is_err() {
             return Err(StoreError::not_sent(format!(
@@ -140,13 +154,10 @@ impl Channel for &Session {
 }
 
 /// The connection itself, for what is no request of a machine.
-pub(crate) async fn open(address: &Address, statements: &[&'static str]) -> Result<Conn, Error> {
+pub(crate) async fn open(address: &Address) -> Result<Conn, Error> {
     // In a box, or every request would be as large as the opening of a connection.
     let mut connection = Box::pin(connect(address.opts())).await?;
     connection.query_drop(mysql::SESSION).await?;
-    for statement in statements {
-        connection.prep(*statement).await?;
-    }
     Ok(connection)
 }
 
@@ -221,7 +232,7 @@ async fn execute(
     if reply.is_closed() {
         return true; // Nobody wants it any more, and it was never sent.
     }
-    let said = Said::hear(connection, text, values).await;
+    let said = Said::hear(connection, &text, values).await;
     if let Ok(Said::Error(code)) = &said
         && READ_ONLY.contains(code)
         && state.opened.elapsed() > NEWS
@@ -230,7 +241,7 @@ async fn execute(
     }
     let goes_on = match &said {
         Ok(Said::Error(code)) => mysql::error(*code).failure() != Failure::Unknown,
-        Ok(Said::Row(_) | Said::Done { .. }) => true,
+        Ok(Said::Rows(_) | Said::Done { .. }) => true,
         Err(_) => false,
     };
     let _ = reply.send(said);

@@ -5,6 +5,16 @@ pub(super) fn read(code: ErrorCode) -> ErrorReply {
     ErrorReply::read(RULES, code)
 }
 
+/// The refusals that `get_lock_pinned.sql` reports by its result.
+pub(super) const NOT_PINNED: ErrorReply = ErrorReply::of(&PINNED[0]);
+pub(super) const OTHER_COUNTER: ErrorReply = ErrorReply::of(&PINNED[1]);
+
+#[rustfmt::skip]
+static PINNED: [Rule; 2] = [
+    rule("", Meaning::Never, "a proxy shares this server connection between clients, which breaks GET_LOCK: connect to the server directly, or use the lease table (mysql://)"),
+    rule("", Meaning::Never, "the holder of this lock counts its tokens in another database, but GET_LOCK names are server-wide: give all clients of the lock the same database, or use another lock name or the lease table (mysql://)"),
+];
+
 /// That an error means "not executed" rests on this: a statement outside of a transaction is one, and
 /// an error undoes it whole (1205 undoes the statement, 1213 the transaction). It does not hold where
 /// the connection itself ends (1053, 1927), since the server may have committed before. See

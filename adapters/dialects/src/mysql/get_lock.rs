@@ -8,7 +8,11 @@ use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, Token};
 
-use super::{UserLock, error_codes::read, last_token};
+use super::{
+    UserLock,
+    error_codes::{NOT_PINNED, OTHER_COUNTER, read},
+    last_token,
+};
 use crate::sql::{
     Answer, Cell, Conversation, ErrorCode, ErrorReply, Key, Statement, Step, Trouble, lease::token,
 };
@@ -38,6 +42,71 @@ pub fn acquire(lock: &[u8]) -> (Acquire<'_>, Step<'_, Locked>) {
         Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
     };
     (Acquire { lock, user_lock, key, stage: Stage::Asked }, step)
+}
+
+/// The statements that [`try_lock`], [`count`], [`probe`] and [`release`] send.
+pub const PINNED_STATEMENTS: [&str; 4] = [PINNED_LOCK, COUNT, PROBE, UNLOCK];
+
+const PINNED_LOCK: &str = include_str!("get_lock_pinned.sql");
+
+/// Takes two marker locks that tell other clients which database holds this connection's token
+/// counter. Send it once, before [`try_lock`]. Reading the markers needs no privilege.
+pub const ANNOUNCE: &str = "\
+DO GET_LOCK(CONCAT('tenure:session:', CONNECTION_ID(), ':', LEFT(SHA2(DATABASE(), 256), 24)), 0),
+    GET_LOCK(CONCAT('tenure:session:', CONNECTION_ID()), 0)";
+
+/// Starts the first half of a checked [`acquire`]: takes `lock`, without a token. The reply is
+/// `None` if the lock was taken, and [`Locked::Busy`] otherwise. After `None`, call [`count`] or
+/// [`release`].
+///
+/// The statement fails without locking if it runs on a connection other than `handshake_id`, if
+/// the connection already holds the lock for a client that shares it, or if the holder has
+/// [announced](ANNOUNCE) a counter in another database.
+#[must_use]
+pub fn try_lock(lock: &[u8], handshake_id: u32) -> (TryLock<'_>, Step<'_, Option<Locked>>) {
+    let (acquire, _) = acquire(lock);
+    let step = match Key::checked(lock) {
+        Ok(key) => {
+            let (name, key) = (acquire.user_lock.into(), key.into());
+            let values = [i64::from(handshake_id).into(), name, name, name, name, key, name, key];
+            Step::Send(Statement::new(PINNED_LOCK, values))
+        }
+        Err(trouble) => Step::Done(Err(trouble)),
+    };
+    (TryLock(acquire), step)
+}
+
+/// Starts to commit the token of a lock that [`try_lock`] took. A failure releases the lock.
+#[must_use]
+pub fn count(lock: &[u8], handshake_id: u32) -> (Acquire<'_>, Step<'_, Locked>) {
+    let (mut acquire, step) = acquire(lock);
+    let Step::Send(_) = step else { return (acquire, step) };
+    let connection = handshake_id.into();
+    acquire.stage = Stage::Counting { connection };
+    (acquire, Step::Send(acquire.count(connection)))
+}
+
+/// A [`try_lock`] in progress.
+#[derive(Clone, Copy, Debug)]
+pub struct TryLock<'a>(Acquire<'a>);
+
+impl<'a> Conversation<'a> for TryLock<'a> {
+    type Reply = Option<Locked>;
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<Locked>> {
+        if let (Stage::Asked, Answer::Row([result, _, _])) = (self.0.stage, answer) {
+            match result.integer() {
+                Some(1) => return Step::Done(Ok(None)),
+                Some(-1) => return Step::Done(Err(Trouble::Answered(NOT_PINNED))),
+                Some(-2) => return Step::Done(Err(Trouble::Answered(OTHER_COUNTER))),
+                Some(_) | None => {}
+            }
+        }
+        match self.0.next(answer) {
+            Step::Send(statement) => Step::Send(statement),
+            Step::Done(result) => Step::Done(result.map(Some)),
+        }
+    }
 }
 
 /// Starts to ask whether the connection of a grant still has its lock. `connection` is the grant's

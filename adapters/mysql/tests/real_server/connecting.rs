@@ -1,11 +1,19 @@
 //! What a connection finds, refuses and says.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt as _,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tenure_core::{Failure, Leader, Reply};
 use tenure_mysql::{MySqlGetLockStore, MySqlStore, init, mysql_async::prelude::Queryable as _};
-use tenure_servers::{Server, mariadb};
+use tenure_servers::{Proxy, Server, mariadb};
 use tenure_store::{ConnectError, Failover, Fencing, Store as _, Tenancy};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
@@ -158,7 +166,7 @@ async fn a_cluster_keeps_leases_and_refuses_locks_of_connections() {
 #[tokio::test]
 async fn a_proxy_keeps_leases_and_is_refused_locks_of_connections() {
     let database = Database::new().await;
-    let url = database.url_at(greeter(database.port()).await);
+    let url = database.url_at(greeter(database.port(), Arc::new(true.into())).await);
     let store = MySqlStore::connect(&url).await.unwrap();
     assert!(store.guarantees().findings[0].text.contains("proxy"));
     let connected = MySqlGetLockStore::connect(&url).await;
@@ -166,19 +174,36 @@ async fn a_proxy_keeps_leases_and_is_refused_locks_of_connections() {
     assert!(text.contains("proxy"), "{text}");
 }
 
-/// A proxy that greets clients itself, as those do that share connections: with a number of its own.
-async fn greeter(server: u16) -> u16 {
+/// A proxy's connection ID can match the server's by chance, so one match proves nothing.
+#[tokio::test]
+async fn a_proxy_is_refused_when_get_lock_reconnects() {
+    let database = Database::new().await;
+    let own_ids = Arc::new(AtomicBool::new(false));
+    let proxy = Proxy::before(greeter(database.port(), Arc::clone(&own_ids)).await).await.unwrap();
+    let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    own_ids.store(true, Ordering::Relaxed);
+    proxy.cut();
+    let lock = name(database.name());
+    soon(async {
+        while !ask(&store, &lock, acquire(1)).await.unwrap_err().to_string().contains("proxy") {}
+    })
+    .await;
+}
+
+/// A proxy that sends its own connection IDs, as multiplexing proxies do, while `own_ids` is set.
+async fn greeter(server: u16, own_ids: Arc<AtomicBool>) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
         while let Ok((mut client, _)) = listener.accept().await {
             let mut server = TcpStream::connect(("127.0.0.1", server)).await.unwrap();
+            let own_id = own_ids.load(Ordering::Relaxed);
             tokio::spawn(async move {
                 let mut greeting = [0; 1024];
                 let length = server.read(&mut greeting).await.unwrap();
                 // Behind the header, the protocol's version, and the server's, which ends with a zero.
                 let version = greeting[5..].iter().position(|byte| *byte == 0).unwrap();
-                greeting[5 + version + 1] ^= 1;
+                greeting[5 + version + 1] ^= u8::from(own_id);
                 client.write_all(&greeting[..length]).await.unwrap();
                 let _ = copy_bidirectional(&mut client, &mut server).await;
             });
@@ -272,6 +297,8 @@ async fn tls_and_logins_are_as_the_address_says() {
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
     let root = file("root.pem", issuer.pem());
+    let stranger = rcgen::generate_simple_self_signed(["stranger".to_owned()]).unwrap();
+    let stranger = file("stranger.pem", stranger.cert.pem());
     let [(cert, key), (own_cert, own_key)] = ["localhost", "locker"].map(|name| {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new([name.to_owned()]).unwrap();
@@ -313,4 +340,18 @@ async fn tls_and_logins_are_as_the_address_says() {
     connect("known", "localhost", &verified).await.unwrap_err();
     let own = format!("{verified}&ssl-cert={own_cert}&ssl-key={own_key}");
     connect("known", "localhost", &own).await.unwrap();
+
+    // A certificate option turns TLS on, and a CA is always checked.
+    for mode in ["", "ssl-mode=required&"] {
+        connect("private", "localhost", &format!("{mode}ssl-ca={root}")).await.unwrap();
+        let error = connect("private", "localhost", &format!("{mode}ssl-ca={stranger}")).await;
+        assert!(error.unwrap_err().contains("certificate"), "{mode}");
+    }
+    let own = format!("ssl-cert={own_cert}&ssl-key={own_key}");
+    connect("known", "127.0.0.1", &own).await.unwrap();
+
+    // On MySQL the first login uses the full caching_sha2_password exchange, here over TLS.
+    admin.query_drop("CREATE USER late IDENTIFIED BY 'hunter4' REQUIRE SSL").await.unwrap();
+    admin.query_drop("GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO late").await.unwrap();
+    connect("late:hunter4", "localhost", &verified).await.unwrap();
 }

@@ -4,7 +4,10 @@ use std::{collections::HashSet, time::Duration};
 
 use futures_util::future::join_all;
 use tenure_core::{Failure, Input, Promise, Reply, RequestKind, Token};
-use tenure_dialects::mysql::{SESSION, SILENCE, UserLock};
+use tenure_dialects::{
+    mysql::{SESSION, SILENCE, UserLock, get_lock::try_lock},
+    sql::{Step, Value},
+};
 use tenure_mysql::{
     MySqlGetLockStore, init,
     mysql_async::{Conn, prelude::Queryable as _},
@@ -322,12 +325,36 @@ async fn a_plain_client_that_waits_for_us_is_no_deadlock() {
     assert_eq!(hear(&mut client, GIVE, &theirs).await, Some(1));
 }
 
+/// The server would grant a lock twice to clients whose statements a proxy sends on one connection.
+#[tokio::test]
+async fn a_shared_or_switched_connection_is_granted_no_lock() {
+    let database = Database::new().await;
+    let (lock, mut shared) = (database.lock("a"), database.client().await);
+    let id = shared.id();
+    for (handshake_id, expected) in [(id + 1, -1), (id, 1), (id, -1)] {
+        let (_, Step::Send(statement)) = try_lock(lock.as_bytes(), handshake_id) else { panic!() };
+        let values = statement.values().map(|value| match value {
+            Value::Integer(number) => number.into(),
+            Value::Bytes(bytes) => bytes.into(),
+            Value::Text(text) => text.into(),
+            _ => panic!("{value:?}"),
+        });
+        let values: Vec<mysql_async::Value> = values.collect();
+        let row: Option<(i64, u32, Option<i64>)> =
+            shared.exec_first(statement.text(), values).await.unwrap();
+        assert_eq!(row, Some((expected, id, None)));
+    }
+}
+
 #[tokio::test]
 async fn an_acquire_is_two_round_trips_and_a_release_one() {
     let database = Database::new().await;
     let proxy = Proxy::before(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name(&database.lock("a"));
+    // The first acquire of a name on a connection also looks for counters in other databases.
+    ask(&store, &lock, acquire(3)).await.unwrap();
+    ask(&store, &lock, release(3)).await.unwrap();
     let mut before = proxy.round_trips();
     for (request, trips) in [(acquire(1), 2), (acquire(2), 0), (renew(1), 1), (release(1), 1)] {
         ask(&store, &lock, request).await.unwrap();

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
+mod both_servers;
 mod connecting;
 mod database;
 mod fence;

@@ -1,0 +1,110 @@
+//! Finds token counters in other databases of the server.
+//!
+//! A `GET_LOCK` name is server-wide, but its counter is a row in one database. Clients that count
+//! one name in two databases exclude each other, and still get tokens that go back.
+
+use std::fmt::Display;
+
+use mysql_async::Value;
+use tenure_core::Failure;
+use tenure_dialects::{
+    mysql,
+    sql::{ErrorCode, Key},
+};
+use tenure_store::StoreError;
+
+use crate::converse::{Channel, Said};
+
+const LIST: &str = "\
+SELECT TABLE_SCHEMA, CAST(TABLE_SCHEMA AS BINARY) = CAST(DATABASE() AS BINARY)
+        OR (@@lower_case_table_names > 0 AND LOWER(TABLE_SCHEMA) = LOWER(DATABASE()))
+FROM information_schema.TABLES
+WHERE TABLE_NAME = 'tenure_v1_counter' AND TABLE_TYPE = 'BASE TABLE' ORDER BY 1";
+
+/// How many databases one statement searches.
+const BATCH: usize = 50;
+
+/// The counter tables that this user can see.
+pub(crate) struct Counters {
+    /// Whether the connection's own database has one.
+    pub(crate) own: bool,
+    /// The other databases that have one.
+    pub(crate) others: Vec<String>,
+}
+
+impl Counters {
+    pub(crate) async fn list(
+        at: &(impl Display + Sync),
+        channel: &mut impl Channel,
+    ) -> Result<Self, StoreError> {
+        let rows = match channel.query(LIST.into(), Vec::new()).await? {
+            Said::Rows(rows) => rows,
+            Said::Done { .. } => Vec::new(),
+            Said::Error(code) => return Err(failed(at, code)),
+        };
+        let mut counters = Self { own: false, others: Vec::new() };
+        for row in rows {
+            match &row[..] {
+                [_, Value::Int(1)] => counters.own = true,
+                [Value::Bytes(name), _] => {
+                    counters.others.push(String::from_utf8_lossy(name).into_owned());
+                }
+                _ => return Err(StoreError::unknown(format!("{at}: malformed list of tables"))),
+            }
+        }
+        Ok(counters)
+    }
+
+    /// Returns the printable name of another database that has counted `lock`, or any lock if it
+    /// is `None`. Skips the tables that this user may not read.
+    pub(crate) async fn find(
+        &self,
+        at: &(impl Display + Sync),
+        channel: &mut impl Channel,
+        lock: Option<Key>,
+    ) -> Result<Option<String>, StoreError> {
+        let mut batches: Vec<_> = self.others.chunks(BATCH).collect();
+        while let Some(batch) = batches.pop() {
+            let values = lock.map(|key| vec![Value::from(key.as_bytes()); batch.len()]);
+            let text = search(batch, lock.is_some());
+            match channel.query(text.into(), values.unwrap_or_default()).await? {
+                Said::Rows(rows) => {
+                    let index = rows.concat().pop().map(mysql_async::from_value_opt::<usize>);
+                    let database = index.and_then(|index| batch.get(index.ok()?));
+                    return Ok(Some(database.map_or_else(|| "?".into(), |name| quoted(name))));
+                }
+                Said::Done { .. } => {}
+                // A missing privilege, or a table that was dropped meanwhile.
+                Said::Error(code) if is_permanent(code) => {
+                    batches.extend(batch.chunks(1).filter(|_| batch.len() > 1));
+                }
+                Said::Error(code) => return Err(failed(at, code)),
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Formats a database's name for a message.
+pub(crate) fn quoted(database: &str) -> String {
+    format!("`{}`", database.escape_debug())
+}
+
+/// A database's name cannot be a parameter, so it is a quoted identifier.
+fn search(databases: &[String], by_key: bool) -> String {
+    let filter = if by_key { "WHERE key_hash = ?" } else { "" };
+    let select = |(index, database): (usize, &String)| {
+        let database = database.replace('`', "``");
+        format!("(SELECT {index} FROM `{database}`.tenure_v1_counter {filter} LIMIT 1)")
+    };
+    databases.iter().enumerate().map(select).collect::<Vec<_>>().join(" UNION ALL ")
+}
+
+fn is_permanent(code: ErrorCode) -> bool {
+    matches!(mysql::error(code).failure(), Failure::Refused { permanent: true, .. })
+}
+
+fn failed(at: &impl Display, code: ErrorCode) -> StoreError {
+    let reply = mysql::error(code);
+    StoreError::new(reply.failure(), format!("{at}: {reply}"))
+}
