@@ -1,11 +1,10 @@
-use std::{fmt, fs, path::PathBuf};
+use std::{fmt, path::PathBuf};
 
 use mssql_tds::{
     connection::client_context::ClientContext,
     core::{EncryptionOptions, EncryptionSetting},
 };
-use percent_encoding::percent_decode_str;
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError, UrlOptions};
 
 use crate::session::PATIENCE;
 
@@ -18,7 +17,7 @@ pub(crate) struct Address {
     host: String,
     port: u16,
     user: String,
-    password: String,
+    password: Secret,
     database: String,
     encryption: EncryptionOptions,
 }
@@ -28,24 +27,28 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let rest = ["sqlserver://", "mssql://", "sqlserver+applock://", "mssql+applock://"]
-            .iter()
-            .find_map(|scheme| url.strip_prefix(scheme))
-            .ok_or_else(malformed)?;
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let (server, database) = place.split_once('/').ok_or_else(malformed)?;
-        // Of a password that is not escaped, a part would be taken for the host, and shown.
-        if database.contains('@') {
-            return Err(malformed());
+        let mut url = StoreUrl::parse(url).map_err(invalid)?;
+        if !["sqlserver", "mssql", "sqlserver+applock", "mssql+applock"].contains(&url.scheme()) {
+            return Err(invalid(UrlError::Scheme));
         }
-        let (login, server) = server.rsplit_once('@').ok_or_else(malformed)?;
-        let (user, password) = login.split_once(':').unwrap_or((login, ""));
-        let (host, port) = host_and_port(server)?;
-        let [user, password, database] = [decoded(user)?, decoded(password)?, decoded(database)?];
-        if user.is_empty() || database.is_empty() {
-            return Err(malformed());
+        let encryption = encryption(url.options())?;
+        let [host] = url.hosts() else { return Err(invalid("it must name exactly one host")) };
+        let (host, port) = (host.name().to_owned(), host.port().unwrap_or(PORT));
+        // The client library would read commas and backslashes as more than a name.
+        let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
+        if host.is_empty() || !host.bytes().all(plain) {
+            return Err(invalid(UrlError::Host));
         }
-        Ok(Self { host, port, user, password, database, encryption: encryption(query)? })
+        let user = url.user().ok_or_else(|| invalid("the user is missing"))?.to_owned();
+        let password = url.password().cloned().unwrap_or_default();
+        let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
+        let database = database.ok_or_else(|| invalid("the database is missing"))?.to_owned();
+        Ok(Self { host, port, user, password, database, encryption })
+    }
+
+    /// Describes the scope of both the locks and their counters.
+    pub(crate) fn scope(&self) -> String {
+        format!("database `{}` on {self}", self.database.escape_debug())
     }
 
     /// Where the server is, as the client library takes it.
@@ -56,7 +59,7 @@ impl Address {
     pub(crate) fn context(&self) -> ClientContext {
         let mut context = ClientContext::with_data_source(&self.data_source());
         context.user_name.clone_from(&self.user);
-        context.password.clone_from(&self.password);
+        self.password.expose().clone_into(&mut context.password);
         context.database.clone_from(&self.database);
         context.encryption_options = self.encryption.clone();
         context.application_name = concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned();
@@ -69,73 +72,54 @@ impl Address {
     }
 }
 
-fn host_and_port(server: &str) -> Result<(String, u16), ConnectError> {
-    let (host, port) = match server.strip_prefix('[') {
-        Some(rest) => rest.split_once(']').ok_or_else(malformed)?,
-        None => server.split_at(server.find(':').unwrap_or(server.len())),
+/// Reads the options, which have Microsoft's names.
+fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectError> {
+    let refused = |text: &str| Err(ConnectError::Invalid(text.to_owned()));
+    options.lowercase_names();
+    let mut word = |name| options.take(name).map(|value| value.to_ascii_lowercase());
+    let mode = match word("encrypt").as_deref() {
+        Some("strict") => EncryptionSetting::Strict,
+        None | Some("true") => EncryptionSetting::Required,
+        Some("false") => EncryptionSetting::PreferOff,
+        Some(_) => return refused("the URL option `encrypt` is one of strict, true and false"),
     };
-    let port = match port.strip_prefix(':') {
-        Some(port) => port.parse().map_err(|_| malformed())?,
-        None if port.is_empty() => PORT,
-        None => return Err(malformed()),
+    let trusts = match word("trustservercertificate").as_deref() {
+        Some("true") => true,
+        None | Some("false") => false,
+        Some(_) => return refused("the URL option `trustServerCertificate` is true or false"),
     };
-    // The client library would read commas and backslashes as more than a name.
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
-    if host.is_empty() || !host.bytes().all(plain) {
-        return Err(malformed());
+    let host_name = options.take("hostnameincertificate");
+    // The client library has no client certificates, so all three names are the same.
+    let files = TlsFiles::take(options, ["servercertificate"; 3]);
+    options.refuse_rest(
+        "encrypt, trustServerCertificate, hostNameInCertificate and serverCertificate",
+    )?;
+    files.ca()?;
+    let [certificate, ..] = files.paths();
+    let unencrypted = mode == EncryptionSetting::PreferOff;
+    if certificate.is_some() && unencrypted {
+        return refused("the URL option `serverCertificate` needs TLS: remove encrypt=false");
     }
-    Ok((host.to_owned(), port))
-}
-
-/// The parameters of the address, which have the names of Microsoft's own.
-fn encryption(query: &str) -> Result<EncryptionOptions, ConnectError> {
-    let mut options =
-        EncryptionOptions { mode: EncryptionSetting::Required, ..EncryptionOptions::new() };
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').ok_or_else(malformed)?;
-        let value = decoded(value)?;
-        match (name.to_ascii_lowercase().as_str(), value.to_ascii_lowercase().as_str()) {
-            ("encrypt", "strict") => options.mode = EncryptionSetting::Strict,
-            ("encrypt", "true") => options.mode = EncryptionSetting::Required,
-            ("encrypt", "false") => options.mode = EncryptionSetting::PreferOff,
-            ("trustservercertificate", "true") => options.trust_server_certificate = true,
-            ("trustservercertificate", "false") => options.trust_server_certificate = false,
-            ("hostnameincertificate", _) => options.host_name_in_cert = Some(value),
-            ("servercertificate", _) => options.server_certificate = Some(readable(&value)?),
-            _ => {
-                return Err(ConnectError::Invalid(
-                    "the parameters of this address are encrypt (strict, true or false), \
-                     trustServerCertificate (true or false), hostNameInCertificate and \
-                     serverCertificate (a file)"
-                        .into(),
-                ));
-            }
-        }
+    // The client library lets `serverCertificate` and `encrypt=strict` override `trusts`.
+    let unchecked = unencrypted || (trusts && mode != EncryptionSetting::Strict);
+    if host_name.is_some() && (unchecked || certificate.is_some()) {
+        return refused(
+            "the URL option `hostNameInCertificate` has no effect with encrypt=false, \
+             trustServerCertificate=true or serverCertificate: remove one of them",
+        );
     }
-    Ok(options)
+    Ok(EncryptionOptions {
+        mode,
+        trust_server_certificate: trusts,
+        host_name_in_cert: host_name,
+        server_certificate: certificate.map(PathBuf::from),
+    })
 }
 
-/// The file, which is read again for every connection.
-fn readable(file: &str) -> Result<PathBuf, ConnectError> {
-    match fs::File::open(file) {
-        Ok(_) => Ok(file.into()),
-        Err(error) => Err(ConnectError::Invalid(format!("cannot read {file}: {error}"))),
-    }
-}
-
-fn decoded(text: &str) -> Result<String, ConnectError> {
-    let text = percent_decode_str(text).decode_utf8().map_err(|_| malformed())?;
-    Ok(text.into_owned())
-}
-
-fn malformed() -> ConnectError {
-    // Not the address: it may hold the password.
-    ConnectError::Invalid(
-        "this is no address of a database of SQL Server: write \
-         sqlserver://user:password@host:1433/database, or sqlserver+applock://... for its application \
-         locks; in a password, write % as %25, @ as %40, : as %3A, / as %2F and ? as %3F"
-            .into(),
-    )
+fn invalid(cause: impl fmt::Display) -> ConnectError {
+    let expected = "sqlserver://user:password@host:1433/database, or sqlserver+applock://... for \
+                    application locks";
+    ConnectError::invalid_url("SQL Server", cause, expected)
 }
 
 impl fmt::Display for Address {
@@ -204,7 +188,8 @@ mod tests {
             "sqlserver://user:secret@host,1/d",
             "sqlserver://user:secret@host\\secret/d",
             "sqlserver://user:secret@[::1/d",
-            "sqlserver://user:secret@host/d?secret=1",
+            "sqlserver://user:secret@host/d?secret",
+            "sqlserver://user:secret@host/d?unknown=secret",
             "sqlserver://user:secret@host/d?encrypt=secret",
             "sqlserver://user:secret@host/d?serverCertificate=/nowhere",
         ] {

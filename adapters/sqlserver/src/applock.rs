@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Nonce, Reply, RequestKind, Waiting};
+use tenure_core::{Failure, Nonce, Reply, RequestKind, Waiting};
 use tenure_dialects::sqlserver::applock::{self, Sight};
 use tenure_store::{
     Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, LockName, Notices,
@@ -19,6 +19,7 @@ use tokio::{
 
 use crate::{
     address::Address,
+    failure::unknown_state,
     lease::within_patience,
     link::{Link, locked},
     self_check::self_check,
@@ -36,6 +37,7 @@ pub struct SqlServerAppLockStore(Arc<Shared>);
 struct Shared {
     address: Address,
     guarantees: Guarantees,
+    scope: String,
     /// The last one; it may be over.
     holder: Arc<Mutex<Arc<Holder>>>,
     /// Only one is opened at a time.
@@ -65,7 +67,8 @@ impl SqlServerAppLockStore {
         let guarantees = self_check(&link, Tenancy::Session).await?;
         let holder = Holder::open(&address).await.map_err(ConnectError::Unreachable)?;
         let (holder, opening) = (Arc::new(Mutex::new(Arc::new(holder))), Arc::default());
-        Ok(Self(Arc::new(Shared { address, guarantees, holder, opening, link })))
+        let scope = address.scope();
+        Ok(Self(Arc::new(Shared { address, guarantees, scope, holder, opening, link })))
     }
 }
 
@@ -129,7 +132,8 @@ impl Shared {
             Sight::Held { token, .. } => {
                 Ok(Inspection::Held { token, remaining: None, holder: None })
             }
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 }
@@ -137,6 +141,8 @@ impl Shared {
 /// The session that locks are held in: for the server, it is their holder.
 struct Holder {
     session: Session,
+    /// The server's ID of the session. Each acquire checks that it runs in this one.
+    id: i64,
     holdings: Arc<Holdings>,
     /// Those who want a lock. An acquire takes a commit, so the session is sent one at a time: behind a crowd of them,
     /// whoever has a lock would get no answer in time.
@@ -158,7 +164,13 @@ impl Holder {
     async fn open(address: &Address) -> Result<Self, StoreError> {
         let holdings = Arc::<Holdings>::default();
         let session = Session::open(address, End(Arc::clone(&holdings))).await?;
-        Ok(Self { session, holdings, line: Mutex::default(), acquiring: AsyncMutex::default() })
+        let id = session.converse(applock::pin(), None).await.map_err(|error| {
+            match error.failure() {
+                Failure::Refused { .. } => error,
+                Failure::NotSent | Failure::Unknown | _ => StoreError::not_sent(error),
+            }
+        })?;
+        Ok(Self { session, id, holdings, line: Mutex::default(), acquiring: AsyncMutex::default() })
     }
 
     async fn acquire(self: Arc<Self>, call: &Call<'_>) -> Result<Reply, StoreError> {
@@ -207,7 +219,7 @@ impl Holder {
     /// However soon its machine gives up: others have locks in this session, and that it does not answer
     /// one of them is no reason yet to end it.
     async fn ask(&self, lock: &LockName, request: RequestKind) -> Result<Reply, StoreError> {
-        let asked = applock::start(lock.as_bytes(), request);
+        let asked = applock::start_pinned(lock.as_bytes(), request, self.id);
         let reply = self.session.converse(asked, None).await?;
         if let Reply::Released | Reply::Gone = reply {
             self.holdings.forget(request.nonce());
@@ -261,6 +273,10 @@ impl Store for SqlServerAppLockStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

@@ -22,6 +22,11 @@ pub(crate) fn not_connected(address: &Address, error: &Error) -> StoreError {
     }
 }
 
+/// A lock state that a later version of the dialect added. It must not be reported as free.
+pub(crate) fn unknown_state() -> StoreError {
+    StoreError::unknown("this version of Tenure does not know the state that the lock is in")
+}
+
 /// The connection ended after the statement had left.
 pub(crate) fn cut_off(at: &impl Display, words: &impl Display) -> StoreError {
     StoreError::unknown(format!("{at}: no answer, it may have been executed: {words}"))

@@ -1,6 +1,7 @@
 use std::{fmt, sync::Arc};
 
 use tenure_core::{Reply, Token, Waiting};
+use tenure_dialects::sql::Key;
 use tenure_dialects::sqlserver::{
     TICK, applock,
     lease::{self, Sight},
@@ -11,7 +12,9 @@ use tenure_store::{
 };
 use tokio::time::timeout;
 
-use crate::{address::Address, link::Link, self_check::self_check, session::PATIENCE};
+use crate::{
+    address::Address, failure::unknown_state, link::Link, self_check::self_check, session::PATIENCE,
+};
 
 /// Leases in a table of a database of SQL Server. Cheap to clone; all clones share up to four
 /// connections.
@@ -21,6 +24,7 @@ pub struct SqlServerStore(Arc<Shared>);
 struct Shared {
     link: Link,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl SqlServerStore {
@@ -45,9 +49,14 @@ impl SqlServerStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let link = Link::new(address);
+        let (scope, link) = (address.scope(), Link::new(address));
         let guarantees = self_check(&link, Tenancy::Term).await?;
-        Ok(Self(Arc::new(Shared { link, guarantees })))
+        Ok(Self(Arc::new(Shared { link, guarantees, scope })))
+    }
+
+    /// Identifies the server and database that this store is connected to.
+    pub(crate) async fn place(&self) -> Result<Key, StoreError> {
+        self.0.link.converse(applock::place(), None).await
     }
 
     /// Commits the next token of a lock that a transaction holds.
@@ -82,7 +91,8 @@ impl Shared {
                 remaining: Some(remaining),
                 holder: None,
             }),
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 }
@@ -94,6 +104,10 @@ impl Store for SqlServerStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -115,7 +129,7 @@ impl Store for SqlServerStore {
 
 impl fmt::Debug for SqlServerStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { link, guarantees } = &*self.0;
+        let Shared { link, guarantees, .. } = &*self.0;
         f.debug_struct("SqlServerStore")
             .field("link", link)
             .field("guarantees", guarantees)

@@ -1,6 +1,6 @@
 use tenure_dialects::{
     sql::ErrorCode,
-    sqlserver::{Facts, error, facts},
+    sqlserver::{Facts, error, facts, mirroring},
 };
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
@@ -14,7 +14,24 @@ const NO_TABLE: ErrorCode = ErrorCode::number(208);
 /// Asks the server what the database is set up for.
 pub(crate) async fn self_check(link: &Link, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
     let facts = link.converse(facts(), None).await.map_err(ConnectError::Unreachable)?;
-    assess(&facts, tenancy)
+    let mut guarantees = assess(&facts, tenancy)?;
+    if guarantees.failover != Failover::Impossible {
+        return Ok(guarantees);
+    }
+    let finding = match link.converse(mirroring(), None).await.map_err(ConnectError::Unreachable)? {
+        Some(false) => return Ok(guarantees),
+        Some(true) => {
+            "this database is mirrored: asynchronous mirroring or forced service loses the last \
+             grants and their tokens; use SAFETY FULL and keep the partners' clocks in sync"
+        }
+        None => {
+            "cannot tell whether this database is mirrored, so the weakest guarantee is assumed: \
+             grant VIEW ANY DATABASE to this login to have it checked"
+        }
+    };
+    guarantees.failover = Failover::MayLose;
+    guarantees.findings.push(Finding::new(finding));
+    Ok(guarantees)
 }
 
 /// What a lease is worth in such a database.

@@ -45,6 +45,7 @@ const SECONDARY: [ErrorCode; 4] = [
     ErrorCode::number(978),
     ErrorCode::number(979),
 ];
+const NOT_PINNED: ErrorCode = ErrorCode::number(50_019);
 const NEWS: Duration = Duration::from_secs(1);
 
 /// One connection. Statements go out one after the other, in the order in which they came, and are
@@ -220,6 +221,8 @@ async fn execute(client: &mut TdsClient, order: Order, state: &State) -> bool {
         state.broken.store(true, Ordering::Relaxed);
     }
     let goes_on = match &said {
+        // A proxy has reset or replaced the session, so its locks are gone.
+        Ok(Said::Error(NOT_PINNED)) => false,
         Ok(Said::Error(code)) => sqlserver::error(*code).failure() != Failure::Unknown,
         Ok(Said::Row(_) | Said::Done) => true,
         Err(_) => false,

@@ -144,6 +144,12 @@ impl Held {
         client: &mut TdsClient,
         store: &SqlServerStore,
     ) -> Result<Token, StoreError> {
+        if converse(&AT, client, applock::place()).await? != store.place().await? {
+            return Err(StoreError::refused(
+                "a lock and its token counter must be in the same database: connect the store to \
+                 the transaction's database",
+            ));
+        }
         let token = store.count(&self.lock).await?;
         if converse(&AT, client, applock::transaction()).await? == self.transaction {
             return Ok(token);

@@ -86,3 +86,19 @@ async fn plain_sql_has_the_same_fence() {
     let Err(Error::SqlServerError { diagnostics }) = thrown else { panic!("{thrown:?}") };
     assert_eq!(diagnostics.errors[0].number, tenure_dialects::sqlserver::STALE);
 }
+
+/// As JDBC does after `setAutoCommit(false)`.
+#[tokio::test]
+#[ignore = "needs TENURE_SQLSERVER_URL"]
+async fn admit_begins_an_implicit_transaction_that_one_commit_ends() {
+    let mut client = client().await;
+    let (resource, ..) = resource("implicit");
+    for text in [
+        "SET IMPLICIT_TRANSACTIONS ON",
+        &format!("EXEC dbo.tenure_admit N'{resource}', 34"),
+        "IF @@TRANCOUNT <> 1 THROW 50000, N'not one transaction', 1; COMMIT",
+    ] {
+        client.execute(text.to_owned(), ()).await.unwrap();
+        client.close_query().await.unwrap();
+    }
+}

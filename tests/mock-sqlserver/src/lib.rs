@@ -21,7 +21,7 @@ use std::{
     thread,
 };
 
-pub use model::Model;
+pub use model::{Mirroring, Model};
 pub use process::{VARIABLE, served};
 use tokio::sync::oneshot;
 

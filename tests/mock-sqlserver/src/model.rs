@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use tenure_dialects::sqlserver::{FACTS, applock, fence, leader, lease};
+use tenure_dialects::sqlserver::{FACTS, MIRRORING, applock, fence, leader, lease};
 use tenure_store::{Clock as _, SystemClock};
 
 use crate::wire::Value;
@@ -22,6 +22,9 @@ pub struct Model(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     prepared: bool,
+    mirroring: Mirroring,
+    /// Distinguishes this database from that of another stand-in.
+    name: String,
     leases: HashMap<Vec<u8>, Lease>,
     counters: HashMap<Vec<u8>, Counter>,
     fences: HashMap<Vec<u8>, i64>,
@@ -34,6 +37,19 @@ struct State {
     failure: Option<u32>,
     /// Where the tables are kept, if they are to outlive the process.
     file: Option<File>,
+}
+
+/// What `sys.database_mirroring` shows of the database.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub enum Mirroring {
+    /// It is not mirrored.
+    #[default]
+    Off,
+    /// It is mirrored.
+    On,
+    /// The user cannot see its row.
+    Hidden,
 }
 
 struct Lease {
@@ -76,6 +92,22 @@ impl Model {
     /// The next statement fails with the error of this number, and changes nothing.
     pub fn fail_next(&self, number: u32) {
         self.state().failure = Some(number);
+    }
+
+    /// Sets what `sys.database_mirroring` shows.
+    pub fn set_mirroring(&self, mirroring: Mirroring) {
+        self.state().mirroring = mirroring;
+    }
+
+    /// Sets the name of the server and database. All stand-ins start with the same one.
+    pub fn set_name(&self, name: &str) {
+        name.clone_into(&mut self.state().name);
+    }
+
+    /// Frees all application locks and keeps the connections, as a proxy does when it resets
+    /// sessions to share them.
+    pub fn reset_sessions(&self) {
+        self.state().locks.clear();
     }
 
     /// Whether somebody has the application lock of this name.
@@ -167,6 +199,28 @@ impl Session {
             {
                 Ok(Some(state.lock(self.number, name, key, nonce)))
             }
+            [] if text == MIRRORING => match state.mirroring {
+                Mirroring::Off => one(0),
+                Mirroring::On => one(1),
+                Mirroring::Hidden => Ok(None),
+            },
+            [] if text == applock::PLACE => Ok(Some(vec![Value::Bytes(state.name.clone().into())])),
+            [] if text == applock::PIN => {
+                let id = self.number.cast_signed();
+                if state.take(&marker(id), (self.number, false)) { one(id) } else { NOT_PINNED }
+            }
+            [
+                Value::Text(name),
+                Value::Bytes(key),
+                Value::Bytes(_),
+                Value::Bytes(nonce),
+                Value::Integer(id),
+            ] if text == applock::PINNED_ACQUIRE => {
+                if state.locks.get(&marker(*id)) != Some(&(self.number, false)) {
+                    return NOT_PINNED;
+                }
+                Ok(Some(state.lock(self.number, name, key, nonce)))
+            }
             [Value::Text(name), Value::Bytes(key), Value::Bytes(nonce)] if text == probe => {
                 one(state.has(self.number, name, key, nonce).into())
             }
@@ -205,6 +259,12 @@ impl Drop for Session {
     fn drop(&mut self) {
         self.model.state().locks.retain(|_, (session, _)| *session != self.number);
     }
+}
+
+const NOT_PINNED: Outcome = Err(Some(50_019));
+
+fn marker(session: i64) -> String {
+    format!("tenure:session:{session}")
 }
 
 fn one(number: i64) -> Outcome {

@@ -4,7 +4,9 @@ CREATE OR ALTER PROCEDURE dbo.tenure_admit @resource nvarchar(4000), @token bigi
 AS
 BEGIN
     SET NOCOUNT ON;
-    IF @@TRANCOUNT = 0
-        THROW 50018, N'dbo.tenure_admit goes into the transaction of the write: BEGIN TRANSACTION first.', 1;
+    -- With IMPLICIT_TRANSACTIONS (JDBC and ODBC without autocommit) the INSERT of dbo.tenure_install
+    -- begins the caller's transaction.
+    IF @@TRANCOUNT = 0 AND (@@OPTIONS & 2) = 0
+        THROW 50018, N'dbo.tenure_admit must run in the transaction of the write: turn autocommit off, or begin a transaction.', 1;
     EXEC dbo.tenure_install @resource = @resource, @token = @token;
 END;

@@ -38,6 +38,59 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Session, Step<'_, Reply>) {
     (Session(request), step)
 }
 
+/// The statement of [`pin`].
+pub const PIN: &str = include_str!("applock_pin.sql");
+
+/// The statement that [`start_pinned`] sends for an acquire.
+pub const PINNED_ACQUIRE: &str =
+    concat!(include_str!("applock_pinned.sql"), include_str!("applock_acquire.sql"));
+
+/// Starts to mark this session as the caller's, with an application lock of its own. The reply is
+/// the session's ID. It fails if another client has marked the same session.
+#[must_use]
+pub fn pin() -> (OneNumber, Step<'static, i64>) {
+    (OneNumber, Step::Send(Statement::new(PIN, [])))
+}
+
+/// Like [`start`], but an acquire fails unless it runs in the `session` that [`pin`] marked, and
+/// that session has not been reset. This refuses a proxy that shares sessions between clients.
+#[must_use]
+pub fn start_pinned(lock: &[u8], request: RequestKind, session: i64) -> (Session, Step<'_, Reply>) {
+    let (RequestKind::Acquire { nonce, block: false, .. }, Ok(key)) = (request, Key::checked(lock))
+    else {
+        return start(lock, request);
+    };
+    let values = [AppLock::of(lock).into(), key.into(), lock.into(), nonce.into(), session.into()];
+    (Session(request), Step::Send(Statement::new(PINNED_ACQUIRE, values)))
+}
+
+/// The statement of [`place`].
+pub const PLACE: &str = include_str!("place.sql");
+
+/// Starts to ask which server and database this session is in. Equal replies mean that two
+/// sessions share their application locks and token counters.
+#[must_use]
+pub fn place() -> (Place, Step<'static, Key>) {
+    (Place, Step::Send(Statement::new(PLACE, [])))
+}
+
+/// A [`place`] query in progress.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Place;
+
+impl<'a> Conversation<'a> for Place {
+    type Reply = Key;
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Key> {
+        Step::Done(match answer {
+            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Row([Cell::Text(hash)]) => Ok(Key::of(hash)),
+            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+        })
+    }
+}
+
 /// Starts to look at `lock` without taking part, in a session that does not have it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'_, Sight>) {

@@ -1,3 +1,5 @@
+use tenure_core::Failure;
+
 use super::error_codes::read;
 use crate::sql::{Answer, Cell, Conversation, Statement, Step, Trouble};
 
@@ -32,6 +34,39 @@ pub fn facts() -> (Asked, Step<'static, Facts>) {
 
 /// The statement of [`facts`].
 pub const FACTS: &str = include_str!("facts.sql");
+
+/// Starts to ask whether the database is mirrored. The reply is `None` if this user cannot see it.
+/// Do not send it to a [cloud](Facts::cloud) service, which may lack the catalog view.
+#[must_use]
+pub fn mirroring() -> (Mirroring, Step<'static, Option<bool>>) {
+    (Mirroring, Step::Send(Statement::new(MIRRORING, [])))
+}
+
+/// The statement of [`mirroring`].
+pub const MIRRORING: &str = include_str!("mirroring.sql");
+
+/// A [`mirroring`] query in progress.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Mirroring;
+
+impl<'a> Conversation<'a> for Mirroring {
+    type Reply = Option<bool>;
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<bool>> {
+        Step::Done(match answer {
+            Answer::Error(code) => match read(code).failure() {
+                Failure::Refused { permanent: true, .. } => Ok(None),
+                Failure::Refused { .. } | Failure::NotSent | Failure::Unknown | _ => {
+                    Err(Trouble::Answered(read(code)))
+                }
+            },
+            Answer::Row([cell]) => cell.integer().map(|is| Some(is != 0)).ok_or(Trouble::Garbled),
+            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Done { .. } => Ok(None),
+        })
+    }
+}
 
 /// A question for [`Facts`] under way.
 #[derive(Clone, Copy, Debug)]

@@ -1,6 +1,6 @@
 SELECT CAST(SERVERPROPERTY('ProductMajorVersion') AS int),
     CASE WHEN CAST(SERVERPROPERTY('EngineEdition') AS int) IN (5, 8, 12) THEN 1 ELSE 0 END,
-    CASE WHEN DATABASEPROPERTYEX(name, 'Updateability') = 'READ_WRITE' THEN 1 ELSE 0 END,
+    CASE WHEN CAST(DATABASEPROPERTYEX(name, 'Updateability') AS nvarchar(128)) = N'READ_WRITE' THEN 1 ELSE 0 END,
     CASE WHEN delayed_durability = 2 THEN 1 ELSE 0 END,
     CASE WHEN replica_id IS NOT NULL THEN 1 ELSE 0 END,
     CASE WHEN name = N'tempdb' THEN 1 ELSE 0 END,

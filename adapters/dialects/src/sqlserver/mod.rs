@@ -70,7 +70,7 @@ pub mod leader;
 pub mod lease;
 mod lock_name;
 
-pub use facts::{Asked, FACTS, Facts, facts};
+pub use facts::{Asked, FACTS, Facts, MIRRORING, Mirroring, facts, mirroring};
 pub use layout::{SCHEMA, SESSION, STALE, TICK};
 pub use lock_name::AppLock;
 
@@ -86,12 +86,32 @@ pub fn error(code: ErrorCode) -> ErrorReply {
 mod tests {
     use super::*;
 
+    /// Without autocommit, a JDBC connection has `@@TRANCOUNT` 0 until it first touches a table.
+    #[test]
+    fn init_replaces_admit_with_one_that_accepts_implicit_transactions() {
+        let [.., admit] = SCHEMA;
+        assert!(admit.contains("\nCREATE OR ALTER PROCEDURE dbo.tenure_admit"));
+        assert!(admit.contains("IF @@TRANCOUNT = 0 AND (@@OPTIONS & 2) = 0\n"));
+        assert!(!admit.contains("BEGIN TRAN"), "it would need a second COMMIT");
+    }
+
+    /// Two `sql_variant` strings differ if their collations do.
+    #[test]
+    fn properties_are_cast_before_they_are_compared() {
+        for function in ["DATABASEPROPERTYEX(", "SERVERPROPERTY("] {
+            assert!(FACTS.match_indices(function).all(|(at, _)| FACTS[..at].ends_with("CAST(")));
+        }
+    }
+
     /// Users with two default schemas meet at one table.
     #[test]
     fn every_table_and_procedure_is_that_of_dbo() {
         let [leases, leaders, applocks] =
             [&lease::STATEMENTS[..], &leader::STATEMENTS, &applock::STATEMENTS];
-        for text in [&SCHEMA, leases, leaders, applocks, &[FACTS, fence::RAISE]].concat() {
+        for text in
+            [&SCHEMA, leases, leaders, applocks, &[FACTS, fence::RAISE, applock::PINNED_ACQUIRE]]
+                .concat()
+        {
             for (place, _) in text.match_indices("tenure_") {
                 assert!(text[..place].ends_with("dbo."), "{text}");
             }

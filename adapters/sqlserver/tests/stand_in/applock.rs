@@ -229,3 +229,13 @@ async fn who_releases_what_it_still_waits_for_never_gets_it() {
     assert_eq!(released.unwrap(), Reply::Gone);
     assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
 }
+
+#[tokio::test]
+async fn a_session_that_a_proxy_has_reset_is_granted_no_lock() {
+    let server = server().await;
+    let store = applocks(&server).await;
+    server.model().reset_sessions();
+    let error = ask(&store, &name("a"), acquire(1)).await.unwrap_err();
+    assert!(error.to_string().contains("proxy"), "{error}");
+    assert!(!server.model().is_locked("a"));
+}

@@ -1,7 +1,7 @@
 //! Logins, TLS, and what a store says of itself.
 
 use tenure_core::Failure;
-use tenure_mock_sqlserver::MockServer;
+use tenure_mock_sqlserver::{Mirroring, MockServer};
 use tenure_sqlserver::{SqlServerAppLockStore, SqlServerStore};
 use tenure_store::{ConnectError, Failover, Fencing, Store as _, Tenancy};
 
@@ -51,4 +51,51 @@ async fn a_connection_is_encrypted_unless_it_need_not_be() {
     let url = server.url("sqlserver").replace("?encrypt=false", "");
     let error = SqlServerStore::connect(&url).await.unwrap_err();
     assert!(matches!(error, ConnectError::Unreachable(_)), "{error}");
+}
+
+#[tokio::test]
+async fn a_database_that_may_be_mirrored_may_lose_a_lease() {
+    let server = server().await;
+    for mirroring in [Mirroring::On, Mirroring::Hidden] {
+        server.model().set_mirroring(mirroring);
+        let (leases, applocks) = (leases(&server).await, applocks(&server).await);
+        for guarantees in [leases.guarantees(), applocks.guarantees()] {
+            assert_eq!(guarantees.failover, Failover::MayLose, "{mirroring:?}");
+            assert!(guarantees.findings[0].text.contains("mirrored"), "{guarantees}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_azure_firewall_is_named() {
+    let server = server().await;
+    server.model().fail_next(40_615);
+    let error = SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err().to_string();
+    assert!(error.contains("refused") && error.contains("firewall"), "{error}");
+}
+
+#[tokio::test]
+async fn the_scope_is_the_database() {
+    let server = server().await;
+    let expected = format!("database `locks` on 127.0.0.1:{}", server.port());
+    assert_eq!(leases(&server).await.scope(), Some(&*expected));
+    assert_eq!(applocks(&server).await.scope(), Some(&*expected));
+}
+
+#[tokio::test]
+async fn a_certificate_option_that_would_have_no_effect_is_refused() {
+    let server = server().await;
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+    for (options, word) in [
+        (&*format!("serverCertificate={file}"), "serverCertificate"),
+        ("hostNameInCertificate=db", "hostNameInCertificate"),
+        ("encrypt=true&trustServerCertificate=true&hostNameInCertificate=db", "hostNameIn"),
+        (&format!("encrypt=true&serverCertificate={file}&hostNameInCertificate=db"), "hostNameIn"),
+        ("database=other", "`database`"),
+    ] {
+        let url = format!("{}&{options}", server.url("sqlserver"));
+        let refused = SqlServerStore::connect(&url).await;
+        let Err(ConnectError::Invalid(text)) = refused else { panic!("{options}: {refused:?}") };
+        assert!(text.contains(word), "{text}");
+    }
 }

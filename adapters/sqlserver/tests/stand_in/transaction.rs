@@ -122,3 +122,14 @@ async fn a_fence_that_is_locked_is_asked_again() {
     server.model().fail_next(1222);
     store.fences().unwrap().install(b"orders", token(34)).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_token_is_not_counted_in_another_database() {
+    let (server, other) = (server().await, server().await);
+    other.model().set_name("other");
+    let mut client = client(&server).await;
+    begin(&mut client).await;
+    let held = SqlServerXactLock::try_acquire(&mut client, &name("a")).await.unwrap().unwrap();
+    let error = held.token(&mut client, &leases(&other).await).await.unwrap_err();
+    assert!(error.to_string().contains("same database"), "{error}");
+}
