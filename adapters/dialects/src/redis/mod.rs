@@ -55,6 +55,7 @@ pub mod renewals;
 pub mod resp;
 pub mod rest;
 mod script;
+pub mod settings;
 mod trouble;
 mod wake;
 

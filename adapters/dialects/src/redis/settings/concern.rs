@@ -1,0 +1,160 @@
+/// A setting that makes a server unsafe for locks, or that weakens its guarantees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Concern {
+    /// Unsafe: the server is a Sentinel, which stores no data.
+    Sentinel,
+    /// Unsafe: the server is a replica outside a cluster.
+    Replica,
+    /// Unsafe: the server may evict any key, including the token counter.
+    EvictsCounter(EvictionPolicy),
+    /// Unsafe: the eviction policy is not a known one, so any key may be evicted.
+    UnknownEviction,
+    /// The server may evict keys that have a TTL, which includes held locks.
+    EvictsLocks(EvictionPolicy),
+    /// The server does not answer `INFO`.
+    InfoHidden,
+    /// The server does not reveal its eviction policy.
+    EvictionHidden,
+    /// The append-only file is off.
+    NoAppendOnlyFile,
+    /// The append-only file is not synced on every write.
+    DelayedSync,
+    /// The server does not reveal how often it syncs the append-only file.
+    SyncHidden,
+    /// The server does not reveal whether it has an append-only file.
+    PersistenceHidden,
+    /// The server is older than Redis 6.2.
+    OldVersion,
+    /// The server is a node of a cluster, where a replica may take over.
+    Cluster,
+    /// The server has replicas, one of which may take over.
+    HasReplicas,
+    /// A Sentinel monitors the server, and may promote a replica.
+    WatchedBySentinel,
+    /// The server does not reveal whether it has replicas.
+    ReplicasHidden,
+    /// The server does not reveal whether a Sentinel monitors it.
+    SentinelsHidden,
+}
+
+macro_rules! failover {
+    ($cause:literal) => {
+        concat!(
+            $cause,
+            ": replication is asynchronous, so a failover may lose a held lease, grant the lock \
+             to a second holder and repeat its token; to rule that out, use one server without \
+             replicas, or several such servers as a RedLock"
+        )
+    };
+}
+
+impl Concern {
+    /// Returns whether the server must be refused. Any other concern is a warning.
+    #[must_use]
+    pub const fn is_unsafe(self) -> bool {
+        matches!(
+            self,
+            Self::Sentinel | Self::Replica | Self::EvictsCounter(_) | Self::UnknownEviction
+        )
+    }
+
+    /// Returns a message that names the setting, its effect and the remedy.
+    #[must_use]
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::Sentinel => {
+                "this is a Sentinel and keeps no data: ask it where the primary is, with SENTINEL \
+                 get-master-addr-by-name, and connect to that"
+            }
+            Self::Replica => "this server is a replica and takes no locks: connect to its primary",
+            Self::EvictsCounter(policy) | Self::EvictsLocks(policy) => policy.text,
+            Self::UnknownEviction => {
+                "maxmemory-policy is not a policy that Tenure knows, so the server may evict held \
+                 locks and the token counter; set it to noeviction"
+            }
+            Self::InfoHidden => {
+                "INFO was refused, so this server's settings could not be checked: allow +info, \
+                 and make sure that maxmemory-policy is noeviction"
+            }
+            Self::EvictionHidden => {
+                "the server does not reveal its maxmemory-policy: make sure that eviction is off \
+                 (noeviction), or it may evict held locks and the token counter"
+            }
+            Self::NoAppendOnlyFile => {
+                "there is no append-only file: a crash loses what was granted since the last \
+                 snapshot, and tokens go back; set appendonly to yes and appendfsync to always"
+            }
+            Self::DelayedSync => {
+                "appendfsync is not always: a crash may lose the last second, and with it a grant \
+                 and its token; set it to always if tokens must never go back"
+            }
+            Self::SyncHidden => {
+                "CONFIG GET was refused, so it is not known how often the append-only file is \
+                 synced: allow +config|get if tokens must never go back"
+            }
+            Self::PersistenceHidden => {
+                "the server does not reveal whether it has an append-only file: a crash may lose \
+                 grants, and tokens may go back"
+            }
+            Self::OldVersion => "this version of Redis is no longer maintained: use 6.2 or later",
+            Self::Cluster => failover!("this server is in a cluster"),
+            Self::HasReplicas => failover!("this server has replicas"),
+            Self::WatchedBySentinel => failover!("a Sentinel watches this server"),
+            Self::ReplicasHidden => failover!("the server does not reveal whether it has replicas"),
+            Self::SentinelsHidden => {
+                "PUBSUB NUMSUB was refused, so it is not known whether a Sentinel watches this \
+                 server: allow +pubsub|numsub"
+            }
+        }
+    }
+
+    pub(super) fn of_policy(name: &[u8]) -> Option<Self> {
+        if name == b"noeviction" {
+            return None;
+        }
+        let find = |policies: &[EvictionPolicy]| {
+            policies.iter().copied().find(|policy| policy.name.as_bytes() == name)
+        };
+        let counter = find(EVICT_ANY_KEY).map(Self::EvictsCounter);
+        let known = counter.or_else(|| find(EVICT_EXPIRING_KEYS).map(Self::EvictsLocks));
+        Some(known.unwrap_or(Self::UnknownEviction))
+    }
+}
+
+/// A known value of `maxmemory-policy` that evicts keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EvictionPolicy {
+    name: &'static str,
+    text: &'static str,
+}
+
+impl EvictionPolicy {
+    /// Returns the policy's name, such as `allkeys-lru`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.name
+    }
+}
+
+macro_rules! policies {
+    ([$($name:literal),+], $effect:literal) => {
+        &[$(EvictionPolicy {
+            name: $name,
+            text: concat!("maxmemory-policy is ", $name, ": ", $effect),
+        }),+]
+    };
+}
+
+/// Upstash's `optimistic-volatile` evicts keys with a TTL first, and then any other.
+const EVICT_ANY_KEY: &[EvictionPolicy] = policies!(
+    ["allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random", "optimistic-volatile"],
+    "the server may evict the token counter, and the next holder's token would go back; set it \
+     to noeviction, or give locks a server of their own"
+);
+
+const EVICT_EXPIRING_KEYS: &[EvictionPolicy] = policies!(
+    ["volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl"],
+    "when memory is short the server may evict a lock that is held, and give it to another; set \
+     it to noeviction"
+);

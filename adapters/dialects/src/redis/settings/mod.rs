@@ -1,0 +1,226 @@
+//! The self-check: reads a server's settings and judges whether it can keep locks.
+//!
+//! Send each of [`QUERIES`] before the first lock request (they can be pipelined), pass each reply
+//! to a [`Settings`], and then go through [`Settings::concerns`]. Refuse the server if a concern
+//! [`is_unsafe`](Concern::is_unsafe), and report the others as warnings. In a cluster, check every
+//! node.
+//!
+//! ```
+//! use tenure_dialects::redis::{
+//!     resp,
+//!     settings::{Concern, Query, Settings},
+//! };
+//!
+//! let mut buffer = [0; 64];
+//! let request = resp::encode(Query::Info.args().iter(), &mut buffer)?;
+//! assert_eq!(request, b"*1\r\n$4\r\nINFO\r\n");
+//!
+//! let received = b"$30\r\nmaxmemory_policy:allkeys-lru\r\n\r\n";
+//! let (reply, _) = resp::decode(received)?.expect("a complete reply");
+//! let mut settings = Settings::default();
+//! settings.read(Query::Info, reply)?;
+//!
+//! let refusal = settings.concerns().find(|concern| concern.is_unsafe()).map(Concern::text);
+//! assert!(refusal.is_some_and(|text| text.contains("allkeys-lru")));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod concern;
+mod query;
+#[cfg(test)]
+mod tests;
+
+use tenure_core::Failure;
+
+pub use self::{
+    concern::{Concern, EvictionPolicy},
+    query::{QUERIES, Query},
+};
+use super::{ErrorReply, Layout, Trouble, resp::Value};
+use crate::json::Json;
+
+/// What a server has revealed about its configuration. The default value knows nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Settings {
+    has_info: bool,
+    sentinel: bool,
+    cluster: bool,
+    replica: bool,
+    old_version: bool,
+    /// `Some(None)` is `noeviction`.
+    eviction: Option<Option<Concern>>,
+    has_replicas: Option<bool>,
+    watched: Option<bool>,
+    append_only: Option<bool>,
+    syncs_always: Option<bool>,
+}
+
+impl Settings {
+    /// Records the RESP2 or RESP3 reply to `query`.
+    ///
+    /// # Errors
+    ///
+    /// See [`read_error`](Self::read_error).
+    pub fn read(&mut self, query: Query, reply: Value<'_>) -> Result<(), Trouble> {
+        let value = match (query, reply) {
+            (_, Value::Error(line)) => return self.read_error(line),
+            (Query::Info, _) => Some(reply),
+            (_, Value::Array(items) | Value::Map(items)) => items.iter().nth(1),
+            _ => None,
+        };
+        if let Some(Value::Text(text)) = value {
+            self.read_text(query, text);
+        } else if let (Query::Sentinels, Some(Value::Integer(count))) = (query, value) {
+            self.watched = Some(count != 0);
+        }
+        Ok(())
+    }
+
+    /// Records the body of the HTTP response to [`Query::rest_body`], whatever its status.
+    ///
+    /// # Errors
+    ///
+    /// As for [`read_error`](Self::read_error), and [`Trouble::Garbled`] if the body has neither
+    /// a `result` nor an `error`, like a gateway's error page.
+    pub fn read_rest(&mut self, query: Query, body: &[u8]) -> Result<(), Trouble> {
+        let body = Json::read(body).ok_or(Trouble::Garbled)?;
+        if let Some(line) = body.get("error").and_then(Json::text) {
+            return self.read_error(line);
+        }
+        let result = body.get("result").ok_or(Trouble::Garbled)?;
+        if query == Query::Info {
+            // The line breaks are still escaped.
+            for part in result.text().unwrap_or_default().split(|&byte| byte == b'\\') {
+                let breaks = [&b"n"[..], b"u000a", b"u000A"];
+                let line = breaks.into_iter().find_map(|start| part.strip_prefix(start));
+                self.read_info_line(line.unwrap_or(part));
+            }
+            return Ok(());
+        }
+        let name = query.args().last().copied().unwrap_or_default();
+        let Some(value) = result.items().nth(1).or_else(|| result.get(name)) else { return Ok(()) };
+        match value.text() {
+            Some(text) => self.read_text(query, text),
+            None if query == Query::Sentinels => self.watched = value.number().map(|n| n != 0),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Records a reply that a client library such as hiredis has already decoded.
+    ///
+    /// For [`Query::Info`], `text` is the whole reply. The other replies are a name and a value,
+    /// and `text` is the value, with a number written in decimal.
+    pub fn read_text(&mut self, query: Query, text: &[u8]) {
+        match query {
+            Query::Info => text.split(|&b| b == b'\n').for_each(|line| self.read_info_line(line)),
+            _ if text.is_empty() => {}
+            Query::AppendFsync => self.syncs_always = Some(text == b"always"),
+            Query::EvictionPolicy => self.read_policy(text),
+            Query::Sentinels => self.watched = Some(text != b"0"),
+        }
+    }
+
+    /// Checks an error reply to any query, without its leading `-`. If the server forbids or lacks
+    /// the command, the setting stays unknown, which [`concerns`](Self::concerns) reports.
+    ///
+    /// # Errors
+    ///
+    /// [`Trouble::Answered`] if the error is temporary (such as `BUSY`) or the login failed. The
+    /// check is then incomplete: repeat it before taking a lock.
+    pub fn read_error(&self, line: &[u8]) -> Result<(), Trouble> {
+        let error = ErrorReply::read(line);
+        let temporary = matches!(error.failure(), Failure::Refused { permanent: false, .. });
+        if temporary || matches!(error.code(), "NOAUTH" | "WRONGPASS" | "DENIED") {
+            return Err(Trouble::Answered(error));
+        }
+        Ok(())
+    }
+
+    /// Returns the key layout to use. It is `Standalone` unless `INFO` shows a cluster.
+    #[must_use]
+    pub const fn layout(&self) -> Layout {
+        if self.cluster { Layout::Cluster } else { Layout::Standalone }
+    }
+
+    /// Returns whether the token counter is known to survive a crash and a shortage of memory.
+    #[must_use]
+    pub fn is_durable(&self) -> bool {
+        self.persistence().is_none()
+            && matches!(self.eviction, Some(None | Some(Concern::EvictsLocks(_))))
+    }
+
+    /// Returns whether another server may take this one's place, as far as its settings show.
+    #[must_use]
+    pub fn may_fail_over(&self) -> bool {
+        self.failover().is_some()
+    }
+
+    /// Returns every reason to refuse the server, followed by every warning.
+    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+        let eviction = self.eviction.unwrap_or(Some(Concern::EvictionHidden));
+        let concerns = if self.sentinel {
+            [Some(Concern::Sentinel), None, None, None, None]
+        } else if self.has_info {
+            // In a cluster, a replica redirects requests to its primary.
+            let replica = (self.replica && !self.cluster).then_some(Concern::Replica);
+            let version = self.old_version.then_some(Concern::OldVersion);
+            [replica, eviction, self.persistence(), version, self.failover()]
+        } else {
+            [self.eviction.flatten(), Some(Concern::InfoHidden), None, None, None]
+        };
+        concerns.into_iter().flatten()
+    }
+
+    const fn persistence(&self) -> Option<Concern> {
+        match (self.append_only, self.syncs_always) {
+            (Some(true), Some(true)) => None,
+            (Some(true), Some(false)) => Some(Concern::DelayedSync),
+            (Some(true), None) => Some(Concern::SyncHidden),
+            (Some(false), _) => Some(Concern::NoAppendOnlyFile),
+            (None, _) => Some(Concern::PersistenceHidden),
+        }
+    }
+
+    const fn failover(&self) -> Option<Concern> {
+        match (self.cluster, self.has_replicas, self.watched) {
+            (true, _, _) => Some(Concern::Cluster),
+            (false, Some(true), _) => Some(Concern::HasReplicas),
+            (false, _, Some(true)) => Some(Concern::WatchedBySentinel),
+            (false, None, _) => Some(Concern::ReplicasHidden),
+            (false, Some(false), None) => Some(Concern::SentinelsHidden),
+            (false, Some(false), Some(false)) => None,
+        }
+    }
+
+    fn read_info_line(&mut self, line: &[u8]) {
+        let mut parts = line.trim_ascii().splitn(2, |&byte| byte == b':');
+        let (Some(name), Some(value)) = (parts.next(), parts.next()) else { return };
+        self.has_info = true;
+        match name {
+            _ if value.is_empty() => {}
+            // Valkey writes `server_mode` unless extended-redis-compatibility is on.
+            b"redis_mode" | b"server_mode" => self.sentinel |= value == b"sentinel",
+            b"redis_version" => self.old_version = is_older_than_6_2(value),
+            b"cluster_enabled" => self.cluster = value == b"1",
+            b"role" => self.replica = matches!(value, b"slave" | b"replica"),
+            b"connected_slaves" => self.has_replicas = Some(value != b"0"),
+            b"aof_enabled" => self.append_only = Some(value == b"1"),
+            b"maxmemory_policy" => self.read_policy(value),
+            _ => {}
+        }
+    }
+
+    /// Keeps the worse policy if `INFO` and `CONFIG GET` disagree, as they may behind a proxy.
+    fn read_policy(&mut self, name: &[u8]) {
+        let (known, read) = (self.eviction.flatten(), Concern::of_policy(name));
+        self.eviction = Some(known.filter(|known| known.is_unsafe()).or(read).or(known));
+    }
+}
+
+const fn is_older_than_6_2(version: &[u8]) -> bool {
+    matches!(
+        version,
+        [b'0'..=b'5', b'.', ..] | [b'6', b'.', b'0' | b'1'] | [b'6', b'.', b'0' | b'1', b'.', ..]
+    )
+}

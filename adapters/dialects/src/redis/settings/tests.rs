@@ -1,0 +1,152 @@
+use alloc::{format, string::String, vec::Vec};
+
+use proptest::prelude::*;
+
+use super::{super::resp, *};
+
+const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n\
+                    role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\ncluster_enabled:0\r\n";
+
+fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), Trouble> {
+    settings.read(query, resp::decode(reply.as_bytes()).unwrap().unwrap().0)
+}
+
+/// Reads `info` and good replies to the other queries in every form, which must agree.
+fn judge(info: &str) -> Settings {
+    let [mut resp2, mut resp3, mut rest, mut text] = [Settings::default(); 4];
+    read(&mut resp2, Query::Info, &format!("${}\r\n{info}\r\n", info.len())).unwrap();
+    read(&mut resp2, Query::AppendFsync, "*2\r\n+appendfsync\r\n$6\r\nalways\r\n").unwrap();
+    read(&mut resp2, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:0\r\n").unwrap();
+    let verbatim = format!("txt:{info}");
+    read(&mut resp3, Query::Info, &format!("={}\r\n{verbatim}\r\n", verbatim.len())).unwrap();
+    read(&mut resp3, Query::AppendFsync, "%1\r\n+appendfsync\r\n$6\r\nalways\r\n").unwrap();
+    read(&mut resp3, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:0\r\n").unwrap();
+    rest.read_rest(Query::Info, format!(r#"{{"result":{info:?}}}"#).as_bytes()).unwrap();
+    rest.read_rest(Query::AppendFsync, br#"{"result":["appendfsync","always"]}"#).unwrap();
+    rest.read_rest(Query::Sentinels, br#"{"result":["__sentinel__:hello",0]}"#).unwrap();
+    text.read_text(Query::Info, info.as_bytes());
+    text.read_text(Query::AppendFsync, b"always");
+    text.read_text(Query::Sentinels, b"0");
+    assert_eq!([resp2, resp3, rest], [text; 3], "{info}");
+    text
+}
+
+fn concerns(settings: Settings) -> Vec<Concern> {
+    settings.concerns().collect()
+}
+
+#[test]
+fn each_setting_has_its_concern() {
+    let good = judge(GOOD);
+    assert_eq!((concerns(good), good.is_durable(), good.may_fail_over()), ([].into(), true, false));
+    for (from, to, concern, refused) in [
+        ("role:master", "role:slave", Concern::Replica, true),
+        ("role:master", "redis_mode:sentinel", Concern::Sentinel, true),
+        ("noeviction", "eviction", Concern::UnknownEviction, true),
+        ("maxmemory_policy:noeviction", "", Concern::EvictionHidden, false),
+        ("noeviction", "", Concern::EvictionHidden, false),
+        ("aof_enabled:1", "aof_enabled:0", Concern::NoAppendOnlyFile, false),
+        ("aof_enabled:1", "", Concern::PersistenceHidden, false),
+        ("7.0.15", "6.0.16", Concern::OldVersion, false),
+        ("cluster_enabled:0", "cluster_enabled:1\r\nrole:slave", Concern::Cluster, false),
+        ("connected_slaves:0", "connected_slaves:10", Concern::HasReplicas, false),
+        ("connected_slaves:0", "", Concern::ReplicasHidden, false),
+    ] {
+        assert_eq!(concerns(judge(&GOOD.replace(from, to))), [concern], "{from} -> {to}");
+        assert_eq!(concern.is_unsafe(), refused, "{concern:?}");
+    }
+    assert!(!judge(&GOOD.replace("noeviction", "")).is_durable());
+}
+
+#[test]
+fn a_policy_that_may_evict_the_counter_is_refused() {
+    for (policy, refused) in [
+        ("allkeys-lru", true),
+        ("allkeys-random", true),
+        ("optimistic-volatile", true),
+        ("volatile-lru", false),
+        ("volatile-ttl", false),
+    ] {
+        let settings = judge(&GOOD.replace("noeviction", policy));
+        let [concern] = concerns(settings)[..] else { panic!("{policy}") };
+        assert_eq!((concern.is_unsafe(), settings.is_durable()), (refused, !refused), "{policy}");
+        assert!(concern.text().contains(policy) && concern.text().contains("noeviction"));
+    }
+}
+
+#[test]
+fn config_get_reveals_the_policy_where_info_does_not() {
+    for body in [
+        r#"{"result":["maxmemory-policy","allkeys-lfu"]}"#,
+        r#"{"result":{"maxmemory-policy":"allkeys-lfu"}}"#,
+    ] {
+        for mut settings in [Settings::default(), judge(GOOD)] {
+            settings.read_rest(Query::EvictionPolicy, body.as_bytes()).unwrap();
+            settings.read_text(Query::EvictionPolicy, b"noeviction");
+            assert!(matches!(settings.concerns().next(), Some(Concern::EvictsCounter(_))));
+        }
+    }
+}
+
+#[test]
+fn a_valkey_sentinel_is_refused() {
+    // From the reply of `valkey-server --sentinel`, version 9.
+    let info = "# Server\r\nredis_version:7.2.4\r\nserver_name:valkey\r\n\
+                valkey_release_stage:ga\r\nserver_mode:sentinel\r\n\r\n\
+                # Sentinel\r\nsentinel_masters:0\r\n";
+    assert_eq!(concerns(judge(info)), [Concern::Sentinel]);
+}
+
+#[test]
+fn hidden_settings_are_a_warning() {
+    let mut settings = Settings::default();
+    for &query in QUERIES {
+        for reply in ["-NOPERM no\r\n", "-ERR unknown command\r\n", "*0\r\n", "$-1\r\n"] {
+            read(&mut settings, query, reply).unwrap();
+        }
+        for body in [r#"{"error":"ERR not available"}"#, r#"{"result":null}"#, r#"{"result":[]}"#] {
+            settings.read_rest(query, body.as_bytes()).unwrap();
+        }
+    }
+    assert_eq!(concerns(settings), [Concern::InfoHidden]);
+    assert!(!Concern::InfoHidden.is_unsafe() && !settings.is_durable() && settings.may_fail_over());
+    settings.read_text(Query::Info, GOOD.as_bytes());
+    assert_eq!(concerns(settings), [Concern::SyncHidden, Concern::SentinelsHidden]);
+    settings.read_text(Query::AppendFsync, b"everysec");
+    read(&mut settings, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:3\r\n").unwrap();
+    assert_eq!(concerns(settings), [Concern::DelayedSync, Concern::WatchedBySentinel]);
+}
+
+#[test]
+fn a_temporary_error_is_not_a_hidden_setting() {
+    let mut settings = Settings::default();
+    for line in ["BUSY Redis is busy", "LOADING data", "NOAUTH required", "WRONGPASS invalid"] {
+        let error = Err(Trouble::Answered(ErrorReply::read(line.as_bytes())));
+        assert_eq!(read(&mut settings, Query::Info, &format!("-{line}\r\n")), error);
+        let body = format!(r#"{{"error":"{line}"}}"#);
+        assert_eq!(settings.read_rest(Query::Info, body.as_bytes()), error);
+    }
+    for body in [&b"<html>502</html>"[..], b"", b"{}"] {
+        assert_eq!(settings.read_rest(Query::Info, body), Err(Trouble::Garbled));
+    }
+}
+
+#[test]
+fn the_rest_body_is_the_same_command() {
+    for query in QUERIES {
+        let words: Vec<String> = query.args().iter().map(|word| format!("{word:?}")).collect();
+        assert_eq!(query.rest_body(), format!("[{}]", words.join(",")));
+    }
+}
+
+proptest! {
+    #[test]
+    fn no_reply_is_taken_for_a_safe_server(bytes: Vec<u8>) {
+        let mut settings = Settings::default();
+        for &query in QUERIES {
+            settings.read_text(query, &bytes);
+            let _ = settings.read_rest(query, &bytes);
+        }
+        prop_assert!(settings.concerns().next().is_some());
+    }
+}
