@@ -11,7 +11,7 @@ use tenure_azure::{
 };
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::azure_blob::{self, BlobName, Operation, Step, Trouble};
-use tenure_store::{ConnectError, StoreError};
+use tenure_store::{ConnectError, Finding, StoreError};
 use tokio::time::timeout;
 
 /// How long whoever is no machine waits for an answer.
@@ -32,6 +32,11 @@ impl Container {
     ) -> Result<Self, ConnectError> {
         let (account, name) = Account::parse(Service::Blob, url, identity)?;
         Ok(Self { account, name, attempts: Attempts::default() })
+    }
+
+    /// Returns the warnings about the address.
+    pub(crate) fn findings(&self) -> &[Finding] {
+        self.account.findings()
     }
 
     /// Has a whole conversation about the blob of a lock.

@@ -1,5 +1,8 @@
 use bytes::Bytes;
-use tenure_dialects::azure_blob::{BlobName, Sight, inspect};
+use tenure_dialects::azure_blob::{
+    Answer, BlobName, Sight, inspect,
+    settings::{ACCOUNT_METHOD, ACCOUNT_QUERY, Concern, Settings},
+};
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
@@ -15,44 +18,34 @@ pub(crate) async fn self_check(container: &Container) -> Result<Guarantees, Conn
         Ok::<_, StoreError>(())
     };
     container.patiently(looked).await.map_err(ConnectError::Unreachable)?;
-    let about = container.ask_of_itself("GET", "comp=properties&restype=account").await;
+    // The probe for hidden headers is not needed: CORS does not apply to this client.
+    let about = container.ask_of_itself(ACCOUNT_METHOD, ACCOUNT_QUERY).await;
     let about = about.map_err(ConnectError::Unreachable)?;
-    Ok(assess(&about.headers))
+    let mut guarantees = assess(read(&about))?;
+    guarantees.findings.extend_from_slice(container.findings());
+    Ok(guarantees)
 }
 
-fn assess(headers: &str) -> Guarantees {
-    let header = |wanted: &str| {
-        let mut lines = headers.lines().filter_map(|line| line.split_once(": "));
-        lines.find_map(|(name, value)| (name == wanted).then_some(value))
-    };
-    let mut findings = Vec::new();
-    let failover = match header("x-ms-sku-name") {
-        // Within a region a write is acknowledged when all copies have it.
-        Some(kind) if kind.ends_with("_LRS") || kind.ends_with("_ZRS") => Failover::Keeps,
-        Some(kind) => {
-            findings.push(Finding::new(format!(
-                "the account is copied to another region later ({kind}): a failover there may lose a lease \
-                 and take tokens back; an account of Standard_ZRS has none"
-            )));
-            Failover::MayLose
+fn assess(account: Answer<'_>) -> Result<Guarantees, ConnectError> {
+    let mut settings = Settings::default();
+    settings.read_account(account);
+    let mut guarantees =
+        Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
+    for concern in settings.concerns() {
+        if concern.is_unsafe() {
+            return Err(ConnectError::Unsafe(concern.text().to_owned()));
         }
-        None => {
-            findings.push(Finding::new(
-                "the account does not say whether it is copied to another region, to which a failover may \
-                 lose a lease: let the signature or the role allow to read the account's information",
-            ));
-            Failover::MayLose
+        if matches!(concern, Concern::GeoRedundant | Concern::UnknownRedundancy) {
+            guarantees.failover = Failover::MayLose;
         }
-    };
-    let emulated = header("server").is_some_and(|server| server.starts_with("Azurite"));
-    if emulated {
-        findings
-            .push(Finding::new("this is Azurite, an emulator: what it holds may be gone tomorrow"));
+        if concern == Concern::Emulator {
+            guarantees.fencing = Fencing::LostWithData;
+        }
+        let sku = Settings::sku(account).filter(|_| concern == Concern::GeoRedundant);
+        let sku = sku.map(|sku| format!(" (it is {})", sku.escape_default())).unwrap_or_default();
+        guarantees.findings.push(Finding::new(format!("{}{sku}", concern.text())));
     }
-    let fencing = if emulated { Fencing::LostWithData } else { Fencing::Durable };
-    let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
-    guarantees.findings = findings;
-    guarantees
+    Ok(guarantees)
 }
 
 #[cfg(test)]
@@ -68,7 +61,7 @@ mod tests {
             ("x-ms-sku-name: Standard_GRS\n", Failover::MayLose, 1),
             ("x-ms-error-code: AuthorizationFailure\n", Failover::MayLose, 1),
         ] {
-            let guarantees = assess(headers);
+            let guarantees = assess(Answer::new(200, headers)).unwrap();
             assert_eq!(guarantees.fencing, Fencing::Durable);
             let found = (guarantees.failover, guarantees.findings.len());
             assert_eq!(found, (failover, findings), "{headers}");
@@ -77,7 +70,8 @@ mod tests {
 
     #[test]
     fn an_emulator_promises_nothing_durable() {
-        let guarantees = assess("server: Azurite-Blob/3.37.0\nx-ms-sku-name: Standard_LRS\n");
+        let headers = "server: Azurite-Blob/3.37.0\nx-ms-sku-name: Standard_LRS\n";
+        let guarantees = assess(Answer::new(200, headers)).unwrap();
         assert_eq!(guarantees.fencing, Fencing::LostWithData);
     }
 }

@@ -28,6 +28,7 @@ pub struct AzureBlobStore(Arc<Shared>);
 struct Shared {
     container: Container,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl AzureBlobStore {
@@ -59,7 +60,8 @@ impl AzureBlobStore {
     async fn open(url: &str, identity: Option<Arc<dyn Identity>>) -> Result<Self, ConnectError> {
         let container = Container::parse(url, identity)?;
         let guarantees = self_check(&container).await?;
-        Ok(Self(Arc::new(Shared { container, guarantees })))
+        let scope = format!("container {container}");
+        Ok(Self(Arc::new(Shared { container, guarantees, scope })))
     }
 
     /// The id of the lease that has `lock` under `token`; `None` if it has it no more.
@@ -80,7 +82,8 @@ impl AzureBlobStore {
             Sight::Held { last: Some((nonce, last)), .. } if last == token => {
                 Some(LeaseId(nonce).to_string())
             }
-            Sight::Held { .. } | Sight::Free | _ => None,
+            Sight::Held { .. } | Sight::Free => None,
+            _ => return Err(unknown_state()),
         })
     }
 
@@ -131,6 +134,10 @@ impl Store for AzureBlobStore {
         &self.0.guarantees
     }
 
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             self.container().converse(call.lock.as_bytes(), call.request).await.map(Into::into)
@@ -145,7 +152,8 @@ impl Store for AzureBlobStore {
                     remaining: None,
                     holder: None,
                 },
-                Sight::Free | _ => Inspection::Free,
+                Sight::Free => Inspection::Free,
+                _ => return Err(unknown_state()),
             })
         })
     }
@@ -157,6 +165,10 @@ impl Store for AzureBlobStore {
     fn leaders(&self) -> Option<&dyn Leaders> {
         Some(self)
     }
+}
+
+fn unknown_state() -> StoreError {
+    StoreError::refused("the lock is in a state that this version does not know")
 }
 
 impl Fences for AzureBlobStore {

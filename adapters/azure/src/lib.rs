@@ -5,6 +5,7 @@ mod attempts;
 mod identity;
 mod key;
 mod link;
+mod sas;
 pub mod storage;
 
 pub use address::Address;

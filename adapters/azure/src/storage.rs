@@ -7,9 +7,9 @@ use std::{
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
-use tenure_store::{ConnectError, StoreError};
+use tenure_store::{ConnectError, Finding, Secret, StoreError};
 
-use crate::{Address, Answer, Identity, Key, Link, date, dated};
+use crate::{Address, Answer, Identity, Key, Link, date, dated, sas};
 
 /// What a token of Entra is asked for.
 const SCOPE: &str = "https://storage.azure.com/.default";
@@ -42,12 +42,13 @@ pub struct Account {
     /// What each path begins with: the account, where it is not in the host's name.
     base: String,
     entry: Entry,
+    findings: Vec<Finding>,
 }
 
 enum Entry {
     Key(Key),
     /// A shared access signature: a part of each query.
-    Signature(String),
+    Signature(Secret),
     Identity(Arc<dyn Identity>),
 }
 
@@ -80,30 +81,38 @@ impl Account {
         url: &str,
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<(Self, String), ConnectError> {
-        let malformed = || malformed(service);
         let (scheme, domain) = match service {
             Service::Blob => ("azure-blob", "blob.core.windows.net"),
             Service::Table => ("azure-table", "table.core.windows.net"),
         };
-        let parsed = Address::parse(url, scheme, domain);
-        let (Address { link, host, name, key, path }, signature) = parsed.ok_or_else(malformed)?;
+        let (Address { link, host, name, key, path }, mut parsed) =
+            Address::try_parse(url, scheme, domain).map_err(|cause| malformed(service, cause))?;
         let (owner, thing) = match *path {
             [thing] => (None, thing),
             [owner, thing] => (Some(owner), thing),
-            _ => return Err(malformed()),
+            _ => return Err(malformed(service, "the path has too many segments")),
         };
-        let name = name.or(owner).unwrap_or(host).to_owned();
-        let entry = match (key, signature, identity) {
-            (Some(key), "", _) => Entry::Key(key),
-            (None, "", Some(identity)) => Entry::Identity(identity),
-            (None, "", None) => return Err(no_entry(service)),
-            (None, signature, _) if signature.contains("sig=") => {
-                Entry::Signature(signature.to_owned())
+        let name = name.filter(|name| !name.is_empty()).or(owner).unwrap_or(host).to_owned();
+        let mut findings = Vec::new();
+        let entry = if parsed.raw_query().expose().is_empty() {
+            let entry = key.map(Entry::Key).or(identity.map(Entry::Identity));
+            entry.ok_or_else(|| no_entry(service))?
+        } else {
+            let checked = sas::check_options(parsed.options());
+            findings = checked.map_err(|cause| malformed(service, cause))?;
+            if key.is_some() {
+                return Err(malformed(service, "it has both a key and a shared access signature"));
             }
-            _ => return Err(malformed()),
+            Entry::Signature(parsed.raw_query().clone())
         };
         let base = owner.map(|owner| format!("/{owner}")).unwrap_or_default();
-        Ok((Self { service, name, link, base, entry }, thing.to_owned()))
+        Ok((Self { service, name, link, base, entry, findings }, thing.to_owned()))
+    }
+
+    /// Returns a warning for each option of the address that is no part of a signature.
+    #[must_use]
+    pub fn findings(&self) -> &[Finding] {
+        &self.findings
     }
 
     /// Sends a request, once.
@@ -134,7 +143,7 @@ impl Account {
                 if !query.is_empty() {
                     query.push('&');
                 }
-                query.push_str(signature);
+                query.push_str(signature.expose());
             }
             Entry::Identity(identity) => {
                 let token = identity.token(SCOPE).await.map_err(|error| {
@@ -208,12 +217,11 @@ fn unsendable() -> StoreError {
     )
 }
 
-fn malformed(service: Service) -> ConnectError {
-    let (name, thing) = (service.name(), thing(service));
-    ConnectError::Invalid(format!(
-        "this is no address for azure-{name}: write azure-{name}://ACCOUNT/{thing}?SIGNATURE, or \
-         azure-{name}://ACCOUNT:KEY@HOST/{thing}; in a key, write / as %2F"
-    ))
+fn malformed(service: Service, cause: impl Display) -> ConnectError {
+    let (scheme, thing) = (format!("azure-{}", service.name()), thing(service));
+    let forms =
+        format!("{scheme}://ACCOUNT/{thing}?SIGNATURE or {scheme}://ACCOUNT:KEY@HOST/{thing}");
+    ConnectError::invalid_url(&scheme, cause, &forms)
 }
 
 fn no_entry(service: Service) -> ConnectError {
@@ -261,6 +269,9 @@ mod tests {
         for (url, shown, name) in [
             ("azure-blob://me/locks?sv=2021&sig=secret", "me.blob.core.windows.net", "me"),
             (&with_key, "127.0.0.1:10000/me", "me"),
+            ("azure-blob://me:c2Vj/mV0@me/locks", "me.blob.core.windows.net", "me"),
+            ("azure-blob://:c2Vj%2FmV0@me/locks?", "me.blob.core.windows.net", "me"),
+            ("azure-blob+http://[::1]:10000/me/locks?sig=secret", "[::1]:10000/me", "me"),
             (&of_its_own, "storage.example.org", "me"),
             ("azure-blob+http://localhost/me/locks?sig=secret", "localhost/me", "me"),
         ] {

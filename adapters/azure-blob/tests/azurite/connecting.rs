@@ -87,6 +87,39 @@ async fn nobody_there_is_not_sent() {
     }
 }
 
+#[tokio::test]
+async fn options_that_select_another_place_or_encryption_are_refused_by_name() {
+    for option in ["snapshot", "versionid", "container", "comp", "ssl", "cacert", "BlobEndpoint"] {
+        let url = format!("azure-blob+http://127.0.0.1:1/me/locks?sig=secret&{option}=secret");
+        let Err(ConnectError::Invalid(text)) = AzureBlobStore::connect(&url).await else {
+            panic!("{option}")
+        };
+        assert!(text.contains(&option.to_lowercase()) && !text.contains("secret"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn unknown_option_beside_a_signature_is_a_warning() {
+    let (port, mut heads) = scripted(&["404 Not Found", "200 OK"]).await;
+    let query = "sv=1&sig=a%2Bb&colour=red";
+    let url = format!("azure-blob+http://127.0.0.1:{port}/me/locks?{query}");
+    let store = AzureBlobStore::connect(&url).await.unwrap();
+    assert!(heads.recv().await.unwrap().contains(query));
+    let findings = &store.guarantees().findings;
+    assert!(findings.iter().any(|one| one.to_string().contains("`colour`")), "{findings:?}");
+}
+
+#[tokio::test]
+async fn equivalent_addresses_have_one_scope() {
+    let container = Container::new().await;
+    let url = container.url();
+    let place = url.rsplit('@').next().unwrap();
+    for url in [&url, &url.replace("%2F", "/"), &format!("{url}/"), &format!("{url}\r")] {
+        let store = AzureBlobStore::connect(url).await.unwrap();
+        assert_eq!(store.scope(), Some(&*format!("container {place}")));
+    }
+}
+
 struct Known;
 
 impl Identity for Known {

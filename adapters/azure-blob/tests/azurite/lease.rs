@@ -136,3 +136,12 @@ async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
     acquiring.await.unwrap_err();
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
 }
+
+#[tokio::test]
+async fn name_with_a_backslash_excludes_a_client_that_sends_it_unchanged() {
+    let container = Container::new().await;
+    let store = container.store().await;
+    assert_eq!(ask(&store, &name("a\\b"), acquire(1)).await.unwrap(), granted(1, 1));
+    let take = "x-ms-lease-action: acquire\nx-ms-lease-duration: 15";
+    assert_eq!(container.send("PUT", "a%5Cb?comp=lease", take, "").await.status, 409);
+}

@@ -1,7 +1,9 @@
-//! On Azurite, Microsoft's emulator, which is laxer than the service; `docs/stores.md` says where.
+//! On Azurite, Microsoft's emulator, which is laxer than the service; see
+//! `docs/stores/azure-blob.md`.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
+mod browser;
 mod connecting;
 mod container;
 mod fence;

@@ -52,8 +52,14 @@ impl Settings {
     pub fn read_account(&mut self, answer: Answer<'_>) {
         // Within a region, a write is acknowledged only when every replica has it.
         let single_region = |sku: &str| sku.ends_with("_LRS") || sku.ends_with("_ZRS");
-        self.single_region = answer.header("x-ms-sku-name").map(single_region);
+        self.single_region = Self::sku(answer).map(single_region);
         self.emulator = answer.header("server").is_some_and(|name| name.starts_with("Azurite"));
+    }
+
+    /// Returns the SKU, such as `Standard_GRS`, from the response to [`ACCOUNT_REQUEST`].
+    #[must_use]
+    pub fn sku(answer: Answer<'_>) -> Option<&str> {
+        answer.header("x-ms-sku-name")
     }
 
     /// Reads the response to the last of [`PROBE_REQUESTS`].

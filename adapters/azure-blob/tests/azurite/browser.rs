@@ -1,0 +1,41 @@
+//! The dialect as a browser drives it, when a CORS rule hides the metadata.
+
+use tenure_core::{Reply, RequestKind};
+use tenure_dialects::azure_blob::{Answer, Step, Trouble, start};
+
+use crate::{asking::*, container::Container};
+
+async fn without_metadata(container: &Container, request: RequestKind) -> Result<Reply, Trouble> {
+    let (mut conversation, mut step) = start(request);
+    loop {
+        let operation = match step {
+            Step::Send(operation) => operation,
+            Step::Done(outcome) => return outcome,
+        };
+        let (target, headers) = (format!("nightly?{}", operation.query()), operation.headers());
+        let answer = container.send(operation.method(), &target, &headers.to_string(), "").await;
+        let visible = answer.headers.lines().filter(|line| !line.starts_with("x-ms-meta-"));
+        let visible = visible.collect::<Vec<_>>().join("\n");
+        step = conversation.next(Answer::new(answer.status, &visible));
+    }
+}
+
+#[tokio::test]
+async fn hidden_metadata_is_refused_and_the_counter_survives() {
+    let (container, lock) = (Container::new().await, name("nightly"));
+    let store = container.store().await;
+    for number in 1..=3 {
+        assert_eq!(without_metadata(&container, acquire(9)).await, Err(Trouble::NoToken));
+        let reply = ask(&store, &lock, acquire(number)).await.unwrap();
+        assert_eq!(reply, granted(number, number.into()));
+        ask(&store, &lock, release(number)).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn empty_blob_without_metadata_starts_at_token_one() {
+    let container = Container::new().await;
+    container.send("PUT", "nightly", "x-ms-blob-type: BlockBlob", "").await;
+    let store = container.store().await;
+    assert_eq!(ask(&store, &name("nightly"), acquire(1)).await.unwrap(), granted(1, 1));
+}

@@ -1,0 +1,35 @@
+//! The query of a storage address: a shared access signature (SAS), and nothing else.
+
+use tenure_store::{ConnectError, Finding, UrlOptions};
+
+const SUPPORTED: &str = "the fields of a shared access signature";
+
+/// The fields of account, service and user delegation signatures, other than `sig`.
+const FIELDS: &str = "sv ss srt sp se st sip spr sr si sdd ses skoid sktid skt ske sks skv saoid \
+                      suoid scid skdutid sduoid srh srq rscc rscd rsce rscl rsct tn spk srk epk \
+                      erk api-version timeout";
+
+/// Options with which Azure's clients select an operation, a resource or a protocol.
+const SELECTORS: &str = "comp restype snapshot versionid container containername table tablename \
+                         account accountname accountkey endpoint endpointsuffix blobendpoint \
+                         tableendpoint domain storage_domain protocol defaultendpointsprotocol \
+                         http https";
+
+/// Returns a warning for each unknown option. Those are still sent: Azure adds fields over time.
+pub(crate) fn check_options(options: &mut UrlOptions) -> Result<Vec<Finding>, ConnectError> {
+    options.lowercase_names();
+    if options.take_secret("sig").is_none() {
+        let cause = "the query is not a shared access signature, because it has no `sig`";
+        options
+            .refuse_rest(SUPPORTED)
+            .map_err(|e| ConnectError::Invalid(format!("{cause}: {e}")))?;
+        return Err(ConnectError::Invalid(cause.to_owned()));
+    }
+    FIELDS.split(' ').for_each(|field| drop(options.take_secret(field)));
+    if let Some(name) = SELECTORS.split(' ').find(|name| options.take_secret(name).is_some()) {
+        return Err(ConnectError::Invalid(format!(
+            "the URL option `{name}` is not supported; supported options: {SUPPORTED}"
+        )));
+    }
+    options.ignore_rest(SUPPORTED)
+}
