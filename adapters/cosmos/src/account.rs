@@ -5,9 +5,25 @@ use std::{
 
 use bytes::Bytes;
 use http::Request;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use tenure_azure::{Address, Answer, Identity, Key, Link, date, dated};
 use tenure_store::{ConnectError, StoreError};
+
+use crate::session::Session;
+
+/// The ASCII characters of an item's id that a path cannot contain.
+const ESCAPED: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'<')
+    .add(b'>')
+    .add(b'[')
+    .add(b']')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 /// An account of Cosmos DB, and how we enter it. Shows no secret.
 pub(crate) struct Account {
@@ -15,6 +31,7 @@ pub(crate) struct Account {
     /// What a token of Entra is asked for.
     scope: String,
     entry: Entry,
+    session: Session,
 }
 
 enum Entry {
@@ -29,19 +46,21 @@ impl Account {
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<(Self, [String; 2]), ConnectError> {
         let domain = "documents.azure.com";
-        let parsed = Address::parse(url, "cosmos", domain).ok_or_else(malformed)?;
-        let (Address { link, host, key, path, .. }, "") = parsed else { return Err(malformed()) };
-        let [database, container] = *path else { return Err(malformed()) };
-        let entry = match (key, identity) {
-            (Some(key), _) => Entry::Key(key),
-            (None, Some(identity)) => Entry::Identity(identity),
-            (None, None) => return Err(malformed()),
+        let (Address { link, host, key, path, .. }, mut parsed) =
+            Address::try_parse(url, "cosmos", domain).map_err(malformed)?;
+        parsed.options().refuse_rest("none").map_err(malformed)?;
+        let [database, container] = *path else {
+            return Err(malformed("the path must name a database and a container"));
         };
+        let entry = key.map(Entry::Key).or(identity.map(Entry::Identity));
+        let entry =
+            entry.ok_or_else(|| malformed("it has no key, and there is no Entra identity"))?;
         let scope = format!("https://{host}.{domain}/.default");
-        Ok((Self { link, scope, entry }, [database.to_owned(), container.to_owned()]))
+        let session = Session::default();
+        Ok((Self { link, scope, entry, session }, [database.to_owned(), container.to_owned()]))
     }
 
-    /// Sends a request, once. `headers` has one a line.
+    /// Sends a request, once. `headers` has one a line. `path` is unescaped, as it is signed.
     pub(crate) async fn ask(
         &self,
         method: &str,
@@ -50,9 +69,9 @@ impl Account {
         body: String,
     ) -> Result<Answer, StoreError> {
         let date = date();
+        let (kind, link) = resource(path);
         let pass = match &self.entry {
             Entry::Key(key) => {
-                let (kind, link) = resource(path);
                 let signed = format!("{method}\n{kind}\n").to_lowercase();
                 let signed = format!("{signed}{link}\n{}\n\n", date.to_lowercase());
                 format!("type=master&ver=1.0&sig={}", key.sign(&signed))
@@ -65,7 +84,11 @@ impl Account {
             }
         };
         let pass = utf8_percent_encode(&pass, NON_ALPHANUMERIC).to_string();
-        let mut request = Request::builder().method(method).uri(path);
+        let uri = utf8_percent_encode(path, ESCAPED).to_string();
+        let mut request = Request::builder().method(method).uri(uri);
+        if let ("GET", "docs", Some(tokens)) = (method, kind, self.session.header()) {
+            request = request.header("x-ms-session-token", tokens);
+        }
         request = request.header("x-ms-date", &date).header("authorization", pass);
         for line in headers.to_string().lines() {
             let (name, value) = line.split_once(": ").unwrap_or((line, ""));
@@ -73,7 +96,12 @@ impl Account {
         }
         let request = request.body(Bytes::from(body));
         let request = request.map_err(|_| StoreError::refused("no HTTP request can say this"))?;
-        dated(&date, self.link.ask(request).await?)
+        let answer = self.link.ask(request).await?;
+        // Tokens of databases and containers belong to another log.
+        if kind == "docs" {
+            self.session.observe(&answer);
+        }
+        dated(&date, answer)
     }
 }
 
@@ -89,12 +117,8 @@ fn resource(path: &str) -> (&str, &str) {
     }
 }
 
-fn malformed() -> ConnectError {
-    ConnectError::Invalid(
-        "this is no address of a container in Cosmos DB: write cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER, \
-         with / in the key as %2F, or leave the key out and enter with an identity of Entra"
-            .into(),
-    )
+fn malformed(cause: impl Display) -> ConnectError {
+    ConnectError::invalid_url("Cosmos DB", cause, "cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER")
 }
 
 impl Display for Account {

@@ -37,7 +37,7 @@ impl Collection {
         url: &str,
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<Self, ConnectError> {
-        if url.starts_with("azure-table") {
+        if url.trim_start().starts_with("azure-table") {
             let (account, table) = storage::Account::parse(storage::Service::Table, url, identity)?;
             return Ok(Self::Table { account, table });
         }
@@ -73,6 +73,13 @@ impl Collection {
         };
         let meaning = exchange.read(answer.status, &answer.headers, &answer.body);
         Ok(Heard { answer: meaning, headers: answer.headers, body: answer.body })
+    }
+
+    pub(crate) fn scope(&self) -> String {
+        match self {
+            Self::Cosmos { .. } => format!("container {self}"),
+            Self::Table { .. } => format!("table {self}"),
+        }
     }
 
     pub(crate) fn path(&self) -> String {

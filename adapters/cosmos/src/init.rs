@@ -44,6 +44,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
         }
         Collection::Table { account, table } => {
             let headers = &"x-ms-version: 2020-12-06\ncontent-type: application/json\n\
+                            dataserviceversion: 3.0;NetFx\nmaxdataserviceversion: 3.0;NetFx\n\
                             accept: application/json;odata=nometadata\nprefer: return-no-content";
             let body = json!({ "TableName": table }).to_string().into();
             let asked = Asked { method: "POST", path: "/Tables", query: "", headers, body };

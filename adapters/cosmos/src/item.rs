@@ -8,6 +8,15 @@ use crate::{RecordStore, collection::Collection};
 /// The field of an item that holds the highest token it has seen, as a text of digits.
 const FIELD: &str = "tenure_token";
 
+/// Returns `["id"]` as JSON in ASCII, which is all that a header can carry.
+fn partition_key(id: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    Value::from(vec![id]).to_string().encode_utf16().map(escape).collect()
+}
+
 impl RecordStore {
     /// Changes an item of the same container in Cosmos DB under `token`, in one step with the check (S17): the token is
     /// a field of the item, `tenure_token`, and the item is replaced only if nobody has written since it was read.
@@ -34,15 +43,17 @@ impl RecordStore {
             )
             .into());
         };
-        if item.is_empty()
+        if matches!(item, "" | "." | "..")
             || item.contains(['/', '\\', '?', '#', '%'])
             || item.chars().any(char::is_control)
         {
-            return Err(StoreError::refused("an item's id has none of / \\ ? # %").into());
+            return Err(StoreError::refused(
+                "an item id must not be empty, . or .., or contain / \\ ? # % or a control character",
+            ).into());
         }
         let docs = format!("{}/docs", collection.path());
         let path = format!("{docs}/{item}");
-        let partition = Value::from(vec![item]);
+        let partition = partition_key(item);
         let headers = format!(
             "x-ms-version: 2018-12-31\ncontent-type: application/json\nx-ms-documentdb-partitionkey: {partition}"
         );
@@ -51,7 +62,7 @@ impl RecordStore {
                 collection.patiently(account.ask("GET", &path, &headers, String::new())).await?;
             let mut fields: Map<String, Value> = match read.status {
                 200 => serde_json::from_slice(&read.body).map_err(StoreError::refused)?,
-                404 => Map::new(),
+                404 if Trouble::of(404, &read.headers) != Trouble::Lagging => Map::new(),
                 status => {
                     return Err(collection.trouble(Trouble::of(status, &read.headers)).into());
                 }

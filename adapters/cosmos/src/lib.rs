@@ -6,6 +6,7 @@ mod init;
 mod item;
 mod leaders;
 mod self_check;
+mod session;
 mod sights;
 mod store;
 

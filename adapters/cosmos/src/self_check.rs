@@ -17,7 +17,11 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
         return Err(unreachable(collection.trouble(trouble)));
     }
     let mut guarantees = match collection {
-        Collection::Table { .. } => of_table(),
+        Collection::Table { account, .. } => {
+            let mut guarantees = of_table();
+            guarantees.findings.extend_from_slice(account.findings());
+            guarantees
+        }
         Collection::Cosmos { account, .. } => {
             let about = ask(collection, account, "/").await?;
             assess(&about, &ask(collection, account, &collection.path()).await?)?
@@ -65,7 +69,14 @@ fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> 
     }
     let mut findings = Vec::new();
     let regions = about["readableLocations"].as_array().map_or(0, Vec::len);
-    let strong = about["userConsistencyPolicy"]["defaultConsistencyLevel"] == "Strong";
+    let consistency = &about["userConsistencyPolicy"]["defaultConsistencyLevel"];
+    if consistency == "Eventual" || consistency == "ConsistentPrefix" {
+        findings.push(Finding::new(
+            "the account's consistency level allows stale reads: locks stay exclusive, but a \
+             holder may lose its lease early; use Session or a stronger level",
+        ));
+    }
+    let strong = consistency == "Strong";
     let failover = if regions == 1 || strong {
         Failover::Keeps
     } else {

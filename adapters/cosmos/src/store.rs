@@ -24,6 +24,7 @@ struct Shared {
     sights: Sights,
     attempts: Attempts,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl RecordStore {
@@ -57,7 +58,8 @@ impl RecordStore {
         let collection = Collection::parse(url, identity)?;
         let guarantees = self_check(&collection).await?;
         let (sights, attempts) = (Sights::default(), Attempts::default());
-        Ok(Self(Arc::new(Shared { collection, sights, attempts, guarantees })))
+        let scope = collection.scope();
+        Ok(Self(Arc::new(Shared { collection, sights, attempts, guarantees, scope })))
     }
 
     pub(crate) fn collection(&self) -> &Collection {
@@ -139,6 +141,10 @@ impl Store for RecordStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{sync::mpsc, time::Duration};
 
 use tenure_core::Failure;
 use tenure_cosmos::{RecordStore, init};
@@ -108,8 +108,81 @@ async fn who_changes_an_item_is_told_that_the_container_is_gone() {
     assert!(error.contains("tenure store init"), "{error}");
 }
 
+#[tokio::test]
+async fn reads_carry_the_newest_session_token_of_each_partition() {
+    let answers = [
+        ("404 Not Found\r\nx-ms-session-token: 0:1#10#3=4", "{}"),
+        ("404 Not Found\r\nx-ms-session-token: 0:1#9#3=4", "{}"),
+        ("404 Not Found\r\nx-ms-session-token: 1:-1#7", "{}"),
+        ("404 Not Found", "{}"),
+    ];
+    let (port, heads) = recorded([&GOOD[..], &answers].concat()).await;
+    let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
+    let store = RecordStore::connect(&url).await.unwrap();
+    for _ in answers {
+        store.inspect(&name("nightly")).await.unwrap();
+    }
+    let last = heads.try_iter().last().unwrap();
+    assert!(last.contains("x-ms-session-token: 0:1#10#3=4,1:-1#7\r\n"), "{last}");
+}
+
+#[tokio::test]
+async fn lagging_replica_is_not_taken_for_a_missing_item() {
+    let lagging = ("404 Not Found\r\nx-ms-substatus: 1002", "{}");
+    let port = scripted([&GOOD[..], &[lagging, lagging]].concat()).await;
+    let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
+    let store = RecordStore::connect(&url).await.unwrap();
+    let error = store.inspect(&name("nightly")).await.unwrap_err();
+    assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
+    store.change("order", token(1), |_| panic!("the item was not read")).await.unwrap_err();
+}
+
+#[tokio::test]
+async fn item_id_is_escaped_in_the_request_and_signed_unescaped() {
+    let (port, heads) = recorded([&GOOD[..], &[("503 Unavailable", "")]].concat()).await;
+    let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
+    let store = RecordStore::connect(&url).await.unwrap();
+    store.change("é 🔒", token(1), |_| {}).await.unwrap_err();
+    let head = heads.try_iter().last().unwrap();
+    assert!(head.starts_with("GET /dbs/d/colls/c/docs/%C3%A9%20%F0%9F%94%92 "), "{head}");
+    let header = |name| head.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+    assert_eq!(header("x-ms-documentdb-partitionkey: "), r#"["\u00e9 \ud83d\udd12"]"#);
+    let date = header("x-ms-date: ").to_lowercase();
+    let signed = format!("get\ndocs\ndbs/d/colls/c/docs/é 🔒\n{date}\n\n");
+    let sent = percent_encoding::percent_decode_str(header("authorization: ")).decode_utf8_lossy();
+    assert!(sent.ends_with(&tenure_azure::Key::read("a2V5").unwrap().sign(&signed)), "{head}");
+}
+
+#[tokio::test]
+async fn creating_a_table_sends_the_odata_version() {
+    let (port, heads) = recorded(vec![("204 No Content", "")]).await;
+    init(&format!("azure-table+http://me:a2V5@127.0.0.1:{port}/me/locks")).await.unwrap();
+    let head = heads.try_recv().unwrap();
+    for name in ["dataserviceversion", "maxdataserviceversion"] {
+        assert!(head.contains(&format!("\n{name}: 3.0;NetFx\r")), "{head}");
+    }
+}
+
+#[tokio::test]
+async fn scope_names_the_container_and_weak_consistency_is_a_warning() {
+    let eventual = r#"{"enableMultipleWriteLocations":false,"readableLocations":[{}],
+        "userConsistencyPolicy":{"defaultConsistencyLevel":"Eventual"}}"#;
+    let port = scripted(vec![GOOD[0], ("200 OK", eventual), GOOD[2]]).await;
+    let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
+    let store = RecordStore::connect(&url).await.unwrap();
+    assert_eq!(store.scope(), Some(&*format!("container 127.0.0.1:{port}/d/c")));
+    let findings = &store.guarantees().findings;
+    assert!(findings.iter().any(|one| one.to_string().contains("Session")), "{findings:?}");
+}
+
 /// A server that gives these answers, whatever it is asked; none where there is no head.
 async fn scripted(answers: Vec<(&'static str, &'static str)>) -> u16 {
+    recorded(answers).await.0
+}
+
+/// Like [`scripted`], and also returns the head of each request.
+async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Receiver<String>) {
+    let (record, heads) = mpsc::channel();
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -120,6 +193,7 @@ async fn scripted(answers: Vec<(&'static str, &'static str)>) -> u16 {
             while !asked.ends_with(b"\r\n\r\n") {
                 asked.push(client.read_u8().await.unwrap());
             }
+            let _ = record.send(String::from_utf8_lossy(&asked).into_owned());
             if head.is_empty() {
                 unanswered.push(client);
                 continue;
@@ -135,5 +209,5 @@ async fn scripted(answers: Vec<(&'static str, &'static str)>) -> u16 {
         // First, so that nobody who hears of their end connects to it.
         drop(listener);
     });
-    port
+    (port, heads)
 }

@@ -73,8 +73,18 @@ async fn changes_that_meet_are_made_one_after_the_other() {
 async fn an_id_that_leads_elsewhere_is_refused() {
     let place = Place::in_cosmos().await;
     let store = place.store().await;
-    for id in ["", "../x", "a?b", "a#b", "a%2Fb", "a\nb"] {
+    for id in ["", ".", "..", "../x", "a?b", "a#b", "a%2Fb", "a\nb"] {
         let changed = store.change(id, token(1), |_| {}).await;
         assert!(matches!(changed, Err(FenceError::Store(_))), "{id}");
+    }
+}
+
+#[tokio::test]
+async fn item_id_may_contain_spaces_and_any_letter() {
+    let place = Place::in_cosmos().await;
+    let store = place.store().await;
+    for id in ["order 7", "<a>`\"b\"", "größe", "a+b:c@d"] {
+        store.change(id, token(2), |_| {}).await.unwrap();
+        is_stale(store.change(id, token(1), |_| {}).await, 1, 2);
     }
 }

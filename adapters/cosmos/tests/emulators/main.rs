@@ -1,4 +1,5 @@
-//! On Vercel's server for Cosmos DB and on Azurite, which are laxer than the services; `docs/stores.md` says where.
+//! On Vercel's server for Cosmos DB and on Azurite, which are laxer than the services; see
+//! `docs/stores/cosmos.md`.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 

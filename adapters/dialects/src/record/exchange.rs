@@ -119,6 +119,9 @@ impl Exchange<'_> {
             (_, 404, _) if is_collection_missing(headers, body) => {
                 Answer::Failed(Trouble::NoCollection)
             }
+            (_, 404, _) if Trouble::of(status, headers) == Trouble::Lagging => {
+                Answer::Failed(Trouble::Lagging)
+            }
             (Operation::Read, 404, _) => Answer::Missing,
             // Cosmos DB says 449 when two writes met, and did neither of them.
             (Operation::Create(_), 409 | 449, _) => Answer::Changed,

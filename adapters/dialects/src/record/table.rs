@@ -21,6 +21,7 @@ pub(super) fn path(exchange: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::
 
 pub(super) fn headers(_: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(f, "x-ms-version: {VERSION}\ndataserviceversion: 3.0;NetFx\n")?;
+    f.write_str("maxdataserviceversion: 3.0;NetFx\n")?;
     f.write_str("accept: application/json;odata=nometadata\nprefer: return-no-content")
 }
 

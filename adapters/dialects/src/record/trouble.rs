@@ -30,6 +30,8 @@ pub enum Trouble {
     },
     /// The service, or what is between, answered with this status.
     Answered(u16),
+    /// No replica has caught up with the session token of the read yet.
+    Lagging,
 }
 
 impl Trouble {
@@ -39,6 +41,7 @@ impl Trouble {
         match (status, header(headers, "x-ms-substatus")) {
             (403, Some("3" | "1008")) => Self::Moving,
             (401 | 403, _) => Self::Denied,
+            (404, Some("1002")) => Self::Lagging,
             (404, _) => Self::NoCollection,
             (429, _) => Self::Throttled { retry_after: retry_after(headers) },
             _ => Self::Answered(status),
@@ -50,7 +53,7 @@ impl Trouble {
     pub const fn failure(self) -> Failure {
         match self {
             Self::Answered(_) | Self::Nonsense => Failure::Unknown,
-            Self::Contended | Self::Moving => {
+            Self::Contended | Self::Moving | Self::Lagging => {
                 Failure::Refused { permanent: false, retry_after: None }
             }
             Self::Throttled { retry_after } => Failure::Refused { permanent: false, retry_after },
@@ -81,6 +84,7 @@ impl fmt::Display for Trouble {
                  token to the highest ever given"
             }
             Self::Nonsense => "the service answered what it was not asked",
+            Self::Lagging => "no replica has caught up with this client's last write yet",
             Self::Moving => "the account is moving to another region",
             Self::Throttled { .. } => "the service has too much to do",
             Self::Answered(status) => return write!(f, "the service answered with the status {status}"),
