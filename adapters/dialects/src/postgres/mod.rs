@@ -63,6 +63,7 @@ mod layout;
 pub mod leader;
 pub mod lease;
 pub mod renewals;
+pub mod settings;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};
 

@@ -1,0 +1,345 @@
+//! Decides whether a server's settings are safe for locks.
+//!
+//! Send [`QUERY`], pass its row to [`Settings::read`], and refuse the server if any of
+//! [`Settings::concerns`] [is unsafe](Concern::is_unsafe). Report the other concerns as warnings.
+//!
+//! ```
+//! use tenure_dialects::postgres::settings::{Concern, Settings};
+//! use tenure_dialects::sql::Cell;
+//!
+//! let row = ["f", "180001", "f", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
+//! let settings = Settings::read(&row.map(|text| Cell::Text(text.as_bytes())));
+//! assert!(settings.pinned(true).concerns().eq([Concern::FsyncOff]));
+//! assert!(settings.advisory(true).concerns().any(Concern::is_unsafe));
+//! ```
+
+use crate::sql::Cell;
+
+/// Returns one row for [`Settings::read`]. It has no parameters and needs no privileges.
+pub const QUERY: &str = include_str!("settings.sql");
+
+/// The settings of a server, and how the client is going to use it.
+///
+/// The default describes the lease table, on a connection that is not known to be
+/// [pinned](Self::pinned), of a server that has revealed nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Settings {
+    server: Option<Server>,
+    advisory: bool,
+    pinned: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Server {
+    standby: bool,
+    major: i64,
+    fsync: bool,
+    full_page_writes: bool,
+    commit_off: bool,
+    commit_skips_standby: bool,
+    synchronous_standbys: bool,
+    standbys: bool,
+    read_committed: bool,
+    unlogged: bool,
+    intact_logged: bool,
+    counters: i64,
+    own_counter: bool,
+}
+
+impl Settings {
+    /// Reads the row of [`QUERY`]. Cells may be typed or text. Any other row results in
+    /// [`Concern::Unknown`].
+    #[must_use]
+    pub fn read(row: &[Cell<'_>]) -> Self {
+        Self { server: Server::read(row), ..Self::default() }
+    }
+
+    /// Sets whether the client takes advisory locks instead of using the lease table.
+    #[must_use]
+    pub const fn advisory(self, advisory: bool) -> Self {
+        Self { advisory, ..self }
+    }
+
+    /// Sets whether the connection is proven to keep one backend to itself.
+    ///
+    /// It is proven if `pg_backend_pid()` equals the process ID that the server announced at login
+    /// (`PQbackendPID` in libpq), because a pooler announces an ID of its own. Behind a pooler it
+    /// is proven if the connection receives a notification while it is idle. Getting the same
+    /// backend several times in a row proves nothing.
+    #[must_use]
+    pub const fn pinned(self, pinned: bool) -> Self {
+        Self { pinned, ..self }
+    }
+
+    /// Returns everything that is wrong with these settings, the unsafe concerns first.
+    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+        let Self { server, advisory, pinned } = *self;
+        let is = |test: fn(Server) -> bool| server.is_some_and(test);
+        [
+            (is(|s| s.standby), Concern::Standby),
+            (is(|s| s.major < 12), Concern::TooOld),
+            (advisory && !pinned, Concern::NotPinned),
+            (advisory && is(|s| s.counters > 1), Concern::SeveralCounters),
+            (advisory && is(|s| s.counters > 0 && !s.own_counter), Concern::CounterElsewhere),
+            (server.is_none(), Concern::Unknown),
+            (is(|s| !s.fsync), Concern::FsyncOff),
+            (is(|s| !s.full_page_writes), Concern::FullPageWritesOff),
+            (is(|s| s.unlogged), Concern::UnloggedTable),
+            (is(|s| s.intact_logged), Concern::CrashMarkerLogged),
+            (!pinned && is(|s| s.commit_off), Concern::AsynchronousCommit),
+            (!pinned && is(|s| !s.read_committed), Concern::StrictIsolation),
+            (!pinned && !advisory, Concern::Pooled),
+            (!advisory && is(|s| s.synchronous_standbys), Concern::SynchronousStandbys),
+            (is(|s| s.major >= 12 && s.major < 14), Concern::Unmaintained),
+        ]
+        .into_iter()
+        .filter_map(|(applies, concern)| applies.then_some(concern))
+    }
+
+    /// Returns the server's major version, such as 18.
+    #[must_use]
+    pub fn major_version(&self) -> Option<i64> {
+        self.server.map(|server| server.major)
+    }
+
+    /// Returns whether tokens keep rising after a crash. On a pinned connection this assumes that
+    /// the client turns `synchronous_commit` on if it is off.
+    #[must_use]
+    pub fn is_durable(&self) -> bool {
+        self.server.is_some_and(|s| {
+            s.fsync && s.full_page_writes && !s.unlogged && !s.intact_logged && self.flushes(s)
+        })
+    }
+
+    /// Returns whether a standby may take over.
+    #[must_use]
+    pub fn has_standbys(&self) -> bool {
+        self.server.is_none_or(|s| s.standbys || s.synchronous_standbys)
+    }
+
+    /// Returns whether a held lock survives the promotion of a synchronous standby.
+    #[must_use]
+    pub fn survives_failover(&self) -> bool {
+        self.server.is_some_and(|s| {
+            !self.advisory && s.synchronous_standbys && !s.commit_skips_standby && self.flushes(s)
+        })
+    }
+
+    const fn flushes(&self, server: Server) -> bool {
+        self.pinned || !server.commit_off
+    }
+}
+
+impl Server {
+    fn read(row: &[Cell<'_>]) -> Option<Self> {
+        let mut cells = row.iter().copied();
+        let mut next = || cells.next();
+        let flag = |cell: Option<Cell<'_>>| Some(cell?.integer()? != 0);
+        let (standby, major) = (flag(next())?, next()?.integer()? / 10_000);
+        let (fsync, full_page_writes) = (flag(next())?, flag(next())?);
+        let commit = next()?.text()?;
+        Some(Self {
+            standby,
+            major,
+            fsync,
+            full_page_writes,
+            commit_off: commit == b"off",
+            commit_skips_standby: commit == b"local" || commit == b"remote_write",
+            synchronous_standbys: flag(next())?,
+            standbys: flag(next())?,
+            read_committed: next()?.text()? == b"read committed",
+            unlogged: flag(next())?,
+            intact_logged: flag(next())?,
+            counters: next()?.integer()?,
+            own_counter: flag(next())?,
+        })
+    }
+}
+
+/// A problem with a server's settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Concern {
+    /// The server is a standby.
+    Standby,
+    /// The server is older than PostgreSQL 12.
+    TooOld,
+    /// Advisory locks are used on a connection that may share its backend.
+    NotPinned,
+    /// Advisory locks are used in a database with a token counter in more than one schema.
+    SeveralCounters,
+    /// Advisory locks are used with a schema that does not contain the database's token counter.
+    CounterElsewhere,
+    /// The server did not reveal its settings.
+    Unknown,
+    /// `fsync` is off.
+    FsyncOff,
+    /// `full_page_writes` is off.
+    FullPageWritesOff,
+    /// A table that stores tokens is unlogged or temporary.
+    UnloggedTable,
+    /// `tenure_v1_intact` is logged, so a crash does not empty it.
+    CrashMarkerLogged,
+    /// `synchronous_commit` is off, and the client cannot change it behind a pooler.
+    AsynchronousCommit,
+    /// The default isolation level is strict, and the client cannot change it behind a pooler.
+    StrictIsolation,
+    /// The lease table is used on a connection that may share its backend.
+    Pooled,
+    /// Leases survive a failover only under conditions that the client cannot check.
+    SynchronousStandbys,
+    /// The server is older than PostgreSQL 14.
+    Unmaintained,
+}
+
+impl Concern {
+    /// Returns whether the server must be refused. Other concerns are warnings.
+    #[must_use]
+    pub const fn is_unsafe(self) -> bool {
+        matches!(
+            self,
+            Self::Standby
+                | Self::TooOld
+                | Self::NotPinned
+                | Self::SeveralCounters
+                | Self::CounterElsewhere
+        )
+    }
+
+    /// Returns the problem and its remedy.
+    #[must_use]
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::Standby => {
+                "this server is a standby and takes no locks: connect to its primary, for example \
+                 with every host in the address"
+            }
+            Self::TooOld => "PostgreSQL 12 or later is needed",
+            Self::NotPinned => {
+                "a pooler may run each transaction of this connection in another session \
+                 (PgBouncer's pool_mode transaction or statement), so an advisory lock could be \
+                 granted twice or never released: connect to the server itself, use \
+                 pool_mode=session, or use the lease table (postgres://)"
+            }
+            Self::SeveralCounters => {
+                "advisory locks belong to the whole database, but more than one schema has a token \
+                 counter (the sequence tenure_v1_token), so tokens could repeat or go back: keep \
+                 one, raise it above the others with setval, and run DROP SEQUENCE on the others; \
+                 or use the lease table (postgres://)"
+            }
+            Self::CounterElsewhere => {
+                "advisory locks belong to the whole database, and its token counter (the sequence \
+                 tenure_v1_token) is in another schema: select that schema with \
+                 ?options=-c%20search_path%3DSCHEMA and grant USAGE on it, or use the lease table \
+                 (postgres://)"
+            }
+            Self::Unknown => {
+                "the server did not reveal its settings: check that it is a primary with fsync and \
+                 full_page_writes on, and that only one schema has the sequence tenure_v1_token"
+            }
+            Self::FsyncOff => {
+                "fsync is off: a crash of the host may lose grants and their tokens; set it to on"
+            }
+            Self::FullPageWritesOff => {
+                "full_page_writes is off: a crash of the host may tear a table of Tenure, and \
+                 tokens go back; set it to on"
+            }
+            Self::UnloggedTable => {
+                "a table of Tenure is unlogged or temporary, so that a crash empties it, and \
+                 tokens start again: ALTER TABLE ... SET LOGGED"
+            }
+            Self::CrashMarkerLogged => {
+                "tenure_v1_intact is logged, so that a crash goes unnoticed, and tokens of \
+                 advisory locks and transactions may repeat: ALTER TABLE tenure_v1_intact SET \
+                 UNLOGGED"
+            }
+            Self::AsynchronousCommit => {
+                "synchronous_commit is off, and a pooler keeps us from setting it: a crash may \
+                 lose the last grants and their tokens; set it to on, or connect to the server \
+                 itself"
+            }
+            Self::StrictIsolation => {
+                "default_transaction_isolation is not read committed, and a pooler keeps us from \
+                 setting it: concurrent requests for one lease sometimes fail (40001); set it to \
+                 read committed, or connect to the server itself"
+            }
+            Self::Pooled => {
+                "a pooler hands out another session for each transaction: statements are not \
+                 prepared, and no wake-up arrives, so waiters poll; connect to the server itself"
+            }
+            Self::SynchronousStandbys => {
+                "a failover keeps what was granted only if it promotes a synchronous standby, and \
+                 a lease only if that one's clock is right: keep all clocks in step"
+            }
+            Self::Unmaintained => "this version is no longer maintained: use 14 or later",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// A good server, except for the given columns.
+    fn server(changes: &[(usize, &'static str)]) -> Settings {
+        let mut row =
+            ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
+        changes.iter().for_each(|&(column, text)| row[column] = text);
+        Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true)
+    }
+
+    fn concerns(settings: Settings) -> Vec<(Concern, bool)> {
+        settings.concerns().map(|concern| (concern, concern.is_unsafe())).collect()
+    }
+
+    #[test]
+    fn each_bad_setting_has_its_concern() {
+        assert_eq!(concerns(server(&[])), []);
+        for (change, concern, refused) in [
+            ((0, "t"), Concern::Standby, true),
+            ((1, "110022"), Concern::TooOld, true),
+            ((1, "130014"), Concern::Unmaintained, false),
+            ((2, "f"), Concern::FsyncOff, false),
+            ((3, "f"), Concern::FullPageWritesOff, false),
+            ((5, "t"), Concern::SynchronousStandbys, false),
+            ((8, "t"), Concern::UnloggedTable, false),
+            ((9, "t"), Concern::CrashMarkerLogged, false),
+            ((2, "maybe"), Concern::Unknown, false),
+        ] {
+            assert_eq!(concerns(server(&[change])), [(concern, refused)]);
+        }
+    }
+
+    #[test]
+    fn advisory_locks_need_a_pinned_connection_and_one_counter() {
+        assert_eq!(concerns(server(&[]).advisory(true)), []);
+        for (settings, concern) in [
+            (server(&[]).pinned(false), Concern::NotPinned),
+            (server(&[(10, "2")]), Concern::SeveralCounters),
+            (server(&[(11, "f")]), Concern::CounterElsewhere),
+        ] {
+            assert_eq!(concerns(settings.advisory(true)), [(concern, true)]);
+            assert!(!settings.concerns().any(Concern::is_unsafe), "the lease table is safe");
+        }
+    }
+
+    #[test]
+    fn session_defaults_matter_only_behind_a_pooler() {
+        let weak = server(&[(4, "off"), (7, "serializable")]);
+        assert_eq!(concerns(weak), []);
+        let pooled = [Concern::AsynchronousCommit, Concern::StrictIsolation, Concern::Pooled];
+        assert!(weak.pinned(false).concerns().eq(pooled));
+    }
+
+    proptest! {
+        #[test]
+        fn a_short_row_is_unknown(cells in proptest::collection::vec(crate::sql::any_cell(), 0..12)) {
+            prop_assert_eq!(Settings::read(&cells), Settings::default());
+            prop_assert!(!Settings::read(&cells).is_durable());
+        }
+    }
+}

@@ -1,0 +1,13 @@
+SELECT pg_is_in_recovery(), current_setting('server_version_num')::integer,
+    current_setting('fsync') = 'on', current_setting('full_page_writes') = 'on',
+    current_setting('synchronous_commit'), current_setting('synchronous_standby_names') <> '',
+    (SELECT count(*) FROM pg_stat_replication)
+        + (SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'physical'),
+    current_setting('default_transaction_isolation'),
+    EXISTS (SELECT FROM pg_class WHERE relpersistence <> 'p' AND oid IN (
+        to_regclass('tenure_v1_lease'), to_regclass('tenure_v1_reserve'), to_regclass('tenure_v1_fence'))),
+    EXISTS (SELECT FROM pg_class WHERE relpersistence = 'p' AND oid = to_regclass('tenure_v1_intact')),
+    -- The catalog also lists the schemas on which this user has no rights.
+    (SELECT count(*) FROM pg_class WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't'),
+    EXISTS (SELECT FROM pg_class AS counter JOIN pg_class AS reserve USING (relnamespace)
+        WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve'))
