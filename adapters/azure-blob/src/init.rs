@@ -3,12 +3,12 @@ use tenure_store::ConnectError;
 
 use crate::container::{Container, read};
 
-/// Creates the container of this address, if it is not there. Needs a key, or a signature for the account.
+/// Creates the URL's container unless it exists. Requires the account key or an account SAS.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the service
-/// does not answer, or will not create it.
+/// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the service
+/// does not respond or refuses the request.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let container = Container::parse(url, None)?;
     let answer = container.ask_of_itself("PUT", "restype=container").await;

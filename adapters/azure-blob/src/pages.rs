@@ -14,28 +14,29 @@ const PAGE: usize = 512;
 /// The most that is written at once, in bytes.
 const MOST: usize = 4 << 20;
 
-/// The fence of a page blob in the same container: its sequence number, which the service itself compares
-/// in one step with a write (S17).
+/// Fencing for page blobs in the same container. The service compares the blob's sequence number
+/// atomically with each write.
 impl AzureBlobStore {
-    /// Raises the fence of the page blob `blob`, before the new holder first reads it, so that no write under
-    /// a lower token is taken from now on (S18). Whoever may do this can lock others out. The blob must not have the
-    /// name of a lock in this container, whose lease would keep everybody from writing it.
+    /// Raises the fence of the page blob `blob`, so that writes with a lower token are refused. A
+    /// new holder calls this before its first read. Any caller with write access can lock others
+    /// out this way. The blob must not have a lock's name, because the lock's lease would block
+    /// writes.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] if a higher one was installed; [`FenceError::Store`] if the service gave no
-    /// answer, has no such page blob, or has a lease on it.
+    /// [`FenceError::Stale`] if a higher token is installed; [`FenceError::Store`] if the service
+    /// does not respond, or the page blob is missing or leased.
     pub async fn install_pages(&self, blob: &str, token: Token) -> Result<(), FenceError> {
         self.offer(blob, fence::install(token), Bytes::new()).await
     }
 
-    /// Writes whole pages of 512 bytes, at most 4 MiB at once, from the byte `start` on, which is a multiple
-    /// of 512. Raises nothing: the writes of an older holder are refused once the newer one has called
-    /// [`install_pages`](Self::install_pages).
+    /// Writes whole pages of 512 bytes, at most 4 MiB, at the offset `start`, which must be a
+    /// multiple of 512. This does not raise the fence: an older holder is refused only after the
+    /// newer one has called [`install_pages`](Self::install_pages).
     ///
     /// # Errors
     ///
-    /// As those of [`install_pages`](Self::install_pages).
+    /// See [`install_pages`](Self::install_pages).
     pub async fn write_pages(
         &self,
         blob: &str,

@@ -20,7 +20,7 @@ use crate::{
     self_check::self_check,
 };
 
-/// Leases on the blobs of a container. Cheap to clone; all clones share up to four connections.
+/// A store that keeps each lock as a lease on a blob. Clones share up to four connections.
 #[derive(Clone, Debug)]
 pub struct AzureBlobStore(Arc<Shared>);
 
@@ -32,27 +32,28 @@ struct Shared {
 }
 
 impl AzureBlobStore {
-    /// Looks whether the container is there, and how its account is kept.
+    /// Connects, checks that the container exists, and reads the account's redundancy.
     ///
-    /// `azure-blob://ACCOUNT/CONTAINER?SIGNATURE`, with a shared access signature that allows to read, write
-    /// and create; or `azure-blob://ACCOUNT:KEY@HOST/CONTAINER`, with `/` in the key written as `%2F`. Azurite
-    /// is at `azure-blob+http://devstoreaccount1:KEY@127.0.0.1:10000/devstoreaccount1/CONTAINER`. Must be called
-    /// within a tokio runtime, and so must whatever is asked of the store.
+    /// The URL is `azure-blob://ACCOUNT/CONTAINER?SIGNATURE`, with a shared access signature that
+    /// allows read, write and create, or `azure-blob://ACCOUNT:KEY@HOST/CONTAINER`. For Azurite,
+    /// use `azure-blob+http://devstoreaccount1:KEY@127.0.0.1:10000/devstoreaccount1/CONTAINER`.
+    /// This and all other methods require a tokio runtime.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the service
-    /// does not answer within 10 s, does not let us in, or has no such container; see [`init`](crate::init()).
+    /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the
+    /// service does not respond within 10 s, denies access, or has no such container (see
+    /// [`init`](crate::init())).
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         Self::open(url, None).await
     }
 
-    /// The same, with tokens of Microsoft Entra: `azure-blob://ACCOUNT/CONTAINER`. The identity needs the role
-    /// *Storage Blob Data Contributor* for the container.
+    /// Connects to `azure-blob://ACCOUNT/CONTAINER` with Microsoft Entra tokens. The identity needs
+    /// the role *Storage Blob Data Contributor* on the container.
     ///
     /// # Errors
     ///
-    /// As those of [`connect`](Self::connect).
+    /// See [`connect`](Self::connect).
     pub async fn connect_as(url: &str, identity: Arc<dyn Identity>) -> Result<Self, ConnectError> {
         Self::open(url, Some(identity)).await
     }
@@ -64,15 +65,16 @@ impl AzureBlobStore {
         Ok(Self(Arc::new(Shared { container, guarantees, scope })))
     }
 
-    /// The id of the lease that has `lock` under `token`; `None` if it has it no more.
+    /// Returns the id of the lease that holds `lock` with `token`, or `None` if it has ended.
     ///
-    /// What is written to the lock's own blob with this id (`x-ms-lease-id`, in any client) is refused once
-    /// the lease is over: a fence for data that fit into that blob. To write a blob replaces its metadata, so send
-    /// `x-ms-meta-tenure1` along as it is there: it counts the tokens, and without it nobody is given the lock.
+    /// Any client can send this id as `x-ms-lease-id` to write the lock's own blob; the service
+    /// refuses the write once the lease has ended. Writing a blob replaces its metadata, so send
+    /// `x-ms-meta-tenure1` unchanged: it is the token counter, and without it the lock cannot be
+    /// acquired.
     ///
     /// # Errors
     ///
-    /// The service did not tell.
+    /// The request failed.
     pub async fn lease_id(
         &self,
         lock: &LockName,

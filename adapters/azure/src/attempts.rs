@@ -6,14 +6,14 @@ use std::{
 use tenure_core::{Nonce, RequestKind};
 use tenure_store::StoreError;
 
-/// Which attempts to acquire are under way.
+/// The set of acquires in progress.
 ///
-/// An acquire takes several requests, and whoever gives it up asks for its release in the middle of them.
-/// The others must then not be sent any more, or the lock would be taken after its release.
+/// An acquire takes several requests, and the caller may cancel it with a release between two of
+/// them. The remaining requests must not be sent, or the lock would be acquired after its release.
 #[derive(Debug, Default)]
 pub struct Attempts(Mutex<HashSet<Nonce>>);
 
-/// A conversation about a lock. Dropped, it is over.
+/// One operation on a lock. Dropping it ends the operation.
 #[derive(Debug)]
 pub struct Attempt<'a> {
     attempts: &'a Attempts,
@@ -21,7 +21,7 @@ pub struct Attempt<'a> {
 }
 
 impl Attempts {
-    /// Begins a conversation for `request`. A release gives up the acquire of its nonce.
+    /// Registers `request`. A release cancels the acquire with the same nonce.
     pub fn begin(&self, request: RequestKind) -> Attempt<'_> {
         if let RequestKind::Release { nonce } = request {
             self.nonces().remove(&nonce);
@@ -38,11 +38,12 @@ impl Attempts {
 }
 
 impl Attempt<'_> {
-    /// To be asked before each request that may take the lock.
+    /// Checks that the operation may continue. Call it before each request that may acquire the
+    /// lock.
     ///
     /// # Errors
     ///
-    /// The acquire was given up.
+    /// The acquire was cancelled.
     pub fn goes_on(&self) -> Result<(), StoreError> {
         match self.acquires {
             Some(nonce) if !self.attempts.nonces().contains(&nonce) => {

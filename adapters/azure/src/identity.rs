@@ -1,9 +1,9 @@
 use std::{error::Error, pin::Pin};
 
-/// Whoever gets tokens of Microsoft Entra: for a managed identity, a workload, an application.
+/// A source of Microsoft Entra tokens, such as a managed identity.
 ///
-/// It is asked before each request, so it keeps a token until shortly before its end. The credentials of
-/// the crate `azure_identity` do:
+/// It is called before each request, so it should cache tokens until shortly before they expire.
+/// The credentials of the `azure_identity` crate do:
 ///
 /// ```
 /// # mod azure_identity {
@@ -32,10 +32,10 @@ use std::{error::Error, pin::Pin};
 /// }
 /// ```
 pub trait Identity: Send + Sync + 'static {
-    /// A token for this scope, such as `https://storage.azure.com/.default`.
+    /// Returns a token for `scope`, such as `https://storage.azure.com/.default`.
     fn token<'a>(&'a self, scope: &'a str) -> Telling<'a>;
 }
 
-/// A token on its way. An error's words are shown to people, so they must not contain a secret.
+/// The future that [`Identity::token`] returns. Its error is printed, so it must contain no secret.
 pub type Telling<'a> =
     Pin<Box<dyn Future<Output = Result<String, Box<dyn Error + Send + Sync>>> + Send + 'a>>;

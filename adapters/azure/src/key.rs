@@ -13,19 +13,19 @@ use crate::Answer;
 /// How far a date may be off; less than the service allows, whose answer has the date of a moment later.
 const TOLERANCE: Duration = Duration::from_secs(14 * 60);
 
-/// A key of an account, which signs requests. Never shown.
+/// An account key, which signs requests. Its `Debug` text hides it.
 #[derive(Clone)]
 pub struct Key(Hmac<Sha256>);
 
 impl Key {
-    /// Reads it as Azure's portal shows it, in Base64.
+    /// Parses a key in Base64, as the Azure portal shows it.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let bytes = BASE64_STANDARD.decode(text).ok().filter(|bytes| !bytes.is_empty())?;
         Hmac::new_from_slice(&bytes).ok().map(Self)
     }
 
-    /// The signature of `text`, in Base64.
+    /// Returns the HMAC-SHA256 of `text`, in Base64.
     #[must_use]
     pub fn sign(&self, text: &str) -> String {
         BASE64_STANDARD.encode(self.0.clone().chain_update(text).finalize().into_bytes())
@@ -38,18 +38,18 @@ impl fmt::Debug for Key {
     }
 }
 
-/// The date, as a signed request has it. The service takes it if it is at most 15 minutes off.
+/// Returns the current time for `x-ms-date`. The service allows 15 minutes of clock skew.
 #[expect(clippy::disallowed_methods, reason = "it dates a signature, not a lease")]
 #[must_use]
 pub fn date() -> String {
     httpdate::fmt_http_date(SystemTime::now())
 }
 
-/// The answer to a request that had this `date`, unless it refuses that: the next one may have the right date.
+/// Returns `answer`, unless it rejects a request whose `date` was too far from the server's time.
 ///
 /// # Errors
 ///
-/// Refused for now.
+/// A temporary refusal that names the clock skew.
 pub fn dated(date: &str, answer: Answer) -> Result<Answer, StoreError> {
     let theirs = answer.headers.lines().find_map(|line| line.strip_prefix("date: "));
     let theirs = theirs.unwrap_or_default();

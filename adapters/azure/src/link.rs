@@ -44,7 +44,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The longest answer that is read, in bytes.
 const LONGEST: usize = 4 << 20;
 
-/// Connections to one server, over HTTP/1.1. Each request is sent once.
+/// A pool of HTTP/1.1 connections to one server. Each request is sent at most once.
 pub struct Link {
     host: Authority,
     tls: Option<TlsConnector>,
@@ -59,25 +59,25 @@ struct Idle {
     since: Instant,
 }
 
-/// What a server said.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Answer {
     /// The status.
     pub status: u16,
-    /// One header a line: `name: value`. The names are in small letters.
+    /// The headers, one `name: value` on each line, with names in lower case.
     pub headers: String,
-    /// What follows them.
+    /// The body.
     pub body: Bytes,
 }
 
 impl Link {
-    /// To the server at `host`, which may have a port, with TLS if it is `secure`. Connects when it is
-    /// first asked.
+    /// Creates a pool for `host`, which may include a port, with TLS if `secure` is set. It
+    /// connects on the first request.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`], which does not repeat what was given.
+    /// [`ConnectError::Invalid`], which does not repeat `host`.
     pub fn new(host: &str, secure: bool) -> Result<Self, ConnectError> {
         let host: Authority = host.parse().map_err(|_| no_host())?;
         let tls = if secure { Some(tls()?) } else { None };
@@ -85,15 +85,14 @@ impl Link {
         Ok(Self { host, tls, idle: Mutex::default(), room, room_aside })
     }
 
-    /// Does what asks this server for anything but a lease, one request after another, when there is room for it: one
-    /// place is always left to leases.
+    /// Runs a sequence of requests that are not about leases. Their concurrency is limited so that
+    /// one connection always remains for leases.
     pub async fn aside<T>(&self, asking: impl Future<Output = T>) -> T {
         let _room = self.room_aside.acquire().await;
         asking.await
     }
 
-    /// Sends a request to a path of this server, and waits for the whole answer. Dropped, it ends its
-    /// connection.
+    /// Sends a request and waits for the whole response. Dropping the future closes its connection.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Accounts of Azure Storage: how their services are reached, and entered.
+//! Addresses and authentication for Azure Storage accounts.
 
 use std::{
     fmt::{self, Display},
@@ -14,7 +14,7 @@ use crate::{Address, Answer, Identity, Key, Link, date, dated, sas};
 /// What a token of Entra is asked for.
 const SCOPE: &str = "https://storage.azure.com/.default";
 
-/// A service of an account.
+/// A service of a storage account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Service {
@@ -33,11 +33,11 @@ impl Service {
     }
 }
 
-/// A service of an account, and how we enter it. Shows no secret.
+/// The endpoint and credentials of one service of an account. Never prints a secret.
 pub struct Account {
     service: Service,
     name: String,
-    /// The host.
+    /// The connection pool for the host.
     pub link: Link,
     /// What each path begins with: the account, where it is not in the host's name.
     base: String,
@@ -58,20 +58,21 @@ enum Entry {
 pub struct Asked<'a> {
     /// The method.
     pub method: &'a str,
-    /// Behind the account, with what must not be in a path escaped.
+    /// The escaped path, relative to the account.
     pub path: &'a str,
-    /// Without a question mark.
+    /// The query, without the question mark.
     pub query: &'a str,
-    /// One header a line: `name: value`.
+    /// The headers, one `name: value` on each line.
     pub headers: &'a (dyn Display + Sync),
     /// The body.
     pub body: Bytes,
 }
 
 impl Account {
-    /// Reads `azure-SERVICE://ACCOUNT/THING`, with `ACCOUNT:KEY@` before the host or a shared access signature
-    /// behind the `?`; without either `identity` enters. A host may be a whole name. `azure-SERVICE+http` is
-    /// without TLS, for an emulator. Gives back the container or table as well.
+    /// Parses `azure-SERVICE://ACCOUNT/NAME`, and returns the account and the name of the container
+    /// or table. The URL may have `ACCOUNT:KEY@` before the host or a shared access signature as
+    /// its query; with neither, `identity` is used. The host may be a full name.
+    /// `azure-SERVICE+http` selects plain HTTP, for emulators.
     ///
     /// # Errors
     ///
@@ -115,11 +116,11 @@ impl Account {
         &self.findings
     }
 
-    /// Sends a request, once.
+    /// Authenticates a request and sends it once.
     ///
     /// # Errors
     ///
-    /// As those of [`Link::ask`].
+    /// See [`Link::ask`].
     pub async fn ask(&self, asked: Asked<'_>) -> Result<Answer, StoreError> {
         let mut headers = HeaderMap::new();
         for line in asked.headers.to_string().lines() {

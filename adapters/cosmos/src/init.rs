@@ -7,13 +7,13 @@ use tenure_store::ConnectError;
 
 use crate::collection::Collection;
 
-/// Creates the container (and its database) or the table of this address, if it is not there. Needs the account's
+/// Creates the URL's database and container, or its table, unless they exist. Requires the account
 /// key.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the service
-/// does not answer, or will not create it.
+/// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the service
+/// does not respond or refuses the request.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let collection = Collection::parse(url, None)?;
     let done = |answer: Answer| match answer.status {

@@ -18,18 +18,19 @@ fn partition_key(id: &str) -> String {
 }
 
 impl RecordStore {
-    /// Changes an item of the same container in Cosmos DB under `token`, in one step with the check (S17): the token is
-    /// a field of the item, `tenure_token`, and the item is replaced only if nobody has written since it was read.
-    /// `change` is called again if somebody has; it gets an empty item if there is none. An item lives for ever unless
-    /// it has a `ttl` of its own: when it expires, its fence is gone.
+    /// Changes a Cosmos DB item in the same container, atomically with a check of `token` against
+    /// the item's field `tenure_token`. The closure gets an empty map if the item does not exist,
+    /// and is called again if another client wrote the item meanwhile. The item never expires
+    /// unless it has its own `ttl`; if it does expire, so does its fence. Do not use a lock's name
+    /// as `item`.
     ///
-    /// A new holder does this before it first reads, even if it changes nothing: after that no older holder's
-    /// change is taken (S18).
+    /// A new holder calls this before its first read, even with no change to make. From then on,
+    /// older holders are refused.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] if a newer holder was here; [`FenceError::Store`] if the service gave no answer, or the
-    /// records are in a table.
+    /// [`FenceError::Stale`] if the item has a higher token; [`FenceError::Store`] if the request
+    /// fails, the id is invalid, or the store is a table.
     pub async fn change(
         &self,
         item: &str,

@@ -11,7 +11,7 @@ mod sights;
 mod store;
 
 pub use init::init;
-/// Whose types are in an item.
+/// The JSON crate whose types [`RecordStore::change`] uses.
 pub use serde_json;
 pub use store::RecordStore;
 pub use tenure_azure::{Identity, Telling};

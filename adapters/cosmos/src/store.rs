@@ -13,8 +13,8 @@ use tenure_store::{
 
 use crate::{collection::Collection, self_check::self_check, sights::Sights};
 
-/// Leases in records of Cosmos DB, or of a table of Azure Storage. Cheap to clone; all clones share up to four
-/// connections.
+/// A store that keeps each lock as a record in Cosmos DB or Azure Table Storage. Clones share up to
+/// four connections.
 #[derive(Clone, Debug)]
 pub struct RecordStore(Arc<Shared>);
 
@@ -28,28 +28,29 @@ struct Shared {
 }
 
 impl RecordStore {
-    /// Looks whether the records' container or table is there, and how the account is kept.
+    /// Connects, checks that the container or table exists, and checks the account's settings.
     ///
-    /// `cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER` or `azure-table://ACCOUNT:KEY@HOST/TABLE`, with `/` in the key
-    /// written as `%2F`; a table also takes a shared access signature, `azure-table://ACCOUNT/TABLE?SIGNATURE`, which
-    /// allows to query, add and update. `cosmos+http` and `azure-table+http` are without TLS, for emulators. Must be
-    /// called within a tokio runtime, and so must whatever is asked of the store.
+    /// The URL is `cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER`,
+    /// `azure-table://ACCOUNT:KEY@HOST/TABLE`, or `azure-table://ACCOUNT/TABLE?SIGNATURE` with a
+    /// shared access signature that allows query, add and update. `cosmos+http` and
+    /// `azure-table+http` select plain HTTP, for emulators. This and all other methods require a
+    /// tokio runtime.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the service
-    /// does not answer within 10 s, does not let us in, or has no such container or table, see
-    /// [`init`](crate::init()); [`ConnectError::Unsafe`] if an account of Cosmos DB takes writes in several regions, or
-    /// the container is not partitioned by `/id`.
+    /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the
+    /// service does not respond within 10 s, denies access, or has no such container or table (see
+    /// [`init`](crate::init())); [`ConnectError::Unsafe`] if a Cosmos DB account has several write
+    /// regions, or the container is not partitioned by `/id`.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         Self::open(url, None).await
     }
 
-    /// The same, with tokens of Microsoft Entra in place of a key.
+    /// Connects with Microsoft Entra tokens instead of a key.
     ///
     /// # Errors
     ///
-    /// As those of [`connect`](Self::connect).
+    /// See [`connect`](Self::connect).
     pub async fn connect_as(url: &str, identity: Arc<dyn Identity>) -> Result<Self, ConnectError> {
         Self::open(url, Some(identity)).await
     }

@@ -11,7 +11,7 @@ pub(crate) fn fields(headers: &str) -> impl Iterator<Item = (&str, &str)> {
     headers.split(['\r', '\n']).filter_map(|line| line.split_once([':']))
 }
 
-/// An `ETag`: what a version of something is called. It says nothing of which is newer.
+/// An `ETag`. It identifies a version, but does not tell which of two is newer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version {
     bytes: [u8; 80],
@@ -26,7 +26,7 @@ impl Version {
         Some(Self { bytes, length: text.len() })
     }
 
-    /// As it was given.
+    /// Returns the text that the service sent.
     #[must_use]
     pub fn as_str(&self) -> &str {
         str::from_utf8(self.bytes.get(..self.length).unwrap_or_default()).unwrap_or_default()

@@ -8,14 +8,14 @@ pub struct Answer<'v> {
 }
 
 impl<'v> Answer<'v> {
-    /// The status, and one header a line: `name: value`. Those that begin with `x-ms-`, `etag` and
-    /// `content-length` are of use.
+    /// Creates an answer from the status and the headers, one `name: value` on each line. Pass at
+    /// least `etag`, `content-length`, `content-type`, `last-modified` and all `x-ms-*` headers.
     #[must_use]
     pub const fn new(status: u16, headers: &'v str) -> Self {
         Self { status, headers }
     }
 
-    /// Reads both from one text: the status has the first line. What makes no sense has the status 0.
+    /// Parses a text whose first line is the status. A malformed status is read as 0.
     #[must_use]
     pub fn read(head: &'v str) -> Self {
         let (status, headers) = head.split_once('\n').unwrap_or((head, ""));

@@ -5,13 +5,13 @@ use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
 use super::{Answer, Operation, Trouble, operation::LOCK_CONTENT_TYPE};
 use crate::http::Version;
 
-/// The shortest term that the service grants, and what it makes of a shorter one.
+/// The shortest TTL that the service grants. A shorter one is raised to it.
 pub const SHORTEST_TERM: Duration = Duration::from_secs(15);
 
-/// The longest, and what it makes of a longer one.
+/// The longest TTL that the service grants. A longer one is lowered to it.
 pub const LONGEST_TERM: Duration = Duration::from_secs(60);
 
-/// Starts to ask for what a machine requests of a lock.
+/// Starts the sequence of HTTP requests that executes `request`.
 #[must_use]
 pub fn start(request: RequestKind) -> (Conversation, Step) {
     let nonce = request.nonce();
@@ -38,17 +38,17 @@ pub fn start(request: RequestKind) -> (Conversation, Step) {
     (conversation, step)
 }
 
-/// What to do next.
+/// The driver's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 pub enum Step<R = Reply> {
-    /// Send this, and give the answer to `next`.
+    /// Send this operation, and pass the response to `next`.
     Send(Operation),
-    /// It is over. [`Conversation::interrupted`] says what a failure means by then.
+    /// The operation has ended. Classify a failure with [`Conversation::interrupted`].
     Done(Result<R, Trouble>),
 }
 
-/// One request under way.
+/// The state of one lock request, which may take several HTTP requests.
 #[derive(Clone, Debug)]
 pub struct Conversation {
     nonce: Nonce,
@@ -78,7 +78,7 @@ enum Stage {
 }
 
 impl Conversation {
-    /// Takes the service's answer to the last operation.
+    /// Handles the response to the last operation, and returns the next step.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step {
         let stage = core::mem::replace(&mut self.stage, Stage::Over);
@@ -125,8 +125,8 @@ impl Conversation {
         }
     }
 
-    /// What the machine must be told of this failure: `Unknown` once the lease was taken, even if the next
-    /// request was not sent.
+    /// Returns the failure to report to the state machine. It is `Unknown` once the lease has been
+    /// acquired, even if the next request was not sent.
     #[must_use]
     pub const fn interrupted(&self, failure: Failure) -> Failure {
         if self.changed { Failure::Unknown } else { failure }

@@ -1,31 +1,31 @@
-//! The check for data in a page blob: no older holder's write after a newer holder was installed.
+//! Fencing for page blobs: an older holder's writes are refused once a newer token is installed.
 //!
-//! The fence is the blob's own sequence number, which the service compares in one step with a write. A new
-//! holder [`install`]s its token before it first reads. A [`write`](write()) raises nothing: the writes of an older
-//! holder go through until then.
+//! The fence is the blob's sequence number, which the service compares atomically with each write.
+//! A new holder calls [`install`] before its first read. A [`write`](write()) does not raise the
+//! number.
 
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::{Answer, Operation, Step, Trouble};
 
-/// Starts to raise the sequence number to `token`, so that no lower one is admitted from now on. Whoever may
-/// do this can lock everybody else out.
+/// Starts raising the sequence number to `token`, so that lower tokens are refused. Any caller with
+/// write access can lock others out this way.
 #[must_use]
 pub const fn install(token: Token) -> (Offer, Step<Verdict>) {
     (Offer { token, refused: false }, Step::Send(Operation::Raise { token }))
 }
 
-/// Starts to write pages under `token`, in one step with the check. `range` is the first byte and the last
-/// one: whole pages of 512 bytes, and at most 4 MiB.
+/// Starts writing pages, atomically with a check of `token`. `range` is the first and the last
+/// byte: whole pages of 512 bytes, and at most 4 MiB.
 #[must_use]
 pub const fn write(token: Token, range: (u64, u64)) -> (Offer, Step<Verdict>) {
     (Offer { token, refused: false }, Step::Send(Operation::Write { token, range }))
 }
 
-/// What a fence says.
+/// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     token: Token,
@@ -33,7 +33,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Takes the service's answer.
+    /// Handles the response, and returns the next step.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<Verdict> {
         Step::Done(match (answer.status, answer.code()) {

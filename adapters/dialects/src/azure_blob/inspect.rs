@@ -2,22 +2,21 @@ use tenure_core::{Nonce, Token};
 
 use super::{Answer, Operation, Trouble, conversation::last_grant};
 
-/// What a look at a lock's blob showed.
+/// The state of a lock's blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it. The service does not say for how long.
+    /// The lock is held. The service does not report the remaining time.
     #[non_exhaustive]
     Held {
-        /// Who was given a token last, and which; `None` if there never was one, since the holder is not of
-        /// Tenure.
+        /// The nonce and token of the last grant, or `None` if Tenure has never granted this lock.
         last: Option<(Nonce, Token)>,
     },
 }
 
-/// What to ask, to look at a lock without taking part. [`Sight::read`] takes the answer.
+/// Returns the request that reads a lock's state. Pass the response to [`Sight::read`].
 #[must_use]
 pub const fn inspect() -> Operation {
     Operation::Look
@@ -28,7 +27,7 @@ impl Sight {
     ///
     /// # Errors
     ///
-    /// The service does not let us look.
+    /// The request failed, or the lease status is hidden.
     pub fn read(answer: Answer<'_>) -> Result<Self, Trouble> {
         match (answer.status, answer.header("x-ms-lease-status")) {
             (200, Some("locked")) => {

@@ -1,22 +1,22 @@
-//! What the holder of a lock shows to everybody: the content of a blob beside the lock's
-//! ([`BlobName::of_leader`](super::BlobName::of_leader)), whose metadata say who shows it.
+//! The leader's value: the content of a separate blob
+//! ([`BlobName::of_leader`](super::BlobName::of_leader)), whose metadata identifies the leader.
 //!
-//! Whoever shows a value sees first that his lease has the lock, and then replaces what has a lower token, or an earlier
-//! edition. Whoever looks believes it only if the same lease has the lock.
+//! A leader first checks that its lease holds the lock, then replaces any value with a lower token
+//! or edition. An observer accepts the value only if the same lease holds the lock.
 
 use tenure_core::{Leader, Nonce, Token};
 
 use super::{Answer, Operation, Trouble};
 use crate::http::Version;
 
-/// What to send to the blob, to see what is shown. The value is the answer's body.
+/// Returns the request that reads the value, which is the response's body.
 #[must_use]
 pub const fn look() -> Operation {
     Operation::Read
 }
 
-/// What to send to the blob, with the value as the body, once `shown` is known. `None` if `leader` may not show it
-/// any more (S32).
+/// Returns the request that replaces `shown` with the request's body, or `None` if `shown` is
+/// newer.
 #[must_use]
 pub fn show(leader: Leader, shown: Option<(Leader, Version)>) -> Option<Operation> {
     let order = |leader: Leader| (leader.token, leader.edition);
@@ -26,11 +26,12 @@ pub fn show(leader: Leader, shown: Option<(Leader, Version)>) -> Option<Operatio
     }
 }
 
-/// Who shows the value; `None` if there is none.
+/// Returns the leader that published the value and the blob's version, or `None` if there is no
+/// value.
 ///
 /// # Errors
 ///
-/// The service does not let us look.
+/// The request failed.
 pub fn read(answer: Answer<'_>) -> Result<Option<(Leader, Version)>, Trouble> {
     match (answer.status, answer.header("x-ms-meta-tenure1").and_then(leader)) {
         (200, Some(leader)) => {
@@ -43,17 +44,18 @@ pub fn read(answer: Answer<'_>) -> Result<Option<(Leader, Version)>, Trouble> {
     }
 }
 
-/// What to send to the lock's blob, to see whether `leader` has the lock: who else has it need not be of Tenure.
+/// Returns the request to the lock's blob that checks whether `leader` holds the lease. It also
+/// detects holders that do not use Tenure.
 #[must_use]
 pub const fn look_under(leader: Leader) -> Operation {
     Operation::LookUnder { nonce: leader.nonce }
 }
 
-/// Whether it has.
+/// Reads the response to [`look_under`], and returns whether the leader holds the lease.
 ///
 /// # Errors
 ///
-/// The service does not let us look.
+/// The request failed.
 pub fn leads(answer: Answer<'_>) -> Result<bool, Trouble> {
     match answer.status {
         200 => Ok(true),
@@ -63,11 +65,11 @@ pub fn leads(answer: Answer<'_>) -> Result<bool, Trouble> {
     }
 }
 
-/// Whether the value was written; if not, somebody else was faster.
+/// Returns whether the value was written. If not, another client wrote first.
 ///
 /// # Errors
 ///
-/// The service does not let us write, or may have written it.
+/// The write was refused, or its outcome is unknown.
 pub fn is_shown(answer: Answer<'_>) -> Result<bool, Trouble> {
     match answer.status {
         201 => Ok(true),

@@ -1,4 +1,4 @@
-//! The fence of a resource that is elsewhere: a [`record`], kept as the metadata of a blob of its own
+//! The fence of an external resource: a [`record`] stored in the metadata of its own blob
 //! ([`BlobName::of_fence`](super::BlobName::of_fence)).
 
 use core::time::Duration;
@@ -11,7 +11,7 @@ use crate::{
     record::{self, Record},
 };
 
-/// What to send to the blob, to do this with the record.
+/// Returns the blob request that performs a record operation.
 #[must_use]
 pub const fn ask(operation: record::Operation) -> Operation {
     match operation {
@@ -23,7 +23,7 @@ pub const fn ask(operation: record::Operation) -> Operation {
     }
 }
 
-/// What the answer means.
+/// Converts the blob's response to the record's answer.
 #[must_use]
 pub fn read(operation: record::Operation, answer: Answer<'_>) -> record::Answer {
     let version = answer.header("etag").and_then(Version::read);

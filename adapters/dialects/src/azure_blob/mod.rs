@@ -1,21 +1,21 @@
 //! The dialect of Azure Blob Storage: a lock is a lease on a blob.
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! The blob of the lock's name ([`BlobName`]), which is made when it is first needed and stays. Its lease's id is the
-//! attempt's nonce. Its metadata item `tenure1` is `nonce:token`, of the last attempt that was given the
-//! lease: 32 hexadecimal digits and a decimal number. The `1` is the version of the layout. Whoever writes the blob
-//! replaces its metadata, and must send the item along: a blob that has content and no counter is given to nobody.
+//! Each lock has a blob ([`BlobName`]), which is created on first use and never deleted. The lease
+//! id is the attempt's nonce. The metadata item `tenure1` is `nonce:token` of the last grant: 32
+//! hexadecimal digits and a decimal number. Until the first grant the blob has the item `tenure0`
+//! instead, which shows that a missing counter is not merely hidden by a CORS rule. A client that
+//! writes the blob must keep `tenure1`: a blob with content and no counter cannot be acquired.
 //!
-//! A lease lasts from 15 to 60 s: a shorter term is made 15 s, a longer one 60 s. Everybody may break it who may
-//! write the blob, so that a term is only as good as the account's keys are kept. A blob that is deleted takes
-//! its counter along.
+//! The TTL is clamped to 15 to 60 s. Any client with write access can break a lease. Deleting the
+//! blob deletes its counter.
 //!
-//! # A conversation
+//! # Acquiring a lock
 //!
-//! The service gives the lease, and then the holder counts the token up, under the lease and only if
-//! nobody has written since it looked. An [`Operation`] displays itself as the head of an HTTP request
-//! without its address; the driver knows the account, the container and who may enter.
+//! The client acquires the lease, reads the counter, and increments it under the lease and with
+//! `If-Match`. An [`Operation`] is displayed as the head of an HTTP request without its address.
+//! The driver adds the account, the container and the credentials.
 //!
 //! ```
 //! use core::time::Duration;

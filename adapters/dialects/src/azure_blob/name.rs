@@ -2,13 +2,13 @@ use core::fmt;
 
 use sha2::{Digest as _, Sha256};
 
-/// The name of a lock's blob, as a part of a path: it displays itself escaped.
+/// The name of a blob. It is displayed percent-encoded, as part of a path.
 ///
-/// It is the lock's own, as long as the service takes that for a blob
+/// A lock's blob has the lock's name if the service accepts that name
 /// (<https://learn.microsoft.com/rest/api/storageservices/naming-and-referencing-containers--blobs--and-metadata>).
-/// Any other lock's is `~` and the SHA-256 of its name, in hexadecimal digits; so is that of a lock whose name
-/// looks like this. Before such a name the fence of a
-/// resource has `~fence/`, and a leader's value `~leader/`.
+/// Any other name, and any that starts with `~`, becomes `~` and its SHA-256 in hexadecimal. Fences
+/// have the prefix `~fence/`, and leader values `~leader/`. As on the service, `\` means `/`, so
+/// `a\b` and `a/b` are the same lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlobName<'n> {
     role: &'static str,
@@ -22,19 +22,19 @@ enum Spelling<'n> {
 }
 
 impl<'n> BlobName<'n> {
-    /// The name of the blob of the lock `name`.
+    /// Returns the blob of the lock `name`.
     #[must_use]
     pub fn of(name: &'n [u8]) -> Self {
         Self::with("", name)
     }
 
-    /// The name of the blob that is the fence of `resource`, where the data are elsewhere.
+    /// Returns the blob that holds the fence of the external `resource`.
     #[must_use]
     pub fn of_fence(resource: &'n [u8]) -> Self {
         Self::with("~fence/", resource)
     }
 
-    /// The name of the blob in which whoever has the lock `name` shows a value.
+    /// Returns the blob that holds the leader's value for the lock `name`.
     #[must_use]
     pub fn of_leader(name: &'n [u8]) -> Self {
         Self::with("~leader/", name)

@@ -4,7 +4,7 @@ use tenure_core::{Leader, Nonce, Token};
 
 use crate::http::Version;
 
-/// The version of the service's interface that all of this is written for.
+/// The REST API version that this dialect uses.
 pub const VERSION: &str = "2021-12-02";
 
 /// The content type of a lock blob that was created with metadata. CORS never hides it.
@@ -12,59 +12,59 @@ pub(super) const LOCK_CONTENT_TYPE: &str = "application/x-tenure-lock";
 
 /// One request to a blob. Only [`Write`](Self::Write) and [`Show`](Self::Show) have a body.
 ///
-/// It displays itself as a line with the method and the query, and then one header a line.
+/// It is displayed as a line with the method and the query, followed by one header on each line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver may want to know every operation")]
 pub enum Operation {
-    /// Takes the lease. The same id again is given it again.
+    /// Acquires the lease. Repeating it with the same id succeeds.
     Acquire {
         /// The lease's id.
         nonce: Nonce,
-        /// How long it lasts, in seconds.
+        /// The TTL in seconds.
         seconds: u64,
     },
-    /// Makes the blob, if there is none.
+    /// Creates the blob, with the marker `tenure0`, unless it exists.
     Create,
-    /// Looks at the blob's metadata.
+    /// Reads the blob's metadata.
     Look,
-    /// Looks at the blob's metadata, if this lease has it.
+    /// Reads the blob's metadata, if this lease holds the blob.
     LookUnder {
         /// The lease's id.
         nonce: Nonce,
     },
-    /// Writes the token, if the lease lives and nobody has written since the look.
+    /// Writes the token, if the lease is active and the blob is unchanged.
     Count {
         /// The lease's id.
         nonce: Nonce,
         /// The token.
         token: Token,
-        /// What the look has shown.
+        /// The version that was read.
         version: Version,
     },
-    /// Starts the lease's time anew.
+    /// Renews the lease.
     Renew {
         /// The lease's id.
         nonce: Nonce,
     },
-    /// Ends the lease.
+    /// Releases the lease.
     Release {
         /// The lease's id.
         nonce: Nonce,
     },
-    /// Writes the token of a fence of its own: makes its blob, or replaces what it was.
+    /// Creates or updates the blob that holds a resource's fence.
     Mark {
         /// The highest token; `None` if there was none.
         token: Option<Token>,
-        /// What the look has shown; `None` if there was no blob.
+        /// The version that was read, or `None` if there was no blob.
         version: Option<Version>,
     },
     /// Reads the blob.
     Read,
-    /// Writes the blob, which is the body: what a leader shows.
+    /// Writes the request's body as the leader's value.
     Show {
-        /// Who shows it.
+        /// The leader that publishes the value.
         leader: Leader,
-        /// What the look has shown; `None` if there was no blob.
+        /// The version that was read, or `None` if there was no blob.
         version: Option<Version>,
     },
     /// Raises a page blob's sequence number to the token, unless it is higher already.
@@ -82,7 +82,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// The method of the HTTP request.
+    /// Returns the HTTP method.
     #[must_use]
     pub const fn method(&self) -> &'static str {
         if matches!(self, Self::Look | Self::LookUnder { .. }) {
@@ -94,7 +94,7 @@ impl Operation {
         }
     }
 
-    /// The query, without a question mark; it may be empty.
+    /// Returns the query, without a question mark. It may be empty.
     #[must_use]
     pub const fn query(&self) -> &'static str {
         match self {
@@ -111,7 +111,7 @@ impl Operation {
         }
     }
 
-    /// One header a line.
+    /// Returns the headers, one on each line.
     #[must_use]
     pub const fn headers(&self) -> Headers<'_> {
         Headers(self)
@@ -124,7 +124,7 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Displays itself as the headers of an [`Operation`].
+/// The headers of an [`Operation`], for use with `Display`.
 #[derive(Clone, Copy, Debug)]
 pub struct Headers<'o>(&'o Operation);
 
@@ -182,7 +182,7 @@ impl fmt::Display for Headers<'_> {
     }
 }
 
-/// The id of an attempt's lease: its nonce, in groups as the service wants ids.
+/// A lease id: the attempt's nonce, displayed as a GUID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "it is nothing else")]
 pub struct LeaseId(pub Nonce);

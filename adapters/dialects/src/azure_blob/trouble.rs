@@ -4,27 +4,27 @@ use tenure_core::Failure;
 
 use super::Answer;
 
-/// Why a conversation ended without a reply.
+/// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// A request that the service has no answer to: it has no queue and no sessions.
+    /// The request needs a queue or a session, which this service does not have.
     Unsupported,
-    /// The service does not let us in.
+    /// The service denied access.
     Denied,
     /// There is no such container.
     NoContainer,
-    /// The blob's metadata show no token.
+    /// The token counter is missing, malformed or hidden.
     NoToken,
-    /// A fence is on a page blob, and none shows its sequence number, or a lock has its name.
+    /// The page blob is missing, has a lock's name, or its sequence number is hidden.
     NoSequenceNumber,
-    /// The service has too much to do, and did nothing.
+    /// The service throttled the request and did not execute it.
     #[non_exhaustive]
     Throttled {
-        /// When to ask again, if it says so.
+        /// The delay that the service asked for, if any.
         retry_after: Option<Duration>,
     },
-    /// The service, or what is between, answered with this status.
+    /// The service or a proxy responded with this unexpected status.
     Answered(u16),
     /// The service rejects the name of the container or blob.
     InvalidName,
@@ -33,7 +33,7 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    /// What an answer means that nobody expected.
+    /// Classifies an unexpected response.
     #[must_use]
     pub fn of(answer: Answer<'_>) -> Self {
         match (answer.status, answer.code()) {
@@ -48,7 +48,7 @@ impl Trouble {
         }
     }
 
-    /// May the service have executed the request?
+    /// Returns whether the service may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {

@@ -7,46 +7,46 @@ use super::{Holder, Record, Seen, Trouble, Version};
 /// How often others may be faster, before the machine is told to ask later.
 const RACES: u8 = 8;
 
-/// What to do with a record.
+/// An operation on a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "whoever carries records must know every operation")]
 pub enum Operation {
     /// Read it.
     Read,
-    /// Make it, if there is none. Never replace one.
+    /// Create it, unless it exists.
     Create(Record),
     /// Replace it, if it has this version.
     Replace(Record, Version),
 }
 
-/// What the store said.
+/// The store's response to an [`Operation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "whoever carries records builds it")]
 pub enum Answer {
-    /// The record, its version, and for how long at least it has been so: zero if the store does not say. It must be
-    /// the store's own doing, and true for all of its clocks.
+    /// The record, its version, and its minimum age, which is zero if unknown. The age must come
+    /// from the store and hold for all of the store's clocks.
     Found(Record, Version, Duration),
-    /// There is none.
+    /// The record does not exist.
     Missing,
-    /// It was written, and this is its version now.
+    /// The record was written, and has this version.
     Written(Version),
-    /// Nothing was written: it was there already, or has another version, or is gone.
+    /// Nothing was written: the record exists already, has another version, or is gone.
     Changed,
-    /// Something else.
+    /// The request failed.
     Failed(Trouble),
 }
 
-/// What to do next.
+/// The driver's next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 pub enum Step<R = Reply> {
-    /// Send this, and give the answer to `next`.
+    /// Send this operation, and pass the response to `next`.
     Send(Operation),
-    /// It is over. [`Conversation::interrupted`] says what a failure means by then.
+    /// The operation has ended. Classify a failure with [`Conversation::interrupted`].
     Done(Result<R, Trouble>),
 }
 
-/// One request under way.
+/// The state of one lock request, which may take several operations.
 #[derive(Clone, Debug)]
 pub struct Conversation {
     request: RequestKind,
@@ -75,8 +75,8 @@ enum Stage {
     Over,
 }
 
-/// Starts to ask for what a machine requests of a lock. `seen` is what the last conversation about this lock
-/// left ([`Conversation::seen`]).
+/// Starts executing `request`. `seen` is the result of [`Conversation::seen`] from the previous
+/// request for this lock.
 #[must_use]
 pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Conversation, Step) {
     let knows = if seen.is_some() { Knows::Remembered } else { Knows::Nothing };
@@ -86,7 +86,7 @@ pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Convers
 }
 
 impl Conversation {
-    /// Takes the store's answer to the last operation. `now` is read after it came.
+    /// Handles the response to the last operation. Read `now` after the response has arrived.
     #[must_use]
     pub fn next(&mut self, answer: Answer, now: Instant) -> Step {
         if let Answer::Failed(trouble) = answer {
@@ -119,14 +119,14 @@ impl Conversation {
         }
     }
 
-    /// What is known of the record by now: keep it for the next conversation about this lock. It need not be
-    /// kept for ever; without it a candidate begins to wait anew.
+    /// Returns the last known state of the record, for the next request for this lock. If the
+    /// driver discards it, a waiter starts its wait again.
     #[must_use]
     pub const fn seen(&self) -> Option<Seen> {
         self.seen
     }
 
-    /// What the machine must be told of this failure: to read changes nothing.
+    /// Returns the failure to report to the state machine. A failed read has changed nothing.
     #[must_use]
     pub const fn interrupted(&self, failure: Failure) -> Failure {
         match (self.stage, failure) {

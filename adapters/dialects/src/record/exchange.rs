@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{http::header, json::Json};
 
-/// A service that keeps records, spoken to over HTTP.
+/// An HTTP service that stores records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Service {
@@ -20,18 +20,18 @@ pub enum Service {
     AzureTable,
 }
 
-/// One operation on a record, as an HTTP request and what its answer means. The address of the collection, who may
-/// enter, and when, are the driver's to add.
+/// Encodes one record operation as an HTTP request, and decodes the response. The driver adds the
+/// collection's address, the credentials and the date, and for Cosmos DB the session token.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "a driver builds it")]
 pub struct Exchange<'n> {
-    /// Who is asked.
+    /// The service.
     pub service: Service,
-    /// Which record.
+    /// The record's id.
     pub id: Id<'n>,
-    /// What to do with it.
+    /// The operation.
     pub operation: Operation,
-    /// What is written besides, if the record is a leader's.
+    /// The value to write, if this is a leader's record.
     pub value: Option<Value<'n>>,
 }
 
@@ -45,7 +45,7 @@ impl Display for Part<'_, '_> {
 }
 
 impl Exchange<'_> {
-    /// The method of the HTTP request.
+    /// Returns the HTTP method.
     #[must_use]
     pub const fn method(&self) -> &'static str {
         match self.operation {
@@ -55,7 +55,7 @@ impl Exchange<'_> {
         }
     }
 
-    /// What follows the address of the collection or table.
+    /// Returns the path, relative to the collection or table.
     #[must_use]
     pub fn path(&self) -> impl Display {
         Part(self, |exchange, f| match exchange.service {
@@ -64,7 +64,7 @@ impl Exchange<'_> {
         })
     }
 
-    /// One header a line.
+    /// Returns the headers, one on each line.
     #[must_use]
     pub fn headers(&self) -> impl Display {
         Part(self, |exchange, f| {
@@ -83,7 +83,7 @@ impl Exchange<'_> {
         })
     }
 
-    /// The body; it may be empty.
+    /// Returns the body, which may be empty.
     #[must_use]
     pub fn body(&self) -> impl Display {
         Part(self, |exchange, f| {
@@ -102,7 +102,7 @@ impl Exchange<'_> {
         })
     }
 
-    /// Reads the response: its status, one header a line, and its body.
+    /// Decodes the response. `headers` has one header on each line.
     #[must_use]
     pub fn read(&self, status: u16, headers: &str, body: &[u8]) -> Answer {
         let version = header(headers, "etag").and_then(Version::read);

@@ -1,50 +1,49 @@
-//! The check at the resource: a record that holds the highest token seen.
+//! A fence stored as a record that holds the highest token seen.
 //!
-//! A new holder [`install`]s its token before it first reads, and [`admit`]s each write. Both are a check alone: between
-//! it and a write elsewhere there is a gap (S17). What lives in the same store does without one, if the token is a field of
-//! the item itself, which is replaced under its version: [`verdict`] says whether it may be.
+//! A new holder calls [`install`] before its first read, and [`admit`] before each write. Neither
+//! is atomic with a write to another system. For an item in the same store, keep the token in the
+//! item, check it with [`verdict`], and replace the item under its version.
 
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::{Answer, Operation, Record, Step};
 
-/// What a fence says.
+/// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
-/// Starts to raise the fence to `token`, so that no lower one is admitted from now on. Whoever may do this can
-/// lock everybody else out.
+/// Starts raising the fence to `token`, so that lower tokens are refused. Any caller with write
+/// access can lock others out this way.
 #[must_use]
 pub const fn install(token: Token) -> (Offer, Step<Verdict>) {
     (Offer { token }, Step::Send(Operation::Read))
 }
 
-/// Starts to ask whether a write under `token` is still welcome, and raises the fence to it if so.
+/// Starts checking `token`, and raises the fence to it if it is accepted.
 #[must_use]
 pub const fn admit(token: Token) -> (Offer, Step<Verdict>) {
     install(token)
 }
 
-/// Whether `token` is welcome at a resource that has seen `highest`.
+/// Checks `token` against the `highest` token that a resource has seen.
 ///
 /// # Errors
 ///
-/// [`StaleToken`], if that is higher.
+/// [`StaleToken`] if `highest` is greater.
 pub fn verdict(highest: Option<Token>, token: Token) -> Verdict {
     highest.map_or_else(Fence::new, Fence::restored).admit(token)
 }
 
-/// A token offered to a fence.
+/// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     token: Token,
 }
 
 impl Offer {
-    /// Takes the store's answer. Whenever somebody else was faster it looks again: then another token was
-    /// raised.
+    /// Handles the response. If another client wrote first, the record is read again.
     ///
-    /// What has the token already is replaced as well: a read may be older than the newest write, and only the version
-    /// shows that it is not.
+    /// The record is replaced even if it has this token already: a read may be stale, and only a
+    /// conditional write proves that it was not.
     #[must_use]
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let raised = Record { token: Some(self.token), holder: None };

@@ -5,11 +5,11 @@ use sha2::{Digest as _, Sha256};
 /// The longest name that is its own id, in bytes.
 const LONGEST: usize = 200;
 
-/// What a record is found by.
+/// The id of a record.
 ///
-/// A plain name is its own: up to 200 letters and digits of ASCII, `.`, `_` and `-`, the first no sign. Any other is
-/// `~` and the SHA-256 of the name, in hexadecimal digits. The fence of a resource has `~fence` behind it, and
-/// a leader's value `~leader`. All of that goes into a path as it is, and into JSON.
+/// A name of up to 200 ASCII letters, digits, `.`, `_` and `-` that starts with a letter or digit
+/// is its own id. Any other becomes `~` and its SHA-256 in hexadecimal. Fences have the suffix
+/// `~fence`, and leader values `~leader`. An id needs no escaping in a path or in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Id<'n> {
     name: Spelling<'n>,
@@ -23,19 +23,19 @@ enum Spelling<'n> {
 }
 
 impl<'n> Id<'n> {
-    /// Of the lock `name`.
+    /// Returns the id of the lock `name`.
     #[must_use]
     pub fn of_lock(name: &'n [u8]) -> Self {
         Self::of(name, "")
     }
 
-    /// Of the fence of `resource`.
+    /// Returns the id of the fence of `resource`.
     #[must_use]
     pub fn of_fence(resource: &'n [u8]) -> Self {
         Self::of(resource, "~fence")
     }
 
-    /// Of the value that whoever has the lock `name` shows.
+    /// Returns the id of the leader's value for the lock `name`.
     #[must_use]
     pub fn of_leader(name: &'n [u8]) -> Self {
         Self::of(name, "~leader")

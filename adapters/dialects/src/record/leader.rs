@@ -1,9 +1,8 @@
-//! What the holder of a lock shows to everybody: a record of its own beside the lock's
-//! ([`Id::of_leader`](super::Id::of_leader)).
+//! The leader's value, stored in a separate record ([`Id::of_leader`](super::Id::of_leader)).
 //!
-//! It belongs to the token that it was shown under. Whoever shows a value sees first that his nonce has the lock, and then
-//! replaces what has a lower token, or an earlier edition. Whoever looks believes it only if the lock's record has the same
-//! token, and a holder. So a value that is written late is seen by nobody, and needs no end of its own.
+//! A leader first checks that its nonce holds the lock, then replaces any value with a lower token
+//! or edition. An observer accepts the value only while the lock has a holder with the same token,
+//! so a late write is never observed and the value needs no expiry.
 
 use core::fmt;
 
@@ -15,14 +14,15 @@ use crate::json::{Decoder, Encoded, Json};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "a driver builds it")]
 pub struct Value<'v> {
-    /// Who leads.
+    /// The leader.
     pub leader: Leader,
-    /// What it shows.
+    /// The published value.
     pub bytes: &'v [u8],
 }
 
 impl<'v> Value<'v> {
-    /// Reads it from the record's body. `place` is for the value, and as long as the body is long enough.
+    /// Parses a record's body. The value is decoded into `place`, for which the body's length is
+    /// always enough.
     #[must_use]
     pub fn read(body: &[u8], place: &'v mut [u8]) -> Option<Self> {
         let body = Json::read(body)?;
@@ -35,14 +35,14 @@ impl<'v> Value<'v> {
         Some(Self { leader, bytes: Decoder(place).decode(body.get("value")?)? })
     }
 
-    /// Whether it is newer than what `leader` wants to show (S32).
+    /// Returns whether this value is newer than the one that `leader` wants to publish.
     #[must_use]
     pub fn is_after(&self, leader: Leader) -> bool {
         (self.leader.token, self.leader.edition) > (leader.token, leader.edition)
     }
 }
 
-/// What goes into the record besides the token.
+/// Writes the record's fields other than the token.
 impl fmt::Display for Value<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Leader { nonce, edition, .. } = self.leader;

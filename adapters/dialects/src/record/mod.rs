@@ -1,25 +1,23 @@
-//! The dialect of stores that compare a record's version before they replace it: Cosmos DB, tables of Azure Storage,
-//! and any other that gives each version of a document a name.
+//! The dialect of compare-and-swap stores, such as Cosmos DB and Azure Table Storage.
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! One record a lock, made when it is first needed, and never deleted: it holds the highest token. While somebody has
-//! the lock it also holds the nonce, and the term that was granted ([`Record`]). It has no time to live: what ends a
-//! term is whoever wants the lock next.
+//! Each lock has one [`Record`], created on first use and never deleted. It holds the highest token
+//! and, while the lock is held, the holder's nonce and TTL. The record itself never expires.
 //!
-//! # Who does the waiting
+//! # Expiry
 //!
-//! Such a store has no clock that could end a lease. So a candidate reads the record, and waits for as long as the
-//! *recorded* term lasts by its own clock, counted from after the answer and lengthened by the drift of clocks (D6).
-//! If the record's version is still the same by then, the holder has not renewed, and the candidate replaces it;
-//! the store lets one of several do so. Where the store says how old the record is, the candidate need not have watched
-//! it all the time, or whoever looks but once would never follow a holder that is gone. What a client saw last is [`Seen`], which it keeps from one conversation to the next:
-//! with it a lock that is free, or held by itself, takes one request.
+//! The store does not expire leases. A waiter reads the record and waits, by its own clock, for the
+//! *recorded* TTL plus an allowance for drift. If the version is unchanged by then, the holder has
+//! not renewed, and the waiter replaces the record; only one waiter can succeed. If the store
+//! reports the record's age, that counts as time waited, so a single attempt can replace a crashed
+//! holder. A client keeps the last state that it read as a [`Seen`], with which acquiring a free
+//! lock or renewing its own takes one request.
 //!
-//! # What is left behind
+//! # Late requests
 //!
-//! A request whose answer was lost may arrive late, and then finds another version, unless nobody wrote meanwhile. So who
-//! gives back a lock that is free writes all the same: after that the late request does nothing (S7).
+//! A request whose response was lost may arrive late, and succeeds if the version is unchanged. A
+//! release therefore writes the record even if the lock is free, which makes the late request fail.
 //!
 //! ```
 //! use core::time::Duration;

@@ -7,27 +7,27 @@ use super::Version;
 /// The tick of the clocks that terms are counted by.
 const QUANTUM: Duration = Duration::from_millis(1);
 
-/// What is kept of a lock, or of a fence, which nobody holds.
+/// The stored state of a lock, or of a fence, which has no holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "whoever carries records must know all of it")]
 pub struct Record {
     /// The highest token so far; `None` if there was none yet.
     pub token: Option<Token>,
-    /// Who has the lock.
+    /// The current holder, if any.
     pub holder: Option<Holder>,
 }
 
-/// Who has a lock.
+/// The holder of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "as for the record")]
 pub struct Holder {
-    /// The attempt.
+    /// The nonce of the holder's attempt.
     pub nonce: Nonce,
-    /// For how long since the record was written.
+    /// The TTL, counted from when the record was written.
     pub term: Duration,
 }
 
-/// What a client last saw of a record.
+/// The last state of a record that a client read or wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seen {
     pub(super) record: Record,
@@ -37,7 +37,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// What was read at `now`, when it had been so for `age` at least.
+    /// Creates the state of a record that was read at `now` and was at least `age` old.
     #[must_use]
     pub fn at(now: Instant, record: Record, version: Version, age: Duration) -> Self {
         let term = record.holder.map_or(Duration::ZERO, |holder| holder.term);
@@ -46,21 +46,20 @@ impl Seen {
         Self { record, version, until }
     }
 
-    /// What it said.
+    /// Returns the record.
     #[must_use]
     pub const fn record(&self) -> Record {
         self.record
     }
 
-    /// Which version it was.
+    /// Returns the record's version.
     #[must_use]
     pub const fn version(&self) -> Version {
         self.version
     }
 
-    /// How long its holder may still have the lock, for all that this client knows; `None` if nobody has it
-    /// (D6). It counts from when this version was first seen, less the age that it had for certain, so that it is
-    /// too long rather than too short.
+    /// Returns an upper bound on the holder's remaining time, or `None` if the lock is free. It
+    /// counts from when this version was first seen, less the record's known age.
     #[must_use]
     pub fn remaining(&self, now: Instant) -> Option<Duration> {
         self.record.holder?;
@@ -68,7 +67,7 @@ impl Seen {
         (!left.is_zero()).then_some(left)
     }
 
-    /// This, or what was seen of the same version before, if its term is over earlier by that.
+    /// Returns `other` if it has the same version and expires earlier, and `self` otherwise.
     #[must_use]
     pub fn or_earlier(self, other: Self) -> Self {
         if other.version == self.version && other.until < self.until { other } else { self }

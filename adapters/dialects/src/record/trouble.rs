@@ -4,38 +4,38 @@ use tenure_core::Failure;
 
 use crate::http::header;
 
-/// Why a conversation ended without a reply.
+/// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// A request that these stores have no answer to: they have no queue and no sessions.
+    /// The request needs a queue or a session, which these stores do not have.
     Unsupported,
-    /// Others were faster again and again.
+    /// Other clients changed the record first, too many times in a row.
     Contended,
-    /// The service does not let us in.
+    /// The service denied access.
     Denied,
     /// There is no such collection or table.
     NoCollection,
-    /// The record makes no sense.
+    /// The record is malformed.
     NoRecord,
-    /// An answer that is none to what was asked.
+    /// The answer does not match the operation.
     Nonsense,
-    /// The account is moving to another region, and the service did nothing.
+    /// The account is changing its write region, and the request was not executed.
     Moving,
-    /// The service has too much to do, and did nothing.
+    /// The service throttled the request and did not execute it.
     #[non_exhaustive]
     Throttled {
-        /// When to ask again, if it says so.
+        /// The delay that the service asked for, if any.
         retry_after: Option<Duration>,
     },
-    /// The service, or what is between, answered with this status.
+    /// The service or a proxy responded with this unexpected status.
     Answered(u16),
     /// No replica has caught up with the session token of the read yet.
     Lagging,
 }
 
 impl Trouble {
-    /// What this status means, where nothing else was expected. `headers` has one a line.
+    /// Classifies an unexpected status. `headers` has one header on each line.
     #[must_use]
     pub fn of(status: u16, headers: &str) -> Self {
         match (status, header(headers, "x-ms-substatus")) {
@@ -48,7 +48,7 @@ impl Trouble {
         }
     }
 
-    /// May the service have executed the request?
+    /// Returns whether the service may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {
