@@ -96,7 +96,7 @@ impl Account {
         let name = name.filter(|name| !name.is_empty()).or(owner).unwrap_or(host).to_owned();
         let mut findings = Vec::new();
         let entry = if parsed.raw_query().expose().is_empty() {
-            let entry = key.map(Entry::Key).or(identity.map(Entry::Identity));
+            let entry = key.map(Entry::Key).or_else(|| identity.map(Entry::Identity));
             entry.ok_or_else(|| no_entry(service))?
         } else {
             let checked = sas::check_options(parsed.options());

@@ -52,7 +52,7 @@ impl Account {
         let [database, container] = *path else {
             return Err(malformed("the path must name a database and a container"));
         };
-        let entry = key.map(Entry::Key).or(identity.map(Entry::Identity));
+        let entry = key.map(Entry::Key).or_else(|| identity.map(Entry::Identity));
         let entry =
             entry.ok_or_else(|| malformed("it has no key, and there is no Entra identity"))?;
         let scope = format!("https://{host}.{domain}/.default");
