@@ -1,7 +1,6 @@
-use std::{fmt, fs, time::Duration};
+use std::{fmt, time::Duration};
 
-use percent_encoding::percent_decode_str;
-use tenure_store::ConnectError;
+use tenure_store::{AtAfterSlash, ConnectError, Host, Secret, StoreUrl, TlsFiles, UrlError};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 /// Where etcd listens for clients, unless it is told otherwise.
@@ -27,7 +26,7 @@ pub(crate) struct Member {
 #[derive(Clone)]
 pub(crate) struct Credentials {
     pub(crate) user: String,
-    pub(crate) password: String,
+    pub(crate) password: Secret,
 }
 
 impl Address {
@@ -35,29 +34,33 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let (tls, rest) = match url.split_once("://") {
-            Some(("etcd", rest)) => (false, rest),
-            Some(("etcds", rest)) => (true, rest),
-            Some(_) | None => return Err(malformed()),
+        let mut url = StoreUrl::parse_with(url, AtAfterSlash::EndsLogin).map_err(invalid)?;
+        let tls = match url.scheme() {
+            "etcd" => false,
+            "etcds" => true,
+            _ => return Err(invalid(UrlError::Scheme)),
         };
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let place = place.strip_suffix('/').unwrap_or(place);
-        let (login, hosts) = match place.rsplit_once('@') {
-            Some((login, hosts)) => (Some(login), hosts),
-            None => (None, place),
-        };
-        let credentials = login.map(Credentials::parse).transpose()?;
-        let files = Files::parse(query)?;
-        let config = match (tls, files.is_empty()) {
-            (true, _) => Some(files.config()?),
-            (false, true) => None,
-            (false, false) => {
-                let text = "certificates are for TLS: write etcds:// instead of etcd://";
-                return Err(ConnectError::Invalid(text.into()));
+        if !matches!(url.raw_path(), "" | "/") {
+            return Err(invalid("it has a path; put a prefix into the lock's name instead"));
+        }
+        if url.hosts().is_empty() {
+            return Err(invalid(UrlError::Host));
+        }
+        let credentials = match (url.user(), url.password()) {
+            (Some(user), Some(password)) => {
+                Some(Credentials { user: user.to_owned(), password: password.clone() })
             }
+            (None, None) => None,
+            _ => return Err(invalid("a login needs both a user and a password")),
         };
+        let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
+        url.options().refuse_rest("cacert, cert, key").map_err(invalid)?;
+        if !tls {
+            files.refuse_without_tls("write etcds:// instead of etcd://")?;
+        }
+        let config = tls.then(|| tls_config(&files)).transpose()?;
         let member = |host| Member::new(host, config.as_ref());
-        let members = hosts.split(',').map(member).collect::<Result<_, _>>()?;
+        let members = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
         Ok(Self { members, credentials })
     }
 
@@ -84,17 +87,13 @@ impl fmt::Debug for Address {
 }
 
 impl Member {
-    fn new(host: &str, tls: Option<&ClientTlsConfig>) -> Result<Self, ConnectError> {
-        // A colon within brackets is part of an IPv6 address.
-        let after_brackets = host.rsplit_once(']').map_or(host, |(_, rest)| rest);
-        let name = match after_brackets.split_once(':') {
-            Some((_, port)) if port.parse::<u16>().is_ok() => host.to_owned(),
-            Some(_) => return Err(malformed()),
-            None => format!("{host}:{PORT}"),
-        };
-        if host.is_empty() || host.starts_with(':') || host.contains('/') {
+    fn new(host: &Host, tls: Option<&ClientTlsConfig>) -> Result<Self, ConnectError> {
+        let malformed = || invalid(UrlError::Host);
+        // The decoded name must not be able to change the meaning of the endpoint's URI.
+        if host.name().is_empty() || host.name().contains(['/', '@', '?', '#']) {
             return Err(malformed());
         }
+        let name = host.with_default_port(PORT);
         let scheme = if tls.is_some() { "https" } else { "http" };
         let endpoint =
             Endpoint::from_shared(format!("{scheme}://{name}")).map_err(|_| malformed())?;
@@ -118,77 +117,21 @@ impl fmt::Display for Member {
     }
 }
 
-impl Credentials {
-    fn parse(login: &str) -> Result<Self, ConnectError> {
-        let (user, password) = login.split_once(':').ok_or_else(malformed)?;
-        let decoded = |text| percent_decode_str(text).decode_utf8().map(String::from);
-        match (decoded(user), decoded(password)) {
-            (Ok(user), Ok(password)) if !user.is_empty() => Ok(Self { user, password }),
-            _ => Err(malformed()),
-        }
-    }
+fn tls_config(files: &TlsFiles) -> Result<ClientTlsConfig, ConnectError> {
+    let config = match files.ca()? {
+        Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca)),
+        None => ClientTlsConfig::new().with_native_roots(),
+    };
+    Ok(match files.identity()? {
+        Some([cert, key]) => config.identity(Identity::from_pem(cert, key)),
+        None => config,
+    })
 }
 
-/// The files that TLS needs, by the names of `etcdctl`'s options.
-#[derive(Default)]
-struct Files {
-    cacert: Option<String>,
-    cert: Option<String>,
-    key: Option<String>,
-}
-
-impl Files {
-    fn parse(query: &str) -> Result<Self, ConnectError> {
-        let mut files = Self::default();
-        for option in query.split('&').filter(|option| !option.is_empty()) {
-            let (name, path) = option.split_once('=').ok_or_else(malformed)?;
-            let place = match name {
-                "cacert" => &mut files.cacert,
-                "cert" => &mut files.cert,
-                "key" => &mut files.key,
-                _ => return Err(malformed()),
-            };
-            let path = percent_decode_str(path).decode_utf8().map_err(|_| malformed())?;
-            *place = Some(path.into_owned());
-        }
-        Ok(files)
-    }
-
-    const fn is_empty(&self) -> bool {
-        self.cacert.is_none() && self.cert.is_none() && self.key.is_none()
-    }
-
-    fn config(&self) -> Result<ClientTlsConfig, ConnectError> {
-        let read = |path: &String| {
-            fs::read(path).map_err(|error| {
-                ConnectError::Invalid(format!("cannot read {path} for TLS: {error}"))
-            })
-        };
-        let config = ClientTlsConfig::new();
-        let config = match &self.cacert {
-            Some(path) => config.ca_certificate(Certificate::from_pem(read(path)?)),
-            None => config.with_native_roots(),
-        };
-        match (&self.cert, &self.key) {
-            (Some(cert), Some(key)) => {
-                Ok(config.identity(Identity::from_pem(read(cert)?, read(key)?)))
-            }
-            (None, None) => Ok(config),
-            (Some(_), None) | (None, Some(_)) => {
-                let text = "a client's certificate needs its key: give both cert= and key=";
-                Err(ConnectError::Invalid(text.into()))
-            }
-        }
-    }
-}
-
-fn malformed() -> ConnectError {
-    ConnectError::Invalid(
-        "this is no address of an etcd cluster: write etcd://host, \
-         etcd://user:password@host:2379,host2:2379, or etcds://host?cacert=FILE&cert=FILE&key=FILE \
-         for TLS; in a password, write % as %25, @ as %40, : as %3A, / as %2F and ? as %3F"
-            .into(),
-    )
+fn invalid(cause: impl fmt::Display) -> ConnectError {
+    let expected = "etcd://host, etcd://user:password@host:2379,host2:2379, or \
+                    etcds://host?cacert=FILE&cert=FILE&key=FILE for TLS";
+    ConnectError::invalid_url("etcd", cause, expected)
 }
 
 fn unreadable() -> ConnectError {
@@ -205,6 +148,7 @@ mod tests {
             ("etcd://localhost", "localhost:2379"),
             ("etcd://10.0.0.1:7000/", "10.0.0.1:7000"),
             ("etcd://app:s%40cret@a,b:7000,[::1]", "a:2379,b:7000,[::1]:2379"),
+            ("etcd://[::ffff:10.0.0.1]:7000", "[::ffff:10.0.0.1]:7000"),
             ("etcd://[::1]:7000", "[::1]:7000"),
             ("etcds://app:secret@example.org", "example.org:2379"),
         ] {
@@ -213,7 +157,12 @@ mod tests {
             assert!(!format!("{address:?}").contains("secret"));
         }
         let credentials = Address::parse("etcd://a%3Ap:s%40c:ret@a").unwrap().credentials.unwrap();
-        assert_eq!((&*credentials.user, &*credentials.password), ("a:p", "s@c:ret"));
+        assert_eq!((&*credentials.user, credentials.password.expose()), ("a:p", "s@c:ret"));
+        for password in ["p#w", "p/w", "1/w@x", ""] {
+            let address = Address::parse(&format!("etcd://root:{password}@a")).unwrap();
+            assert_eq!(address.to_string(), "a:2379");
+            assert_eq!(address.credentials.unwrap().password.expose(), password);
+        }
     }
 
     #[test]
@@ -242,8 +191,10 @@ mod tests {
     fn what_tls_needs_is_asked_for() {
         for (url, word) in [
             ("etcd://host?cacert=/ca", "etcds://"),
-            ("etcds://host?cacert=/nowhere/ca", "/nowhere/ca"),
-            ("etcds://host?cert=/nowhere/cert", "cert= and key="),
+            ("etcds://host?cacert=/nowhere/ca.pem", "/nowhere/ca.pem"),
+            ("etcd://host?prefix=x", "`prefix`"),
+            ("etcds://host?cacert=PASTED-KEY", "cannot read the file"),
+            ("etcds://host?cert=/nowhere/cert", "cert=FILE and key=FILE"),
         ] {
             let Err(ConnectError::Invalid(text)) = Address::parse(url) else { panic!("{url}") };
             assert!(text.contains(word), "{text}");

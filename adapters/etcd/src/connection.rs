@@ -85,7 +85,8 @@ impl Connection {
     /// Whatever was to be sent after it has not been sent.
     async fn log_in(&self, credentials: &Credentials, deadline: Instant) -> Result<(), StoreError> {
         let Credentials { user, password } = credentials.clone();
-        let request = proto::AuthenticateRequest { name: user, password };
+        let request =
+            proto::AuthenticateRequest { name: user, password: password.expose().to_owned() };
         let answer: Result<proto::AuthenticateResponse, _> =
             self.unary(proto::AUTHENTICATE, request, deadline).await;
         let answer = answer.map_err(|fault| {

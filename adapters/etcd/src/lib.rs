@@ -9,6 +9,7 @@ mod proto;
 mod renewals;
 mod seats;
 mod self_check;
+mod settings;
 mod store;
 mod watches;
 mod wire;

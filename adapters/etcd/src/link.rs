@@ -1,7 +1,7 @@
 use std::{
     fmt,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -17,7 +17,12 @@ use tokio::{
 };
 use tonic::Streaming;
 
-use crate::{address::Address, connection::Connection, proto, wire::Said};
+use crate::{
+    address::{Address, Member},
+    connection::Connection,
+    proto, settings,
+    wire::Said,
+};
 
 /// How long a request takes at most whose machine sets no limit.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
@@ -39,6 +44,14 @@ struct Way {
     address: Address,
     /// The member to begin with.
     next: Arc<AtomicUsize>,
+    pinned: Arc<OnceLock<Pinned>>,
+}
+
+/// What the self-check found.
+struct Pinned {
+    cluster: u64,
+    /// For each member of the URL, whether it was seen to belong to `cluster`.
+    checked: Vec<bool>,
 }
 
 /// When an answer must be there: a little earlier than the machine wants it, so that it hears "not
@@ -49,7 +62,15 @@ pub(crate) fn deadline(time_left: Option<Duration>) -> Instant {
 
 impl Link {
     pub(crate) fn new(address: Address) -> Self {
-        Self { way: Way { address, next: Arc::default() }, slot: Arc::default() }
+        Self {
+            way: Way { address, next: Arc::default(), pinned: Arc::default() },
+            slot: Arc::default(),
+        }
+    }
+
+    /// Makes later connections to members that were not `checked` prove that they reach `cluster`.
+    pub(crate) fn pin(&self, cluster: u64, checked: Vec<bool>) {
+        self.way.pinned.get_or_init(|| Pinned { cluster, checked });
     }
 
     pub(crate) const fn address(&self) -> &Address {
@@ -131,7 +152,7 @@ impl Link {
 impl Way {
     /// Connects to the member whose turn it is, or to one after it.
     async fn connect(&self) -> Result<Connection, StoreError> {
-        let (members, credentials) = (self.address.members(), &self.address.credentials);
+        let members = self.address.members();
         let deadline = Instant::now() + PATIENCE;
         let mut under_way = FuturesUnordered::new();
         let mut failed = StoreError::not_sent("no members are named");
@@ -139,7 +160,7 @@ impl Way {
             // The next time, whatever comes of it, another member has its turn.
             let turn = self.next.fetch_add(1, Ordering::Relaxed) % members.len();
             let Some(member) = members.get(turn) else { continue };
-            under_way.push(Connection::make(member, credentials.as_ref(), deadline));
+            under_way.push(self.connect_to(turn, member, deadline));
             let patience = if left > 0 { SLOW } else { PATIENCE };
             while let Ok(Some(made)) = timeout(patience, under_way.next()).await {
                 match made {
@@ -149,6 +170,26 @@ impl Way {
             }
         }
         Err(failed)
+    }
+
+    async fn connect_to(
+        &self,
+        index: usize,
+        member: &Member,
+        deadline: Instant,
+    ) -> Result<Connection, StoreError> {
+        let credentials = self.address.credentials.as_ref();
+        let connection = Connection::make(member, credentials, deadline).await?;
+        if let Some(Pinned { cluster, checked }) = self.pinned.get()
+            && checked.get(index) != Some(&true)
+            && settings::read(&connection, deadline).await.cluster() != Some(*cluster)
+        {
+            return Err(StoreError::not_sent(format!(
+                "{member}: not used, because it did not confirm that it belongs to cluster \
+                 {cluster:x}; different clusters would each grant the same lock"
+            )));
+        }
+        Ok(connection)
     }
 }
 

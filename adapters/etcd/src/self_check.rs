@@ -1,7 +1,10 @@
 use std::sync::Arc;
 
-use futures_util::future::join_all;
-use tenure_dialects::etcd::Status;
+use futures_util::future::{join, join_all};
+use tenure_dialects::etcd::{
+    Status,
+    settings::{Concern, Settings},
+};
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
@@ -10,37 +13,33 @@ use tokio::time::Instant;
 use crate::{
     connection::{Connection, Fault},
     link::{Link, PATIENCE},
-    proto,
+    proto, settings,
 };
 
-/// Below these, a leader that was replaced while its disk was stuck may end leases early, in a cluster
-/// (<https://github.com/etcd-io/etcd/issues/15247>).
-const LEASES_KEPT: [Version; 2] = [Version(3, 4, 31), Version(3, 5, 13)];
-
-/// Below these, a crash during a compaction may take revisions back
-/// (<https://github.com/etcd-io/etcd/issues/17780>).
-const REVISIONS_KEPT: [Version; 2] = [Version(3, 4, 32), Version(3, 5, 14)];
-
-/// Asks the members what they are set up for, and the cluster whether it lets us in.
-pub(crate) async fn self_check(link: &Link) -> Result<Guarantees, ConnectError> {
+/// Checks that the cluster accepts this client and judges every member in the URL. Returns the
+/// guarantees and the scope.
+pub(crate) async fn self_check(link: &Link) -> Result<(Guarantees, String), ConnectError> {
     let deadline = Instant::now() + PATIENCE;
     let connection = readable(link, deadline).await.map_err(ConnectError::Unreachable)?;
-    let members: Result<proto::MemberListResponse, _> =
-        connection.unary(proto::MEMBER_LIST, proto::Nothing {}, deadline).await;
-    let voters = members.ok().map(|list| list.members.iter().filter(|m| !m.is_learner).count());
-
     let credentials = link.address().credentials.as_ref();
-    let statuses = join_all(link.address().members().iter().map(|member| async move {
-        let name = member.to_string();
+    let named = join_all(link.address().members().iter().map(|member| async move {
         // Those that are up answer soon.
         let soon = deadline.min(Instant::now() + PATIENCE / 4);
-        let status = match Connection::make(member, credentials, soon).await {
-            Ok(connection) => connection.unary(proto::STATUS, proto::Nothing {}, soon).await.ok(),
-            Err(_) => None,
+        let settings = match Connection::make(member, credentials, soon).await {
+            Ok(connection) => settings::read(&connection, soon).await,
+            Err(_) => Settings::default(),
         };
-        (name, status)
+        (member.to_string(), settings)
     }));
-    assess(voters, &statuses.await)
+    // Behind a load balancer, the connection in use may lead elsewhere than the new ones.
+    let (in_use, named) = join(settings::read(&connection, deadline), named).await;
+    let guarantees = judge(in_use, &named)?;
+    let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
+    let Some(id) = cluster else {
+        return Ok((guarantees, format!("the cluster at {}", link.address())));
+    };
+    link.pin(id, named.iter().map(|(_, member)| member.cluster().is_some()).collect());
+    Ok((guarantees, format!("cluster {id:x} at {}", link.address())))
 }
 
 /// A connection to a member that the cluster answers through.
@@ -77,142 +76,97 @@ async fn may_read(connection: &Connection, deadline: Instant) -> Result<(), Stor
     }
 }
 
-/// What a lease is worth in a cluster of so many voting members (`None` if we may not know), of whom
-/// those named in the address say this of themselves (`None` if one did not answer).
-fn assess(
-    voters: Option<usize>,
-    named: &[(String, Option<proto::StatusResponse>)],
-) -> Result<Guarantees, ConnectError> {
-    let known = || named.iter().filter_map(|(name, status)| Some((name, status.as_ref()?)));
-    same_cluster(known())?;
-    if let Some((name, _)) = known().find(|(_, status)| status.has_alarm("CORRUPT")) {
-        return Err(ConnectError::Unsafe(format!(
-            "{name}: the members' data differ (alarm CORRUPT), so that two clients may both be told \
-             that a lock is theirs; find out which member is wrong and replace it, then \
-             `etcdctl alarm disarm`"
-        )));
+/// Judges the member of the connection in use together with those that the URL names.
+fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, ConnectError> {
+    let all = named.iter().fold(in_use, |all, (_, member)| all.merge(*member));
+    if let Some(concern) = all.concerns().find(|concern| concern.is_unsafe()) {
+        let names: Vec<_> = named.iter().map(|(name, _)| name.as_str()).collect();
+        return Err(ConnectError::Unsafe(format!("{}: {}", names.join(","), concern.text())));
     }
-    if known().count() > 0 && known().all(|(_, status)| status.is_learner) {
-        return Err(ConnectError::Unsafe(
-            "all members named are learners, which take no locks: name voting members".into(),
-        ));
-    }
-
-    let alone = voters == Some(1);
-    let mut guarantees = Guarantees::new(
-        Fencing::Durable,
-        Tenancy::Term,
-        if alone { Failover::Impossible } else { Failover::Keeps },
-        Fairness::Fifo,
-    );
-    let mut find = |text: String| guarantees.findings.push(Finding::new(text));
-    for (name, status) in named {
-        match status {
-            None => find(format!("{name} did not say how it is: it could not be checked")),
-            Some(status) => status.findings(name).into_iter().for_each(&mut find),
-        }
-    }
-    match voters {
-        None => find("the list of members was refused: failover could not be checked".into()),
-        Some(voters @ 2..) if named.len() < 2 => find(format!(
+    let has = |wanted: &[Concern]| all.concerns().any(|concern| wanted.contains(&concern));
+    let unknown = has(&[Concern::StatusUnknown, Concern::VersionUnknown]);
+    let fencing = if unknown || has(&[Concern::RevisionsMayGoBack]) {
+        Fencing::LostWithData
+    } else {
+        Fencing::Durable
+    };
+    let failover = if all.voters() == Some(1) {
+        Failover::Impossible
+    } else if unknown || has(&[Concern::MembersUnknown, Concern::LeasesMayEndEarly]) {
+        Failover::MayLose
+    } else {
+        Failover::Keeps
+    };
+    let mut findings: Vec<_> = named
+        .iter()
+        .flat_map(|(name, member)| member.concerns().filter_map(move |c| finding(name, member, c)))
+        .collect();
+    match all.voters() {
+        None => findings.push(Concern::MembersUnknown.text().into()),
+        Some(voters @ 2..) if named.len() < 2 => findings.push(format!(
             "the address names 1 of {voters} members: when it fails, the others are not found; name \
              several, etcd://one,two,three"
         )),
         Some(_) => {}
     }
-    let lowest = known().filter_map(|(_, status)| Version::read(&status.version)).min();
-    let unknown = lowest.is_none() || named.iter().any(|(_, status)| status.is_none());
-    if unknown || lowest.is_some_and(|version| version.is_below(REVISIONS_KEPT)) {
-        guarantees.fencing = Fencing::LostWithData;
-    }
-    if !alone
-        && (unknown
-            || voters.is_none()
-            || lowest.is_some_and(|version| version.is_below(LEASES_KEPT)))
-    {
-        guarantees.failover = Failover::MayLose;
-    }
+    let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::Fifo);
+    guarantees.findings = findings.into_iter().map(Finding::new).collect();
     Ok(guarantees)
 }
 
-fn same_cluster<'m>(
-    mut known: impl Iterator<Item = (&'m String, &'m proto::StatusResponse)>,
-) -> Result<(), ConnectError> {
-    let Some((first, status)) = known.next() else { return Ok(()) };
-    match known.find(|(_, other)| other.cluster() != status.cluster()) {
-        None => Ok(()),
-        Some((other, _)) => Err(ConnectError::Unsafe(format!(
-            "{first} and {other} belong to different clusters, each of which would give the same lock \
-             to a client of its own: name the members of one"
-        ))),
-    }
-}
-
-impl proto::StatusResponse {
-    fn cluster(&self) -> Option<u64> {
-        self.header.map(|header| header.cluster_id)
-    }
-
-    fn has_alarm(&self, alarm: &str) -> bool {
-        self.errors.iter().any(|error| error.contains(alarm))
-    }
-
-    fn findings(&self, name: &str) -> Vec<String> {
-        let version = &self.version;
-        let below = |floors| Version::read(version).is_some_and(|version| version.is_below(floors));
-        let space = self.has_alarm("NOSPACE").then(|| {
-            format!(
-                "{name}: the database is full (alarm NOSPACE), so that no lock can be taken: compact \
-                 and defragment it, then `etcdctl alarm disarm`"
-            )
-        });
-        let learner = self.is_learner.then(|| {
-            format!("{name} is a learner and takes no locks: leave it out of the address")
-        });
-        let leaderless = (self.leader == 0)
-            .then(|| format!("{name} knows no leader: it is cut off, or too few members are up"));
-        let unreadable = Version::read(version).is_none().then(|| {
-            format!("{name} has a version that cannot be read, so its faults are not known")
-        });
-        let revisions = below(REVISIONS_KEPT).then(|| {
-            format!(
-                "{name} is etcd {version}, in which a crash during a compaction may take revisions \
-                 back, and tokens with them: use 3.4.32, 3.5.14 or later"
-            )
-        });
-        let leases = below(LEASES_KEPT).then(|| {
-            format!(
-                "{name} is etcd {version}, in which a replaced leader with a stuck disk may end a \
-                 lease early: use 3.4.31, 3.5.13 or later"
-            )
-        });
-        [space, learner, leaderless, unreadable, revisions, leases].into_iter().flatten().collect()
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Version(u32, u32, u32);
-
-impl Version {
-    fn read(text: &str) -> Option<Self> {
-        let release = text.split(['-', '+']).next()?;
-        let mut numbers = release.split('.').map(|number| number.parse().ok());
-        Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
-    }
-
-    /// Whether a fault is in this version that was mended in these, one for each series that was
-    /// mended.
-    fn is_below(self, floors: [Self; 2]) -> bool {
-        let Self(major, minor, _) = self;
-        let of_series = floors.into_iter().find(|floor| (floor.0, floor.1) == (major, minor));
-        let [first, _] = floors;
-        of_series.map_or(self < first, |floor| self < floor)
-    }
+/// Describes a concern about one member, unless it is judged for the cluster as a whole.
+fn finding(name: &str, member: &Settings, concern: Concern) -> Option<String> {
+    let text = concern.text();
+    Some(match (concern, member.version()) {
+        (Concern::OnlyLearners | Concern::MembersUnknown, _) => return None,
+        (Concern::StatusUnknown, _) => format!("{name} did not say how it is: {text}"),
+        (Concern::RevisionsMayGoBack | Concern::LeasesMayEndEarly, Some((major, minor, patch))) => {
+            format!("{name} is etcd {major}.{minor}.{patch}: {text}")
+        }
+        _ => format!("{name}: {text}"),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn assess(
+        voters: Option<usize>,
+        named: &[(String, Option<proto::StatusResponse>)],
+    ) -> Result<Guarantees, ConnectError> {
+        let read = |(name, status): &(String, Option<proto::StatusResponse>)| {
+            let mut member = Settings::default();
+            if let Some(status) = status {
+                settings::note_status(&mut member, status);
+                // A learner does not list the members.
+                if let Some(voters) = voters.filter(|_| !status.is_learner) {
+                    member.note_voters(voters);
+                }
+            }
+            (name.clone(), member)
+        };
+        let named: Vec<_> = named.iter().map(read).collect();
+        judge(named[0].1, &named)
+    }
+
+    #[test]
+    fn a_status_for_root_only_keeps_guarantees_and_refusals() {
+        let member = |cluster| {
+            let mut member = Settings::default();
+            let status = tenure_dialects::etcd::settings::Query::Status;
+            member.note_error(status, 7, "etcdserver: permission denied");
+            member.note_cluster(cluster);
+            member.note_voters(3);
+            member.note_alarms([]);
+            ("one".to_owned(), member)
+        };
+        let guarantees = judge(member(7).1, &[member(7), member(7)]).unwrap();
+        assert_eq!((guarantees.fencing, guarantees.failover), (Fencing::Durable, Failover::Keeps));
+        assert!(guarantees.findings[0].text.contains("only to root"));
+        let refused = judge(member(7).1, &[member(7), member(8)]);
+        assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
+    }
 
     fn status(version: &str) -> proto::StatusResponse {
         proto::StatusResponse {

@@ -27,6 +27,7 @@ pub struct EtcdStore(pub(crate) Arc<Shared>);
 pub(crate) struct Shared {
     pub(crate) link: Link,
     guarantees: Guarantees,
+    scope: String,
     pub(crate) seats: Seats,
     watches: Watches,
     pub(crate) clock: Box<dyn Clock>,
@@ -57,9 +58,16 @@ impl EtcdStore {
     /// As [`connect`](Self::connect).
     pub async fn connect_with(url: &str, clock: impl Clock) -> Result<Self, ConnectError> {
         let link = Link::new(Address::parse(url)?);
-        let guarantees = self_check(&link).await?;
+        let (guarantees, scope) = self_check(&link).await?;
         let (seats, watches) = (Seats::default(), Watches::default());
-        Ok(Self(Arc::new(Shared { link, guarantees, seats, watches, clock: Box::new(clock) })))
+        Ok(Self(Arc::new(Shared {
+            link,
+            guarantees,
+            scope,
+            seats,
+            watches,
+            clock: Box::new(clock),
+        })))
     }
 }
 
@@ -173,6 +181,10 @@ impl Store for EtcdStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

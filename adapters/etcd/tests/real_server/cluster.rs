@@ -115,3 +115,17 @@ async fn a_learner_takes_no_locks() {
     assert!(store.guarantees().to_string().contains("is a learner"), "{}", store.guarantees());
     grant(ask(&store, &name("nightly"), enqueue(1)).await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_of_another_cluster_that_was_down_at_connect_is_not_used() {
+    let mut servers = [etcd::start(&[]).unwrap(), etcd::start(&[]).unwrap()];
+    servers[1].kill();
+    let store = EtcdStore::connect(&address(&servers)).await.unwrap();
+    assert!(store.scope().unwrap().starts_with("cluster "), "{:?}", store.scope());
+    servers[1].restart().unwrap();
+    servers[0].kill();
+    for _ in 0..4 {
+        let reply = ask_for(&store, &name("nightly"), enqueue(1), Duration::from_secs(2)).await;
+        assert!(reply.is_err(), "{reply:?}");
+    }
+}
