@@ -1,9 +1,8 @@
-use std::{fmt, fs, time::Duration};
+use std::{fmt, time::Duration};
 
-use percent_encoding::percent_decode_str;
 use rustls::crypto::{CryptoProvider, ring};
 use tenure_dialects::zookeeper::Layout;
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError};
 use zookeeper_client::{Acls, Client, SaslOptions, TlsOptions};
 
 /// How long a server may be silent before another one is tried: short enough to connect there in
@@ -28,52 +27,61 @@ pub(crate) struct Address {
 #[derive(Clone)]
 struct Login {
     user: String,
-    password: String,
+    password: Secret,
     sasl: bool,
 }
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let (tls, rest) =
-            match (url.strip_prefix("zookeeper://"), url.strip_prefix("zookeepers://")) {
-                (Some(rest), _) => (false, rest),
-                (None, Some(rest)) => (true, rest),
-                (None, None) => return Err(invalid()),
-            };
-        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let query = Query::parse(query)?;
-        let (authority, chroot) = match rest.find('/') {
-            Some(at) => rest.split_at(at),
-            None => (rest, "/"),
+        let mut url = StoreUrl::parse(url).map_err(invalid)?;
+        let tls = match url.scheme() {
+            "zookeeper" => false,
+            "zookeepers" => true,
+            _ => return Err(invalid(UrlError::Scheme)),
         };
-        let (login, servers) = match authority.rsplit_once('@') {
-            Some((login, servers)) => (Some(login), servers),
-            None => (None, authority),
-        };
-        let login = login.map(|login| Login::parse(login, query.sasl)).transpose()?;
-        if query.sasl && login.is_none() {
-            return Err(ConnectError::Invalid(
-                "auth=sasl needs a user and a password: write zookeeper://user:password@host"
-                    .into(),
-            ));
+        let servers: Vec<_> = url.hosts().iter().map(ToString::to_string).collect();
+        if servers.is_empty() || !servers.iter().all(|server| is_server(server)) {
+            return Err(invalid("a host name or port is missing or invalid"));
         }
-        let acls = match query.acl {
-            Some(acls) => acls,
-            None if login.is_some() => Acls::creator_all(),
-            None => Acls::anyone_all(),
-        };
-        if servers.split(',').any(|server| !is_server(server)) || !is_chroot(chroot) {
-            return Err(invalid());
+        // Not percent-decoded, as in ZooKeeper's own connection strings.
+        let chroot = if url.raw_path().is_empty() { "/" } else { url.raw_path() }.to_owned();
+        if !is_chroot(&chroot) {
+            return Err(invalid("the chroot has an empty part, a . or .., or a control character"));
         }
-        Ok(Self {
-            servers: servers.to_owned(),
-            chroot: chroot.to_owned(),
-            login,
-            tls: tls.then(|| query.certificates.options()).transpose()?,
-            layout: query.layout,
-            acls,
-            tick: query.tick,
-        })
+        let layouts =
+            [("curator", Layout::Curator), ("kazoo", Layout::Kazoo), ("latch", Layout::Latch)];
+        let layout = choice(&mut url, "layout", &layouts)?.unwrap_or_default();
+        let sasl = choice(&mut url, "auth", &[("digest", false), ("sasl", true)])?.unwrap_or(false);
+        let login = Login::of(&url, sasl)?;
+        let private = choice(&mut url, "acl", &[("open", false), ("creator", true)])?;
+        let acls = if private.unwrap_or(login.is_some()) {
+            Acls::creator_all()
+        } else {
+            Acls::anyone_all()
+        };
+        let tick = url.options().take("tickTime").map(|millis| {
+            let millis = millis.parse().ok().filter(|&millis| millis > 0);
+            millis
+                .map(Duration::from_millis)
+                .ok_or_else(|| invalid("`tickTime` is not a positive number"))
+        });
+        let tick = tick.transpose()?;
+        let files = TlsFiles::take(url.options(), ["ca", "cert", "key"]);
+        url.options().refuse_rest("layout, auth, acl, tickTime, ca, cert, key").map_err(invalid)?;
+        if !tls {
+            files.refuse_without_tls("write zookeepers:// instead of zookeeper://")?;
+        }
+        let tls = tls.then(|| tls_options(&files)).transpose()?;
+        Ok(Self { servers: servers.join(","), chroot, login, tls, layout, acls, tick })
+    }
+
+    /// Returns one address for each server.
+    pub(crate) fn each_server(&self) -> impl Iterator<Item = Self> {
+        self.servers.split(',').map(|server| Self { servers: server.to_owned(), ..self.clone() })
+    }
+
+    pub(crate) fn scope(&self) -> String {
+        format!("chroot {} on {}", self.chroot, self.servers)
     }
 
     /// Opens a session of this timeout, or one as near as the servers allow.
@@ -81,11 +89,10 @@ impl Address {
         let mut connector =
             Client::connector().with_session_timeout(timeout).with_connection_timeout(SILENCE);
         connector = match &self.login {
-            Some(Login { user, password, sasl: true }) => {
-                connector.with_sasl(SaslOptions::digest_md5(user.clone(), password.clone()))
-            }
+            Some(Login { user, password, sasl: true }) => connector
+                .with_sasl(SaslOptions::digest_md5(user.clone(), password.expose().to_owned())),
             Some(Login { user, password, sasl: false }) => {
-                connector.with_auth("digest", format!("{user}:{password}").as_bytes())
+                connector.with_auth("digest", format!("{user}:{}", password.expose()).as_bytes())
             }
             None => connector,
         };
@@ -110,110 +117,61 @@ impl Address {
 }
 
 impl Login {
-    fn parse(text: &str, sasl: bool) -> Result<Self, ConnectError> {
-        let decoded = |text| percent_decode_str(text).decode_utf8().map_err(|_| invalid());
-        let (user, password) = text.split_once(':').ok_or_else(invalid)?;
-        let (user, password) = (decoded(user)?.into_owned(), decoded(password)?.into_owned());
-        if user.is_empty() || user.contains(':') {
-            return Err(invalid());
+    fn of(url: &StoreUrl, sasl: bool) -> Result<Option<Self>, ConnectError> {
+        match (url.user(), url.password()) {
+            (Some(user), Some(password)) if !user.contains(':') => {
+                Ok(Some(Self { user: user.to_owned(), password: password.clone(), sasl }))
+            }
+            (None, None) if sasl => Err(invalid("auth=sasl needs a user and a password")),
+            (None, None) => Ok(None),
+            _ => Err(invalid("a login needs a user name without a colon, and a password")),
         }
-        Ok(Self { user, password, sasl })
     }
 }
 
-/// What stands behind the `?`.
-#[derive(Default)]
-struct Query {
-    layout: Layout,
-    acl: Option<Acls<'static>>,
-    sasl: bool,
-    tick: Option<Duration>,
-    certificates: Certificates,
+/// Takes the option `name`, whose value must be one of `choices`.
+fn choice<T: Copy>(
+    url: &mut StoreUrl,
+    name: &str,
+    choices: &[(&str, T)],
+) -> Result<Option<T>, ConnectError> {
+    let Some(value) = url.options().take(name) else { return Ok(None) };
+    let chosen = choices.iter().find(|(word, _)| *word == value);
+    chosen.map(|&(_, meaning)| Some(meaning)).ok_or_else(|| {
+        let words: Vec<_> = choices.iter().map(|&(word, _)| word).collect();
+        invalid(format!("`{name}` must be one of {}", words.join(", ")))
+    })
 }
 
-#[derive(Default)]
-struct Certificates {
-    ca: Option<String>,
-    cert: Option<String>,
-    key: Option<String>,
-}
-
-impl Query {
-    fn parse(text: &str) -> Result<Self, ConnectError> {
-        let mut query = Self::default();
-        for pair in text.split('&').filter(|pair| !pair.is_empty()) {
-            let (key, value) = pair.split_once('=').ok_or_else(invalid)?;
-            let path = || percent_decode_str(value).decode_utf8().map_err(|_| invalid());
-            match (key, value) {
-                ("layout", "curator") => query.layout = Layout::Curator,
-                ("layout", "kazoo") => query.layout = Layout::Kazoo,
-                ("layout", "latch") => query.layout = Layout::Latch,
-                ("acl", "open") => query.acl = Some(Acls::anyone_all()),
-                ("acl", "creator") => query.acl = Some(Acls::creator_all()),
-                ("auth", "digest") => query.sasl = false,
-                ("auth", "sasl") => query.sasl = true,
-                ("tickTime", millis) => {
-                    let millis = millis.parse().ok().filter(|&millis| millis > 0);
-                    query.tick = Some(Duration::from_millis(millis.ok_or_else(invalid)?));
-                }
-                ("ca", _) => query.certificates.ca = Some(path()?.into_owned()),
-                ("cert", _) => query.certificates.cert = Some(path()?.into_owned()),
-                ("key", _) => query.certificates.key = Some(path()?.into_owned()),
-                _ => return Err(invalid()),
-            }
-        }
-        Ok(query)
+fn tls_options(files: &TlsFiles) -> Result<TlsOptions, ConnectError> {
+    let bad = |what: &str| {
+        let text = format!("{what} holds no certificate, or no key, in PEM");
+        move |_| ConnectError::Invalid(text)
+    };
+    let Some(ca) = files.ca()? else {
+        return Err(ConnectError::Invalid(
+            "TLS needs the authority that signed the servers' certificates: add ?ca=/path/to/ca.pem"
+                .into(),
+        ));
+    };
+    let text = String::from_utf8_lossy;
+    let mut options = TlsOptions::new().with_pem_ca(&text(&ca)).map_err(bad("ca"))?;
+    let identity = files.identity()?;
+    if let Some([cert, key]) = &identity {
+        options = options.with_pem_identity(&text(cert), &text(key)).map_err(bad("cert or key"))?;
     }
-}
-
-impl Certificates {
-    fn options(&self) -> Result<TlsOptions, ConnectError> {
-        let read = |what: &str, path: &str| {
-            fs::read_to_string(path).map_err(|error| {
-                ConnectError::Invalid(format!("cannot read {what}={path}: {error}"))
-            })
-        };
-        let bad = |what: &str| {
-            let text = format!("{what} holds no certificate, or no key, in PEM");
-            move |_| ConnectError::Invalid(text)
-        };
-        let Some(ca) = &self.ca else {
-            return Err(ConnectError::Invalid(
-                "TLS needs the authority that signed the servers' certificates: add ?ca=/path/to/ca.pem"
-                    .into(),
-            ));
-        };
-        let mut options = TlsOptions::new().with_pem_ca(&read("ca", ca)?).map_err(bad("ca"))?;
-        options = match (&self.cert, &self.key) {
-            (Some(cert), Some(key)) => {
-                let (cert, key) = (read("cert", cert)?, read("key", key)?);
-                options.with_pem_identity(&cert, &key).map_err(bad("cert or key"))?
-            }
-            (None, None) => options,
-            (Some(_), None) | (None, Some(_)) => {
-                return Err(ConnectError::Invalid(
-                    "a client certificate needs both cert=/path/cert.pem and key=/path/key.pem"
-                        .into(),
-                ));
-            }
-        };
-        if CryptoProvider::get_default().is_none() {
-            // Another thread may have been faster; then its choice counts.
-            let _ = ring::default_provider().install_default();
-        }
-        Ok(options)
+    if CryptoProvider::get_default().is_none() {
+        // Another thread may have been faster; then its choice counts.
+        let _ = ring::default_provider().install_default();
     }
+    Ok(options)
 }
 
-/// Neither the address nor a part of it: it may hold the password.
-fn invalid() -> ConnectError {
-    ConnectError::Invalid(
-        "this is no address of ZooKeeper: write zookeeper://host:2181,host2:2181/chroot, \
-         zookeeper://user:password@host for a login, zookeepers://host:2281?ca=/path/ca.pem for TLS, \
-         and behind a ? what is needed of layout=kazoo, layout=latch, acl=open, acl=creator, auth=sasl, tickTime=2000; \
-         in a user name or password, write % as %25, @ as %40, : as %3A, / as %2F and ? as %3F"
-            .into(),
-    )
+/// `cause` must not repeat the address, which may hold the password.
+fn invalid(cause: impl fmt::Display) -> ConnectError {
+    let expected = "zookeeper://host:2181,host2:2181/chroot, zookeeper://user:password@host for a \
+                    login, or zookeepers://host:2281?ca=/path/ca.pem for TLS";
+    ConnectError::invalid_url("ZooKeeper", cause, expected)
 }
 
 fn is_server(server: &str) -> bool {
@@ -236,10 +194,9 @@ fn host_and_port(server: &str) -> Option<(&str, u16)> {
 }
 
 /// `/`, or a path without an empty part.
-/// With an `@` in it, it is rather the rest of a password that is not escaped, and would be shown.
 fn is_chroot(path: &str) -> bool {
     let is_node = |part| !matches!(part, "" | "." | "..");
-    path == "/" || !path.contains('@') && path.split('/').skip(1).all(is_node)
+    path == "/" || !path.contains(char::is_control) && path.split('/').skip(1).all(is_node)
 }
 
 impl fmt::Display for Address {
@@ -262,6 +219,7 @@ mod tests {
     #[test]
     fn addresses_are_read() {
         for (url, shown, layout, tick) in [
+            ("zookeeper://u:se#cret@a/x%20y", "a/x%20y", Layout::Curator, None),
             ("zookeeper://localhost", "localhost", Layout::Curator, None),
             (
                 "zookeeper://a:2181,b:2182,[::1]:2183/x/y",
@@ -311,6 +269,7 @@ mod tests {
             "zookeeper://user:secret@host:0",
             "zookeeper://user:secret@host:secret",
             "zookeeper://user:sec/ret@host",
+            "zookeeper://user:1/secret@host",
             "zookeeper://secret@host",
             "zookeeper://:secret@host",
             "zookeeper://user:secret%ff@host",
@@ -330,7 +289,12 @@ mod tests {
     fn what_tls_lacks_is_named() {
         for (url, word) in [
             ("zookeepers://a", "?ca=/path/to/ca.pem"),
-            ("zookeepers://a?ca=/nowhere/ca.pem", "cannot read ca=/nowhere/ca.pem"),
+            ("zookeepers://a?ca=/nowhere/ca.pem", "cannot read /nowhere/ca.pem"),
+            ("zookeeper://a?ca=/ca.pem", "`ca` needs TLS"),
+            ("zookeeper://a?cert=/cert.pem", "`cert` needs TLS"),
+            ("zookeeper://a?key=/key.pem", "`key` needs TLS"),
+            ("zookeeper://a?layot=kazoo", "`layot`"),
+            ("zookeepers://a?ca=PASTED-KEY", "cannot read the file"),
             ("zookeeper://a?auth=sasl", "user:password@"),
         ] {
             let Err(ConnectError::Invalid(text)) = Address::parse(url) else { panic!("{url}") };

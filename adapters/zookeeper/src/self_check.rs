@@ -2,9 +2,11 @@ use std::time::Duration;
 
 use tenure_dialects::zookeeper::survey::voters;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
+use tokio::{task::JoinSet, time::timeout};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
 use crate::{
+    address::Address,
     failure::{failed, not_connected},
     sessions::DEFAULT_TERM,
     survey::Survey,
@@ -66,6 +68,38 @@ fn refused(chroot: &str, error: &Error) -> ConnectError {
                 .into(),
         ),
         other => ConnectError::Unreachable(failed(&chroot, other)),
+    }
+}
+
+/// Refuses a URL that names a standalone server together with a different one, since each would
+/// grant the same lock. Several names for one server are fine. A server that is down is skipped.
+pub(crate) async fn check_one_server(
+    client: &Client,
+    address: &Address,
+) -> Result<(), ConnectError> {
+    if address.hosts().count() < 2 {
+        return Ok(());
+    }
+    let unreachable = |error| ConnectError::Unreachable(failed(address, &error));
+    // Ephemeral, so that it goes with the session if the check is cut short.
+    let node = format!("/tenure-check-{:016x}", client.session_id().0);
+    let options = CreateMode::Ephemeral.with_acls(address.acls);
+    client.create(&node, b"", &options).await.map_err(unreachable)?;
+    let lookups = address.each_server().map(|server| {
+        let node = node.clone();
+        timeout(Duration::from_secs(1), async move {
+            let found = server.open(DEFAULT_TERM).await.ok()?.check_stat(&node).await.ok()?;
+            found.is_none().then_some(server)
+        })
+    });
+    let lookups = lookups.collect::<JoinSet<_>>().join_all().await;
+    client.delete(&node, None).await.map_err(unreachable)?;
+    match lookups.into_iter().flatten().flatten().next() {
+        None => Ok(()),
+        Some(other) => Err(ConnectError::Unsafe(format!(
+            "{other} does not share its data with the other servers in the URL, so each would \
+             grant the same lock: name one server, or the members of one ensemble"
+        ))),
     }
 }
 

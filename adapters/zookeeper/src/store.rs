@@ -16,7 +16,7 @@ use crate::{
     attempts::Attempts,
     failure::{failed, not_connected},
     link::{Link, now},
-    self_check::{SetUp, assess, check_rights, count_voters},
+    self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
     session::Session,
     sessions::{DEFAULT_TERM, PATIENCE, Sessions},
     survey::Survey,
@@ -31,6 +31,7 @@ pub(crate) struct Shared {
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) attempts: Arc<Attempts>,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl ZooKeeperStore {
@@ -72,13 +73,17 @@ impl ZooKeeperStore {
             .map_err(|error| ConnectError::Unreachable(not_connected(&address, &error)))?;
         check_rights(&client, address.acls).await?;
         let voters = count_voters(&client).await?;
+        if voters == Some(0) {
+            check_one_server(&client, &address).await?;
+        }
+        let scope = address.scope();
         let SetUp { guarantees, tick } = assess(survey(&address).await, address.tick, voters);
 
         let attempts = Arc::<Attempts>::default();
         let link = Link::new(client, &address, Pulse::new(opened, tick));
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
         sessions.adopt(link);
-        Ok(Self(Arc::new(Shared { sessions, attempts, guarantees })))
+        Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope })))
     }
 
     /// A session for what is no lock.
@@ -238,6 +243,10 @@ impl Store for ZooKeeperStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

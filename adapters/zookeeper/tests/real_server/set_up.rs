@@ -102,3 +102,14 @@ async fn too_many_connections_are_told() {
     let error = ZooKeeperStore::connect(&url(server.port())).await.unwrap_err();
     assert!(matches!(error, ConnectError::Unreachable(_)), "{error}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_standalone_servers_in_one_url_are_refused() {
+    let servers = [(); 2].map(|()| server(&LONG_TERMS));
+    let [one, other] = servers.each_ref().map(|server| format!("127.0.0.1:{}", server.port()));
+    let store = ZooKeeperStore::connect(&format!("zookeeper://{one},{one}/locks")).await.unwrap();
+    assert_eq!(store.scope(), Some(&*format!("chroot /locks on {one},{one}")));
+    let refused = ZooKeeperStore::connect(&format!("zookeeper://{one},{other}/locks")).await;
+    let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
+    assert!(text.contains("does not share its data"), "{text}");
+}
