@@ -11,13 +11,13 @@ use crate::{
 };
 
 impl EtcdStore {
-    /// Puts `value` at `key` unless a token above `token` was installed for `resource`, in one
-    /// transaction (S17).
+    /// Puts `value` at `key` unless a token above `token` was installed for `resource`. The check
+    /// and the write are one transaction.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`]: nothing was written. [`FenceError::Store`]: by its class, nothing was
-    /// written, or it may have been.
+    /// [`FenceError::Stale`] if a newer token was installed; nothing was written.
+    /// [`FenceError::Store`] says whether the write may have been applied.
     pub async fn write(
         &self,
         resource: &[u8],
@@ -28,13 +28,14 @@ impl EtcdStore {
         self.offer(fence::write(resource, token, key, value)).await
     }
 
-    /// The key of `lock` whose holder has this token, for a comparison in a transaction of one's own:
-    /// `create_revision(key) == token` holds while the lock is held, and never again. `None` if it is
-    /// not held any more.
+    /// Returns the key of the holder of `lock` that has `token`, or `None` if it has lost the lock.
+    ///
+    /// In your own transaction, `create_revision(key) == token` is true only while that holder has
+    /// the lock.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]: there was no answer within 5 s, or it was refused.
+    /// [`StoreError`] if etcd refuses the read or does not respond within 5 s.
     pub async fn holding_key(
         &self,
         lock: &LockName,

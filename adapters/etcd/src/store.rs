@@ -34,28 +34,26 @@ pub(crate) struct Shared {
 }
 
 impl EtcdStore {
-    /// Connects, and checks what the cluster is set up for.
+    /// Connects and checks the cluster's settings.
     ///
-    /// `etcd://user:password@host:2379,host2:2379`, `etcds://…` for TLS with the host's trusted
-    /// certificates, `etcds://host?cacert=FILE&cert=FILE&key=FILE` with others and a client's
-    /// certificate. In a user name or password, `%`, `@`, `:`, `/` and `?` are written as `%25`, `%40`,
-    /// `%3A`, `%2F` and `%3F`. Must be called within a tokio runtime, which then carries the connection.
+    /// The URL is `etcd://user:password@host:2379,host2:2379`. `etcds://` uses TLS with the
+    /// system's certificates, or with `?cacert=FILE&cert=FILE&key=FILE`. Percent-encode `%`, `@`,
+    /// `:`, `/` and `?` in a login. The connection runs on the calling tokio runtime.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if
-    /// no member can be reached within 5 s, or the cluster does not let us in or has no quorum;
-    /// [`ConnectError::Unsafe`] if the members named belong to different clusters, hold differing data
-    /// or are all learners.
+    /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if no member
+    /// responds within 5 s, the login is refused or there is no quorum. [`ConnectError::Unsafe`] if
+    /// the members belong to different clusters, have corrupt data or are all learners.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         Self::connect_with(url, SystemClock::default()).await
     }
 
-    /// The same, for locks that are timed by another clock.
+    /// Like [`connect`](Self::connect), for locks that are timed by `clock`.
     ///
     /// # Errors
     ///
-    /// As [`connect`](Self::connect).
+    /// The same as for [`connect`](Self::connect).
     pub async fn connect_with(url: &str, clock: impl Clock) -> Result<Self, ConnectError> {
         let link = Link::new(Address::parse(url)?);
         let (guarantees, scope) = self_check(&link).await?;

@@ -11,7 +11,7 @@ use crate::{ZooKeeperStore, failure::failed, link::Link};
 /// How often others may come in between before it is told.
 const ROUNDS: usize = 16;
 
-/// One write of a program's own, under a fence. Paths count from the chroot.
+/// One write in a fenced transaction. Paths are relative to the chroot.
 #[derive(Clone, Copy, Debug)]
 pub struct Write<'a>(Kind<'a>);
 
@@ -23,7 +23,7 @@ enum Kind<'a> {
 }
 
 impl<'a> Write<'a> {
-    /// Makes a persistent node.
+    /// Creates a persistent node.
     #[must_use]
     pub const fn create(path: &'a str, data: &'a [u8]) -> Self {
         Self(Kind::Create { path, data })
@@ -43,13 +43,12 @@ impl<'a> Write<'a> {
 }
 
 impl ZooKeeperStore {
-    /// Writes under `token`, in one transaction with the check: all of it is done, or nothing and the
-    /// fence was raised beyond `token`.
+    /// Applies all writes in one transaction with the check of `token`, or none of them.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] if a newer holder was here; [`FenceError::Store`] as its failure says. After
-    /// `Unknown` the writes may have been done.
+    /// [`FenceError::Stale`] if a newer token was installed. After a [`FenceError::Store`] whose
+    /// failure is `Unknown`, the writes may have been applied.
     pub async fn write(
         &self,
         resource: &[u8],

@@ -35,26 +35,28 @@ pub(crate) struct Shared {
 }
 
 impl ZooKeeperStore {
-    /// Connects, and checks what the servers are set up for.
+    /// Connects, checks the servers' settings, and creates the chroot if it is missing.
     ///
-    /// `zookeeper://host:2181,host2:2181/chroot`, with `user:password@` before the hosts for a login, and
-    /// `zookeepers://…?ca=/path/ca.pem` for TLS. Behind a `?`, joined by `&`:
+    /// The URL is `zookeeper://user:password@host:2181,host2:2181/chroot`; the login and the chroot
+    /// are optional. `zookeepers://` uses TLS. The sessions run on the calling tokio runtime. The
+    /// options are:
     ///
-    /// - `layout=kazoo` names places as kazoo's `Lock` does, instead of as Curator's locks do, and
-    ///   `layout=latch` as Curator's `LeaderLatch` does;
-    /// - `auth=sasl` logs in by SASL (DIGEST-MD5) instead of the scheme `digest`;
-    /// - `acl=open` lets everybody at the nodes although there is a login;
-    /// - `tickTime=2000` states the servers' `tickTime` in milliseconds, where they may not be asked;
-    /// - `cert=/path/cert.pem&key=/path/key.pem` is the client's own certificate.
+    /// - `layout=kazoo` or `layout=latch`: name nodes like kazoo's `Lock` or Curator's
+    ///   `LeaderLatch`.
     ///
-    /// The chroot is made if there is none. Must be called within a tokio runtime, which then carries the
-    /// sessions.
+    /// - `auth=sasl`: log in with SASL (DIGEST-MD5) instead of the `digest` scheme.
+    ///
+    /// - `acl=open` or `acl=creator`: let everyone, or only their creator, access new nodes.
+    ///
+    /// - `tickTime=2000`: the servers' `tickTime` in milliseconds, if they do not reveal it.
+    ///
+    /// - `ca=FILE`, `cert=FILE`, `key=FILE`: the CA, and a client certificate, for TLS.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if no
-    /// server can be reached within 5 s, or does not let us in; [`ConnectError::Unsafe`] if no lock could
-    /// be taken there.
+    /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if no server
+    /// responds within 5 s or the login is refused. [`ConnectError::Unsafe`] if no lock can be
+    /// taken there, or the URL names several standalone servers.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         let shown = address.to_string();

@@ -2,45 +2,45 @@ use tenure_core::Token;
 
 use super::LeaseId;
 
-/// What etcd said, as a conversation takes it.
+/// A response from etcd, in the form that a conversation reads.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Answer<'v> {
-    /// To `Grant`.
+    /// The response to `Grant`.
     Granted {
         /// The lease's id.
         id: i64,
         /// The time to live that the server chose, in seconds.
         ttl: i64,
     },
-    /// To `TimeToLive`.
+    /// The response to `TimeToLive`.
     Left {
-        /// What is left, in seconds; −1 if there is no such lease.
+        /// The remaining TTL in seconds, or −1 if the lease does not exist.
         ttl: i64,
-        /// What was granted, in seconds.
+        /// The granted TTL in seconds.
         granted_ttl: i64,
     },
-    /// To `KeepAlive`.
+    /// The response to `KeepAlive`.
     KeptAlive {
         /// The lease's id.
         id: i64,
         /// The new time to live, in seconds; 0 if there is no such lease.
         ttl: i64,
     },
-    /// To `Revoke`.
+    /// The response to `Revoke`.
     Revoked,
-    /// To `Txn`.
+    /// The response to `Txn` or `Range`.
     Txn {
         /// Whether the comparison held.
         succeeded: bool,
         /// The revision of the store after it (`header.revision`).
         revision: i64,
-        /// What each read of the branch that was done found, in their order.
+        /// The keys that each read in the executed branch found, in order.
         found: &'v [&'v [KeyValue<'v>]],
     },
-    /// To `Watch`.
+    /// The confirmation of `Watch`.
     Watching,
-    /// To any: it was refused, or failed.
+    /// An error in response to any operation.
     Error {
         /// The gRPC status code; over the JSON gateway the field `code`.
         code: u32,

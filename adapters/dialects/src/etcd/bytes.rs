@@ -3,7 +3,7 @@ use core::fmt::{self, Write as _};
 /// A nonce in hexadecimal is the longest that is made here.
 const LONGEST: usize = 32;
 
-/// A key or a value: bytes that were given, and a few that are made.
+/// A key or value: borrowed bytes followed by a short generated suffix.
 #[derive(Clone, Copy)]
 pub struct Bytes<'a> {
     given: &'a [u8],
@@ -12,7 +12,7 @@ pub struct Bytes<'a> {
 }
 
 impl<'a> Bytes<'a> {
-    /// The bytes, in two parts.
+    /// Returns the two parts. Concatenate them to get the key or value.
     #[must_use]
     pub fn parts(&self) -> [&[u8]; 2] {
         [self.given, self.made.get(..usize::from(self.len)).unwrap_or_default()]

@@ -9,7 +9,7 @@ use super::{
     layout::{Place, key, seconds, value},
 };
 
-/// Starts to ask for what a machine requests of `lock`, for an attempt on this seat.
+/// Starts a conversation that executes `request` on `lock`, using the etcd lease in `seat`.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, seat: Seat) -> (Conversation<'_>, Step<'_, Reply>) {
     let mut conversation = Conversation {
@@ -25,56 +25,56 @@ pub fn start(lock: &[u8], request: RequestKind, seat: Seat) -> (Conversation<'_>
     (conversation, step)
 }
 
-/// The etcd lease that an attempt's key hangs on.
+/// The etcd lease to which an attempt's key is attached.
 ///
-/// An attempt has a lease of its own, named from its nonce, and takes two requests: the lease, then
-/// the key. A lease that is left over when a lock was given back can carry the next attempt, of
-/// whatever lock, which then takes one. It carries one attempt at a time, so that each lock has a fate
-/// of its own, and is only passed on if no request of its attempt is unaccounted for: such a request
-/// may arrive later than anything else.
+/// By default an attempt has its own lease, named after its nonce, and needs two requests: one for
+/// the lease and one for the key. A lease left by a release can be reused for any lock, which saves
+/// the first request. It serves one attempt at a time, so that locks expire independently. Reuse it
+/// only if every request of the previous attempt was answered, because an unanswered one may still
+/// arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Seat {
     /// The lease.
     pub lease: LeaseId,
-    /// The time to live that etcd granted it; `None` if it has not been granted yet.
+    /// The TTL that etcd granted, or `None` if the lease has not been granted yet.
     pub term: Option<Duration>,
-    /// Whether a release leaves the lease for the next attempt, and ends the key alone.
+    /// Whether a release deletes only the key and keeps the lease for the next attempt.
     pub keep: bool,
 }
 
 impl Seat {
-    /// A lease of the attempt's own, that ends with it.
+    /// Returns a new lease that ends with the attempt.
     #[must_use]
     pub const fn own(nonce: Nonce) -> Self {
         Self { lease: LeaseId::of(nonce), term: None, keep: false }
     }
 
-    /// The same seat, to be left for the next attempt, or not.
+    /// Sets whether the lease is kept for the next attempt.
     #[must_use]
     pub const fn keeping(self, keep: bool) -> Self {
         Self { keep, ..self }
     }
 
-    /// A lease that exists, with its time to live.
+    /// Returns a seat on an existing lease with the given TTL.
     #[must_use]
     pub const fn on(lease: LeaseId, term: Duration) -> Self {
         Self { lease, term: Some(term), keep: true }
     }
 }
 
-/// What to do next.
+/// The next step of a conversation.
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box an operation with")]
 pub enum Step<'a, R> {
-    /// Send this, and give the answer to the conversation.
+    /// Send this operation, and pass the response to the conversation.
     Send(Operation<'a>),
-    /// It is over. A [`Trouble`] says whether etcd may have executed the request.
+    /// The conversation has ended. A [`Trouble`] says whether etcd may have executed the request.
     Done(Result<R, Trouble>),
 }
 
-/// One request under way.
+/// A request in progress, which may take several etcd operations.
 #[derive(Clone, Debug)]
 pub struct Conversation<'a> {
     lock: &'a [u8],
@@ -132,7 +132,7 @@ enum Stage {
 }
 
 impl<'a> Conversation<'a> {
-    /// Takes etcd's answer to the last operation.
+    /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         let stage = core::mem::replace(&mut self.stage, Stage::Over);
@@ -142,20 +142,21 @@ impl<'a> Conversation<'a> {
         self.proceed(stage, answer).unwrap_or(Step::Done(Err(Trouble::Garbled)))
     }
 
-    /// The last operation brought no answer, for this reason. What the machine must be told: `Unknown` once
-    /// a part of the request was executed, even if the rest was not sent.
+    /// Returns the failure to report to the state machine when the last operation got no response.
+    /// It is `Unknown` if part of the request was executed, even if the rest was not sent.
     #[must_use]
     pub const fn interrupted(&self, failure: Failure) -> Failure {
         if self.changed { Failure::Unknown } else { failure }
     }
 
-    /// What the attempt sits on now, as far as it is known.
+    /// Returns the lease that the attempt currently uses.
     #[must_use]
     pub const fn seat(&self) -> Seat {
         self.seat
     }
 
-    /// Whether others came first, as a look has shown since the watch stands: a claim would only be told so again.
+    /// Returns whether a read after the watch was set up found another key ahead. If so, the next
+    /// claim can be skipped.
     #[must_use]
     pub const fn waits(&self) -> bool {
         self.waits

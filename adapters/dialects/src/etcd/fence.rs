@@ -1,16 +1,14 @@
-//! The check for data that live in etcd: no older holder's write after a newer holder was installed.
+//! Fencing for data stored in etcd: rejects an older holder's write once a newer token is
+//! installed.
 //!
-//! Two checks fit into the user's own transaction:
+//! Two checks fit into the caller's own transaction. [`held`] applies a write only while the
+//! holder's key exists, and needs nothing but the lock. [`admit`] with [`raise`] applies a write
+//! unless a newer token was installed. It accepts an expired holder that has no successor yet, and
+//! also works for a lock kept in another store.
 //!
-//! - [`held`]: the write is applied only *while* the lock's key of that token exists. It needs nothing
-//!   besides the lock, and refuses a holder as soon as etcd has ended its lease.
-//! - [`admit`] with [`raise`]: the write is applied unless a *newer* holder was installed. It also
-//!   admits a holder whose lease has ended, as long as nobody came after it, and works for data whose
-//!   lock is elsewhere.
-//!
-//! A fence is the key `RESOURCE:fence:1`, which keeps the highest token seen, in 19 digits, so that
-//! etcd's comparison of bytes is a comparison of numbers. A new holder [`install`]s its token before
-//! it first reads.
+//! A fence is the key `RESOURCE:fence:1`. It holds the highest token in 19 digits, so that etcd's
+//! byte comparison orders tokens numerically. A new holder must [`install`] its token before its
+//! first read.
 
 use tenure_core::{Fence, StaleToken, Token};
 
@@ -19,8 +17,8 @@ use super::{
     Trouble, Txn,
 };
 
-/// The write is applied only while this key exists, created with this token. The key is that of the
-/// lock's holder: see [`find`].
+/// Returns a comparison that holds while `key` exists and was created with `token`. Get the
+/// holder's key from [`find`].
 #[must_use]
 pub fn held(key: &[u8], token: Token) -> Compare<'_> {
     // A token is at most i64::MAX.
@@ -28,34 +26,34 @@ pub fn held(key: &[u8], token: Token) -> Compare<'_> {
     Compare::new(Bytes::from(key), Relation::Equal, Property::CreateRevision(revision))
 }
 
-/// The write is applied only if no token above this was installed; the fence must have been installed
-/// once. In the same transaction belongs [`raise`].
+/// Returns a comparison that holds unless a higher token was installed. The fence must already
+/// exist. Put [`raise`] in the same transaction.
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> Compare<'_> {
     let above = digits(token.get().saturating_add(1));
     Compare::new(key(resource), Relation::Less, Property::Value(above))
 }
 
-/// Raises the fence to this token: part of a transaction that [`admit`] guards.
+/// Returns the write that raises the fence to `token`, for a transaction guarded by [`admit`].
 #[must_use]
 pub fn raise(resource: &[u8], token: Token) -> Act<'_> {
     Act::Put { key: key(resource), value: digits(token.get()), lease: None }
 }
 
-/// The key of the fence of `resource`.
+/// Returns the key of the fence of `resource`.
 #[must_use]
 pub fn key(resource: &[u8]) -> Bytes<'_> {
     Bytes::made(resource, format_args!(":fence:1"))
 }
 
-/// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Whoever may do this can lock everybody else out.
+/// Starts raising the fence of `resource` to `token`, which rejects all lower tokens. Any client
+/// with this permission can lock out the others.
 #[must_use]
 pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     Offer::make(resource, token, None)
 }
 
-/// Starts to put `value` at `key` under `token`, in one step with the check.
+/// Starts a transaction that checks `token` and puts `value` at `key`.
 #[must_use]
 pub fn write<'a>(
     resource: &'a [u8],
@@ -67,10 +65,10 @@ pub fn write<'a>(
     Offer::make(resource, token, Some(put))
 }
 
-/// What a fence says.
+/// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     token: Token,
@@ -91,7 +89,7 @@ impl Offer {
         (Self { token }, Step::Send(Operation::Txn(txn)))
     }
 
-    /// Takes etcd's answer.
+    /// Handles etcd's response.
     #[must_use]
     pub fn next<'a>(self, answer: Answer<'_>) -> Step<'a, Verdict> {
         Step::Done(found(answer).and_then(|(overtaken, found)| match found {
@@ -106,24 +104,24 @@ impl Offer {
     }
 }
 
-/// Starts to look for the key of `lock` that was created with `token`, to compare with by [`held`].
+/// Starts a search for the key of `lock` that was created with `token`, for use with [`held`].
 #[must_use]
 pub fn find(lock: &[u8], token: Token) -> (Find, Step<'_, ()>) {
     let range = Range { from: Some(token), to: Some(token), ..Range::of_lock(lock) };
     (Find, Step::Send(Operation::Range(range)))
 }
 
-/// A look for a key under way.
+/// A key search in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Find;
 
 impl Find {
-    /// The key in etcd's answer; `None` if no holder has this token any more.
+    /// Returns the key in etcd's response, or `None` if no holder has the token.
     ///
     /// # Errors
     ///
-    /// [`Trouble`].
+    /// [`Trouble`] if the response is an error or does not match the request.
     pub fn read(self, answer: Answer<'_>) -> Result<Option<&[u8]>, Trouble> {
         match found(answer)? {
             (_, [found]) => Ok(found.first().map(|&KeyValue { key, .. }| key)),

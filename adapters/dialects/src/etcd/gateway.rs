@@ -1,8 +1,8 @@
-//! etcd's JSON gateway: each [`Operation`] is a `POST` to a path of its own.
+//! etcd's JSON gateway, where each [`Operation`] is a `POST` to its own path.
 //!
-//! See <https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/>. Keys and values travel in Base64, numbers
-//! of 64 bits in quotes. The answer to a keep-alive and to a watch is a stream of objects, one a line:
-//! the first is what the conversation waits for, and each later one of a watch is a hint.
+//! See <https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/>. Keys and values are Base64, and
+//! 64-bit numbers are quoted. A keep-alive or a watch responds with one object per line. The
+//! conversation needs the first line; each later line of a watch is a wake-up hint.
 
 use core::fmt::{self, Display};
 
@@ -14,7 +14,7 @@ use crate::json::{Decoder, Encoded, Json};
 /// What the keys and values of one answer may take together.
 const MOST_BYTES: usize = 8 * 1024;
 
-/// The path to post to.
+/// Returns the path to `POST` to.
 #[must_use]
 pub const fn path(operation: &Operation<'_>) -> &'static str {
     match operation {
@@ -28,13 +28,13 @@ pub const fn path(operation: &Operation<'_>) -> &'static str {
     }
 }
 
-/// The body to post.
+/// Returns the body to `POST`.
 #[must_use]
 pub const fn body<'o, 'a>(operation: &'o Operation<'a>) -> Body<'o, 'a> {
     Body(operation)
 }
 
-/// The body of a request: what it displays.
+/// A request body, written through [`Display`].
 #[derive(Clone, Copy, Debug)]
 pub struct Body<'o, 'a>(&'o Operation<'a>);
 
@@ -56,7 +56,8 @@ impl Display for Body<'_, '_> {
     }
 }
 
-/// Hands the answer to `operation` on: the body of the response, whatever its status, or its first line.
+/// Parses the response to `operation` and passes it to `hear`. `body` is the response body,
+/// whatever the HTTP status, or the first line of a stream.
 pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<'_>) -> R) -> R {
     let Some(json) = Json::read(body) else { return hear(GARBLED) };
     if let Some((code, message)) = error(json) {

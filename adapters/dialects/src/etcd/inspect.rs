@@ -4,7 +4,7 @@ use tenure_core::{Nonce, Token};
 
 use super::{Answer, KeyValue, LeaseId, Operation, Range, Status, Step, Trouble, layout};
 
-/// Starts to look at `lock` without taking part.
+/// Starts reading the state of `lock` without joining its queue.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look<'_>, Step<'_, Sight>) {
     let look = Look { lock, all: false, holder: None };
@@ -12,7 +12,7 @@ pub fn inspect(lock: &[u8]) -> (Look<'_>, Step<'_, Sight>) {
     (look, step)
 }
 
-/// A look under way.
+/// An inspection in progress.
 #[derive(Clone, Debug)]
 pub struct Look<'a> {
     lock: &'a [u8],
@@ -27,26 +27,26 @@ struct Holder {
     nonce: Option<Nonce>,
 }
 
-/// What a look at a lock showed.
+/// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
         /// The create revision of the holder's key.
         token: Token,
-        /// The holder's nonce; `None` if it is not of Tenure (`etcdctl lock`).
+        /// The holder's nonce, or `None` for another client such as `etcdctl lock`.
         nonce: Option<Nonce>,
-        /// What is left of its lease, in whole seconds; `None` if it has none.
+        /// The remaining TTL in whole seconds, or `None` if the key has no lease.
         remaining: Option<Duration>,
     },
 }
 
 impl<'a> Look<'a> {
-    /// Takes etcd's answer to the last operation.
+    /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
         match (answer, self.holder) {

@@ -12,14 +12,14 @@ const MARK: &[u8] = b"tenure:1:";
 pub struct LeaseId(i64);
 
 impl LeaseId {
-    /// The lease of this id; `None` if etcd would not take it.
+    /// Wraps `id`, or returns `None` if it is not positive.
     #[must_use]
     pub const fn new(id: i64) -> Option<Self> {
         if id > 0 { Some(Self(id)) } else { None }
     }
 
-    /// The id that an attempt gives its own lease: the first 63 bits of the nonce that are not its
-    /// first bit.
+    /// Returns the ID of an attempt's own lease: the first 64 bits of the nonce, with the top bit
+    /// cleared.
     #[must_use]
     pub const fn of(nonce: Nonce) -> Self {
         let [a, b, c, d, e, f, g, h, ..] = nonce.to_bytes();
@@ -27,7 +27,7 @@ impl LeaseId {
         if id == 0 { Self(1) } else { Self(id) }
     }
 
-    /// The id as a number.
+    /// Returns the ID as a number.
     #[must_use]
     pub const fn get(self) -> i64 {
         self.0
@@ -47,11 +47,10 @@ impl fmt::Debug for LeaseId {
     }
 }
 
-/// The key of a place in the queue of `lock`: `lock/id`, where `id` is the lease that it hangs on. `etcdctl lock`
-/// names its keys alike.
+/// Returns the key of a queue entry: `lock/id`, where `id` is its lease, as in `etcdctl lock`.
 ///
-/// An attempt on a lease that another left takes the same key again: etcd goes through every key that there was
-/// since it was last compacted, whenever it looks who is first.
+/// An attempt that reuses a lease also reuses the key. This keeps reads fast, because etcd scans
+/// every key that has existed since the last compaction.
 #[must_use]
 pub fn key(lock: &[u8], lease: LeaseId) -> Bytes<'_> {
     Bytes::made(lock, format_args!("/{lease}"))

@@ -1,7 +1,7 @@
-//! The value that the holder of a lock shows to everybody: what an election has beside its lock.
+//! The value that an election's leader publishes.
 //!
-//! It takes the place of the mark in the holder's own key. So have it `etcdctl elect NAME VALUE` and the
-//! Go client's `concurrency.Election`: they and Tenure stand in one election, and see each other's
+//! It replaces the marker in the holder's own key, as with `etcdctl elect NAME VALUE` and the Go
+//! client's `concurrency.Election`. They take part in the same election as Tenure and see the same
 //! values.
 
 use core::time::Duration;
@@ -13,11 +13,11 @@ use super::{
     Status, Step, Trouble, Txn, inspect, key, layout::nonce_in,
 };
 
-/// Starts to show `value` as that of `leader`, whose place hangs on `lease`. Comes to `false` if it does not have
-/// `lock` under its token.
+/// Starts publishing `value` for `leader`, whose key is attached to `lease`. The result is `false`
+/// if the leader does not hold `lock` with its token.
 ///
-/// An earlier proclamation that arrives after this one changes nothing (S32), but etcd keeps no
-/// editions: whoever drives it sends them in their order.
+/// A delayed earlier proclamation cannot overwrite this one (invariant S32). etcd stores no
+/// edition, so the caller must send proclamations in order.
 #[must_use]
 pub fn proclaim<'a>(
     lock: &'a [u8],
@@ -33,7 +33,7 @@ pub fn proclaim<'a>(
     )
 }
 
-/// A value on its way: a look at the leader's key, and a change of it if nobody else came in between.
+/// A proclamation in progress: a read of the leader's key, then a conditional write.
 #[derive(Clone, Debug)]
 pub struct Proclaim<'a> {
     key: Bytes<'a>,
@@ -44,7 +44,7 @@ pub struct Proclaim<'a> {
 }
 
 impl<'a> Proclaim<'a> {
-    /// Takes etcd's answer to the last operation.
+    /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
         match (self.put, answer) {
@@ -75,9 +75,8 @@ impl<'a> Proclaim<'a> {
     }
 }
 
-/// Starts to look who has `lock` and shows a value. `keep` makes of the leader and its value, which is
-/// only borrowed, what the look comes to, together with what is left of the leader's lease, if it has
-/// one.
+/// Starts reading the leader of `lock`. `keep` converts the leader and its borrowed value into the
+/// result, which is returned with the remaining TTL of its lease, if any.
 #[must_use]
 pub fn look<K, R>(lock: &[u8], keep: K) -> (Look<'_, K, R>, Step<'_, Option<Seen<R>>>)
 where
@@ -89,10 +88,10 @@ where
     (look, step)
 }
 
-/// What was kept of a leader, and what is left of its lease.
+/// The result of `keep`, and the remaining TTL of the leader's lease.
 pub type Seen<R> = (R, Option<Duration>);
 
-/// A look under way.
+/// A leader lookup in progress.
 #[derive(Clone, Debug)]
 pub struct Look<'a, K, R> {
     holder: super::Look<'a>,
@@ -104,7 +103,7 @@ impl<'a, K, R> Look<'a, K, R>
 where
     K: FnMut(Leader, &[u8]) -> R,
 {
-    /// Takes etcd's answer to the last operation.
+    /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<Seen<R>>> {
         if let Answer::Txn { found: [keys], .. } = answer

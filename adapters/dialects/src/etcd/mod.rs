@@ -1,24 +1,23 @@
 //! The dialect of etcd (3.4 and later).
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! A lock is a queue: the keys `NAME/ID` in the order of their create revisions. The first holds the
-//! lock, and its create revision is the token. Each key hangs on an etcd lease, whose number in
-//! hexadecimal is `ID`. An attempt's own lease has the first 63 bits of its nonce.
+//! A lock is a queue of the keys `NAME/ID`, ordered by create revision. The first key holds the
+//! lock, and its create revision is the token. `ID` is the key's etcd lease in hexadecimal. An
+//! attempt's own lease is named after 63 bits of its nonce.
 //!
-//! | key | value |
+//! | Key | Value |
 //! | --- | --- |
-//! | `NAME/ID` | `tenure:1:` and the nonce in 32 hexadecimal digits; then what a [`leader`] shows |
-//! | `RESOURCE:fence:1` | the highest token installed, in 19 digits ([`fence`]) |
+//! | `NAME/ID` | `tenure:1:` and the nonce in 32 hexadecimal digits, or a [`leader`]'s value |
+//! | `RESOURCE:fence:1` | The highest installed token, in 19 digits ([`fence`]) |
 //!
-//! This is the layout of `etcdctl lock NAME` and of the Go client's `concurrency.Mutex`, whose values
-//! are empty: they and Tenure exclude each other, and wait in one queue. It is also that of `etcdctl
-//! elect NAME VALUE` and of `concurrency.Election`. The `1` is the version of what is ours.
+//! `etcdctl lock`, `etcdctl elect` and the Go client's `concurrency` package use the same keys, so
+//! they share one queue with Tenure. The `1` is the version of Tenure's format.
 //!
-//! # A conversation
+//! # Running a request
 //!
-//! An [`Operation`] is plain data, which a driver maps to a gRPC method or to a path of the JSON
-//! gateway:
+//! Check the cluster with [`settings`] first. A request then runs as a [`Conversation`], a series
+//! of operations. Each [`Operation`] is plain data that the caller sends over gRPC or [`gateway`]:
 //!
 //! ```
 //! use core::time::Duration;

@@ -4,47 +4,46 @@ use tenure_core::Token;
 
 use super::{Bytes, LeaseId};
 
-/// One request to etcd, by the names of its API. Over gRPC a method of the service of that name, over
-/// the JSON gateway a `POST` to the path of that name.
+/// One request to etcd. Each variant names its gRPC method and its JSON gateway path.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every operation")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box a transaction with")]
 pub enum Operation<'a> {
     /// `Lease/LeaseGrant`, `/v3/lease/grant`. Answered [`Granted`](super::Answer::Granted).
     Grant {
-        /// The id to give it.
+        /// The ID of the new lease.
         lease: LeaseId,
         /// Its time to live, in seconds.
         ttl: i64,
     },
     /// `Lease/LeaseTimeToLive`, `/v3/lease/timetolive`. Answered [`Left`](super::Answer::Left).
     TimeToLive {
-        /// Which.
+        /// The lease.
         lease: LeaseId,
     },
     /// `Lease/LeaseKeepAlive` with one message there and one back, `/v3/lease/keepalive`. Answered
     /// [`KeptAlive`](super::Answer::KeptAlive). The new term counts from just before this is sent.
     KeepAlive {
-        /// Which.
+        /// The lease.
         lease: LeaseId,
     },
     /// `Lease/LeaseRevoke`, `/v3/lease/revoke`. Answered [`Revoked`](super::Answer::Revoked).
     Revoke {
-        /// Which.
+        /// The lease.
         lease: LeaseId,
     },
-    /// `KV/Range`, `/v3/kv/range`. Answered [`Txn`](super::Answer::Txn), as a transaction that only does
-    /// this. It is none, since some versions refuse every transaction while the database is full.
+    /// `KV/Range`, `/v3/kv/range`. Answered [`Txn`](super::Answer::Txn), like a transaction with
+    /// one read. It is not sent as one, because some versions refuse all transactions while the
+    /// database is full.
     Range(Range<'a>),
-    /// `KV/Txn`, `/v3/kv/txn`. Answered [`Txn`](super::Answer::Txn). Never sent twice by itself: an
-    /// answer that does not come is told by
-    /// [`Conversation::interrupted`](super::Conversation::interrupted).
+    /// `KV/Txn`, `/v3/kv/txn`. Answered [`Txn`](super::Answer::Txn). Never resend it: report a
+    /// missing response through [`Conversation::interrupted`](super::Conversation::interrupted).
     Txn(Txn<'a>),
-    /// `Watch/Watch`, `/v3/watch`: of this key, from now on, only deletions. Answered
-    /// [`Watching`](super::Answer::Watching) when etcd says that it was created. What it says later
-    /// is a hint, and so is its end.
+    /// `Watch/Watch`, `/v3/watch`, for future deletions of one key. Answered
+    /// [`Watching`](super::Answer::Watching) once etcd has created the watch. Later messages and
+    /// the end of the stream are wake-up hints.
     Watch {
-        /// What to watch.
+        /// The key to watch.
         key: Bytes<'a>,
     },
 }
@@ -60,12 +59,12 @@ pub struct Txn<'a> {
 }
 
 impl<'a> Txn<'a> {
-    /// What is done if it holds.
+    /// Returns the actions to run if the comparison holds.
     pub fn success(&self) -> impl Iterator<Item = &Act<'a>> {
         self.success.iter().flatten()
     }
 
-    /// What is done if it does not.
+    /// Returns the actions to run otherwise.
     pub fn failure(&self) -> impl Iterator<Item = &Act<'a>> {
         self.failure.iter().flatten()
     }
@@ -84,15 +83,15 @@ impl<'a> Txn<'a> {
     }
 }
 
-/// A comparison of what a key has now.
+/// A condition on a key's current state.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Compare<'a> {
     /// The key.
     pub key: Bytes<'a>,
-    /// How it must compare.
+    /// The required relation.
     pub relation: Relation,
-    /// With what. It decides which of the key's properties is compared.
+    /// The property to compare, and the value to compare it with.
     pub with: Property<'a>,
 }
 
@@ -102,7 +101,7 @@ impl<'a> Compare<'a> {
     }
 }
 
-/// How what is stored must compare with what is given.
+/// The relation between the stored value and the given one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every relation")]
 pub enum Relation {
@@ -122,23 +121,23 @@ pub enum Property<'a> {
     CreateRevision(i64),
     /// The revision that it was last written at (`MOD`); 0 if it does not exist.
     ModRevision(i64),
-    /// Its value (`VALUE`), byte by byte. Of a key that does not exist, no relation holds.
+    /// The value (`VALUE`), compared bytewise. No relation holds for a missing key.
     Value(Bytes<'a>),
 }
 
-/// One thing that a transaction does.
+/// One action in a transaction.
 #[derive(Clone, Copy)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every act")]
 pub enum Act<'a> {
-    /// Reads.
+    /// Reads a range of keys.
     Range(Range<'a>),
-    /// Writes.
+    /// Writes one key.
     Put {
         /// The key.
         key: Bytes<'a>,
         /// Its value.
         value: Bytes<'a>,
-        /// The lease that the key ends with.
+        /// The lease to attach the key to.
         lease: Option<LeaseId>,
     },
     /// Deletes one key.
@@ -148,7 +147,7 @@ pub enum Act<'a> {
     },
 }
 
-/// Without values, which may be the user's.
+/// Omits values, which may be user data.
 impl fmt::Debug for Act<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -165,17 +164,17 @@ impl fmt::Debug for Act<'_> {
 pub struct Range<'a> {
     /// The key.
     pub key: Bytes<'a>,
-    /// The first key not to read.
+    /// The exclusive end of the range.
     pub end: Option<Bytes<'a>>,
     /// The lowest create revision to read (`min_create_revision`).
     pub from: Option<Token>,
     /// The highest create revision to read (`max_create_revision`).
     pub to: Option<Token>,
-    /// The last created first (`DESCEND`), not the first (`ASCEND`).
+    /// Whether to sort newest first (`DESCEND`) instead of oldest first (`ASCEND`).
     pub latest_first: bool,
-    /// One key is enough (`limit` 1).
+    /// Whether to return at most one key (`limit` 1).
     pub one: bool,
-    /// Without values (`keys_only`).
+    /// Whether to omit values (`keys_only`). etcd 3.7 then omits the lease too.
     pub keys_only: bool,
 }
 

@@ -2,7 +2,7 @@ use core::{error, fmt};
 
 use tenure_core::Failure;
 
-/// An error that etcd, or what is between, answered with, and what it means for a lock.
+/// An error from etcd or a proxy, classified by its effect on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status(&'static Rule);
 
@@ -15,7 +15,7 @@ impl Status {
         Self(known.unwrap_or(&UNKNOWN))
     }
 
-    /// May etcd have executed the request?
+    /// Returns whether etcd may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self.0.meaning {
@@ -29,20 +29,20 @@ impl Status {
         }
     }
 
-    /// The token of the log-in is not valid any more. Nothing was executed: log in again, and send the
-    /// same request once more.
+    /// Returns whether the login token has expired. Nothing was executed: log in again and resend
+    /// the request.
     #[must_use]
     pub fn wants_log_in(self) -> bool {
         self.0.meaning == Meaning::LogIn
     }
 
-    /// Another member of the cluster may well do what this one refused.
+    /// Returns whether another member may accept the request.
     #[must_use]
     pub fn wants_another_member(self) -> bool {
         self.0.meaning == Meaning::Elsewhere
     }
 
-    /// This user lacks a right, so that etcd knows the user.
+    /// Returns whether the user is authenticated but lacks a permission.
     #[must_use]
     pub const fn is_denied(self) -> bool {
         self.0.code == PERMISSION_DENIED
@@ -57,7 +57,8 @@ impl Status {
     }
 }
 
-/// What happened and what to do, in our words: the server's may hold what the client sent.
+/// Describes the error and its remedy. The server's text is left out, since it may echo the
+/// request.
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0.advice)

@@ -8,22 +8,22 @@ use super::Status;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// A request that etcd has no answer to: it has no sessions without a term.
+    /// The request needs a session without a TTL, which etcd does not have.
     Unsupported,
-    /// etcd refused, or failed, before anything of the attempt was kept.
+    /// etcd returned an error, and nothing of the attempt remains.
     Answered(Status),
-    /// The same, while a part of the attempt was kept, and could not be undone.
+    /// etcd returned an error after part of the attempt was stored, which could not be undone.
     Halfway(Status),
-    /// Somebody else wrote to the key of the attempt, or deleted it, before it was granted.
+    /// Another client changed or deleted the attempt's key.
     Disturbed,
     /// The fence's key holds no token.
     NoToken,
-    /// etcd answered with what does not fit the request.
+    /// The response does not match the request.
     Garbled,
 }
 
 impl Trouble {
-    /// May etcd have executed the request?
+    /// Returns whether etcd may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {

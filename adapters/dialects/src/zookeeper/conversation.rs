@@ -12,10 +12,10 @@ use super::{
 /// told: others make and remove nodes at the same time.
 const ROUNDS: u8 = 8;
 
-/// Starts to ask for what a machine requests of the lock at `lock`.
+/// Starts a conversation that executes `request` on `lock`.
 ///
-/// `attempt` is what is known of the request's nonce: [`Attempt::Fresh`], or what
-/// [`Conversation::attempt`] said last. `session` must be the session that the operations are sent in.
+/// `attempt` is [`Attempt::Fresh`], or the last [`Conversation::attempt`] for the request's nonce.
+/// `session` must be the session in which the operations are sent.
 #[must_use]
 pub fn start(
     layout: Layout,
@@ -39,46 +39,47 @@ pub fn start(
     (conversation, step)
 }
 
-/// The session that places are taken in.
+/// The session that owns the queue entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it")]
 pub struct Session {
-    /// ZooKeeper's number for it.
+    /// The session ID.
     pub id: i64,
     /// Its timeout, as the server granted it.
     pub term: Duration,
 }
 
-/// What is known of an attempt, from one request to the next.
+/// The state of an attempt, kept between requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Attempt {
-    /// Nothing of it is in the store.
+    /// The attempt has no node.
     Fresh,
-    /// Something of it may be.
+    /// The attempt may have a node.
     Unresolved,
-    /// It has a place.
+    /// The attempt has a queue entry.
     #[non_exhaustive]
     Placed {
         /// The number of its node.
         number: i32,
-        /// What its node was made by: the fencing token of the grant to come.
+        /// The `czxid` of the node, which becomes the fencing token.
         token: Token,
     },
 }
 
-/// What to do next.
+/// The next step of a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box an operation with")]
 pub enum Step {
-    /// Send this, and give the answer to [`Conversation::next`].
+    /// Send this operation, and pass the response to [`Conversation::next`].
     Send(Operation),
-    /// It is over. A [`Trouble`] says whether the server may have executed the request.
+    /// The conversation has ended. A [`Trouble`] says whether the server may have executed the
+    /// request.
     Done(Result<Reply, Trouble>),
 }
 
-/// One request under way.
+/// A request in progress, which may take several ZooKeeper operations.
 #[derive(Clone, Debug)]
 pub struct Conversation {
     lock: LockPath,
@@ -118,26 +119,26 @@ enum Doing {
 }
 
 impl Conversation {
-    /// What was requested.
+    /// Returns the request.
     #[must_use]
     pub const fn request(&self) -> RequestKind {
         self.request
     }
 
-    /// What is known of the attempt now. To be kept, by its nonce, before what a step asks for is sent:
-    /// if no answer comes, it is still true.
+    /// Returns the attempt's state. Save it under the nonce before sending each operation: it stays
+    /// correct if no response arrives.
     #[must_use]
     pub const fn attempt(&self) -> Attempt {
         self.attempt
     }
 
-    /// After a `Watch`: a hint is due at once, since there is nothing to watch any more.
+    /// Returns whether a `Watch` found nothing to watch, so the waiter must be woken at once.
     #[must_use]
     pub const fn woken(&self) -> bool {
         self.woken
     }
 
-    /// Takes the server's answer to the last operation.
+    /// Handles the server's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step {
         use Answer::{Children, Created, Done, Error, Exists};

@@ -2,8 +2,7 @@ use core::{error, fmt};
 
 use tenure_core::Failure;
 
-/// An error that the server answered with, by ZooKeeper's own number, and what it means for a lock. See
-/// `KeeperException.Code`.
+/// A ZooKeeper error code, as in `KeeperException.Code`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "ZooKeeper's own number")]
 pub struct ErrorCode(pub i32);
@@ -13,12 +12,12 @@ impl ErrorCode {
     pub const NO_NODE: Self = Self(-101);
     /// The node has another version than the one given.
     pub const BAD_VERSION: Self = Self(-103);
-    /// There is such a node already.
+    /// The node already exists.
     pub const NODE_EXISTS: Self = Self(-110);
-    /// The session is over, and with it all that lived in it.
+    /// The session has expired, and its ephemeral nodes are gone.
     pub const SESSION_EXPIRED: Self = Self(-112);
 
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self.rule().meaning {
@@ -70,7 +69,7 @@ impl ErrorCode {
     }
 }
 
-/// What happened and what to do.
+/// Describes the error and its remedy.
 impl fmt::Display for ErrorCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (error {})", self.rule().advice, self.0)

@@ -1,15 +1,16 @@
-//! The check for data that live in ZooKeeper: no older holder's write after a newer holder was installed.
+//! Fencing for data stored in ZooKeeper: rejects an older holder's write once a newer token is
+//! installed.
 //!
-//! A fence is a node whose data are the highest token seen, in decimal digits; that of the resource
-//! `orders` is at [`/orders/fence%`](super::LockPath::fence). It changes only by a `setData` that names the version which was read before (or by a `create`), so two
-//! clients cannot both pass on the same reading. A write under a token goes into one transaction
-//! (`multi`) with what [`judge`] says: then no newer holder can come between the check and the write.
+//! A fence is a node that holds the highest token in decimal, such as
+//! [`/orders/fence%`](super::LockPath::fence) for the resource `orders`. It changes only through
+//! `create` or a `setData` with the version that was read, so two clients cannot both pass on one
+//! read. Put the fenced writes in one `multi` with the entry that [`judge`] returns.
 
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::Text;
 
-/// What to put into the transaction, after a look at the fence.
+/// The operation on the fence node to include in the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Entry {
@@ -21,12 +22,12 @@ pub enum Entry {
     Keep,
 }
 
-/// Offers `token` to a fence with these data; `None`: there is no such node.
+/// Checks `token` against the fence's data, which is `None` if the node is missing.
 ///
 /// # Errors
 ///
-/// [`Refusal::Stale`] if the fence was raised beyond `token`, [`Refusal::NoFence`] if the node is
-/// something else.
+/// [`Refusal::Stale`] if a higher token was installed, or [`Refusal::NoFence`] if the node holds no
+/// token.
 pub fn judge(data: Option<&[u8]>, token: Token) -> Result<Entry, Refusal> {
     let raised = Text::of(format_args!("{token}"));
     let Some(data) = data else { return Ok(Entry::Create(raised)) };
@@ -37,13 +38,13 @@ pub fn judge(data: Option<&[u8]>, token: Token) -> Result<Entry, Refusal> {
     Ok(if highest == token { Entry::Keep } else { Entry::Raise(raised) })
 }
 
-/// Why a fence does not let a token through.
+/// The reason why a fence rejects a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// A newer holder was here.
+    /// A newer token was installed.
     Stale(StaleToken),
-    /// The node is no fence.
+    /// The node holds no token.
     NoFence,
 }
 

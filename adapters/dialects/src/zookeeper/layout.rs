@@ -4,12 +4,10 @@ use tenure_core::Nonce;
 
 use super::Text;
 
-/// How the node of a place in the queue is named: the attempt's nonce, a mark, and the sequence number
-/// that the server puts behind it.
+/// The naming scheme of queue entries: the nonce, a marker, and the server's sequence number.
 ///
-/// A place counts in the queue under either layout, whichever one the reader itself uses, since the
-/// server numbers all children of a node alike. So clients of both layouts exclude one another, as far
-/// as they are of Tenure.
+/// Tenure respects entries of every layout, and the server numbers all children of a node in one
+/// sequence. Tenure clients with different layouts therefore exclude each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Layout {

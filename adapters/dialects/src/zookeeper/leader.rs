@@ -1,30 +1,30 @@
-//! The value that the holder of a lock shows to everybody: what an election has beside its lock.
+//! The value that an election's leader publishes.
 //!
-//! It is in a node of its own, [`/nightly%leader`](super::LockPath::leader) for the lock `nightly`, as
-//! `token nonce edition value`, and is worth nothing once the lock has another token or none. The data of
-//! the holder's place would be nearer at hand. But who waits there watches that node, and Curator's
-//! `LeaderLatch` never looks again after it was told of a change.
+//! It is stored as `token nonce edition value` in its own node,
+//! [`/nightly%leader`](super::LockPath::leader) for the lock `nightly`, and is valid only while the
+//! lock has that token. It cannot go in the holder's queue entry: waiters watch that node, and
+//! Curator's `LeaderLatch` does not watch again after a data change.
 //!
-//! A latch that leads shows its id in the data of its place, and has since it took that: [`latch`].
+//! A leading `LeaderLatch` has its ID in its queue entry; see [`latch`].
 
 use tenure_core::{Leader, Nonce, Token};
 
 use super::{Layout, LockPath, NodePath, Text, layout::is_latch};
 
-/// The node of a place in the queue, by its number. It must be there when its holder shows something: a
-/// `check` of it belongs into the same transaction (S32).
+/// Returns the path of a queue entry. The transaction that publishes a value must `check` this node
+/// (invariant S32).
 #[must_use]
 pub fn place(layout: Layout, lock: &LockPath, nonce: Nonce, number: i32) -> NodePath {
     Text::of(format_args!("{}/{}{number:010}", lock.as_str(), layout.prefix(nonce)))
 }
 
-/// What comes before the value in the node's data.
+/// Returns the text that precedes the value in the node's data.
 #[must_use]
 pub fn heading(Leader { nonce, token, edition }: Leader) -> Text<64> {
     Text::of(format_args!("{token} {nonce} {edition} "))
 }
 
-/// Reads the node's data: whose value it is, and the value.
+/// Parses the node's data into the leader and its value.
 #[must_use]
 pub fn read(data: &[u8]) -> Option<(Leader, &[u8])> {
     let mut words = data.splitn(4, |&byte| byte == b' ');
@@ -40,15 +40,16 @@ pub fn read(data: &[u8]) -> Option<(Leader, &[u8])> {
     Some((leader, value))
 }
 
-/// Whether `leader` may replace these data: it may not if they are a later leader's, or a later edition.
+/// Returns whether `leader` may replace `data`. It may not replace a later leader's value or a
+/// later edition.
 #[must_use]
 pub fn replaces(data: &[u8], leader: Leader) -> bool {
     read(data)
         .is_none_or(|(shown, _)| (shown.token, shown.edition) <= (leader.token, leader.edition))
 }
 
-/// The leader by the [`first`](super::first) place, if that is a latch's with these data, and made by the
-/// transaction `czxid`: its id is then its value. `None` if it has no id, as Tenure's have none.
+/// Returns the leader if the [`first`](super::first) entry, created by `czxid`, belongs to a
+/// `LeaderLatch`. Its ID is its value. Returns `None` for an entry without an ID, such as Tenure's.
 #[must_use]
 pub fn latch(place: &str, data: &[u8], czxid: i64) -> Option<Leader> {
     let token = Token::new(u64::try_from(czxid).ok()?)?;

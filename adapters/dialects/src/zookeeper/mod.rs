@@ -1,25 +1,24 @@
 //! The dialect of ZooKeeper.
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! | node | what |
+//! | Node | Content |
 //! | --- | --- |
-//! | [`LockPath`], `/jobs/nightly` for the lock `jobs/nightly` | a container; the server removes it when it is empty |
-//! | below it, by [`Layout`]: `_c_<UUID>-lock-<number>`, `<nonce>__lock__<number>` or `_c_<UUID>-latch-<number>` | a place in the queue: ephemeral, sequential. The lowest number has the lock |
-//! | below it: `fence%` | a [`fence`], if there is one |
-//! | beside it: `/jobs/nightly%leader` | what the last [`leader`] showed, if there was one |
+//! | [`LockPath`], such as `/jobs/nightly` | A container, which the server removes when empty |
+//! | Its children, named by [`Layout`] | Ephemeral sequential queue entries; the lowest holds it |
+//! | Its child `fence%` | The [`fence`], if any |
+//! | Its sibling `/jobs/nightly%leader` | The last [`leader`]'s value, if any |
 //!
-//! So a client of Curator's `InterProcessMutex` or `LeaderLatch`, or of kazoo's `Lock`, at the same path
-//! excludes Tenure and is excluded by it. The layout is theirs and has no version of ours.
+//! Curator's `InterProcessMutex` and `LeaderLatch` and kazoo's `Lock` use the same layout, so they
+//! and Tenure exclude each other. The layout has no Tenure version number.
 //!
-//! The nonce in the name is how a place is found again whose `create` brought no answer. The token of a
-//! grant is the `czxid` of its node: it rises with every change in the whole store, while the numbers
-//! begin anew with a new parent.
+//! The nonce in an entry's name finds the entry again if the response to `create` is lost. The
+//! token is the entry's `czxid`, which always rises, whereas sequence numbers restart with a new
+//! parent. An entry ends with its session; [`Pulse`] explains how that bounds the lease.
 //!
-//! A place, and with it the lease, lives in a session. What a session's timeout is worth to a lease is
-//! said at [`Pulse`].
+//! # Running a request
 //!
-//! # A conversation
+//! A request runs as a [`Conversation`], a series of operations that the caller sends:
 //!
 //! ```
 //! use core::time::Duration;

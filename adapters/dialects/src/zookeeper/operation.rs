@@ -1,24 +1,24 @@
 use super::{Text, path::LockPath};
 
-/// One operation of the server's, on the path that [`path`](Self::path) gives.
+/// One ZooKeeper operation on the node at [`path`](Self::path).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every operation")]
 pub enum Operation {
     /// `create2` of an ephemeral sequential node. The server puts its number behind the path. Answered
     /// [`Answer::Created`].
     Create(NodePath),
-    /// Make the node and those above it, as containers, which the server removes when they are empty.
-    /// Answered [`Answer::Done`]; that a node is there already is as good.
+    /// Creates the node and its parents as containers, which the server removes when empty.
+    /// Answered [`Answer::Done`], also if they exist.
     MakeFolder(NodePath),
     /// `getChildren`, without a watch. Answered [`Answer::Children`].
     List(NodePath),
-    /// `sync`, and right after it the same: what the leader knew by then. Answered
+    /// `sync` followed by `getChildren`, so the list is as recent as the leader's. Answered
     /// [`Answer::Children`].
     SyncAndList(NodePath),
     /// `exists`, without a watch. Answered [`Answer::Exists`].
     Look(NodePath),
-    /// `exists`, with a watch: when the node goes, the waiter is hinted. Answered [`Answer::Exists`]; if
-    /// there is no node, the watch is of no use.
+    /// `exists` with a watch that wakes the waiter when the node is deleted. Answered
+    /// [`Answer::Exists`]. The watch is useless if the node is missing.
     Watch(NodePath),
     /// A transaction (`multi`) with a `check` of the node, of any version. Many may share one
     /// transaction. It must be a transaction, since only that goes through the majority. Answered
@@ -32,7 +32,7 @@ pub enum Operation {
 pub type NodePath = Text<{ 512 + 1 + 64 }>;
 
 impl Operation {
-    /// The node that it is about.
+    /// Returns the path of the node.
     #[must_use]
     pub fn path(&self) -> &str {
         match self {
@@ -57,42 +57,42 @@ pub(super) fn node(lock: &LockPath, name: &str) -> Option<NodePath> {
     (name.len() <= 64).then(|| Text::of(format_args!("{}/{name}", lock.as_str())))
 }
 
-/// What the server said.
+/// A response from the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Answer<'v> {
-    /// The node was made, with this number behind its name.
+    /// The node was created.
     #[non_exhaustive]
     Created {
-        /// The number.
+        /// The sequence number that the server appended.
         number: i32,
-        /// What the server keeps with it.
+        /// The node's metadata.
         stat: Stat,
     },
     /// The names of the children, in any order.
     Children(&'v [&'v str]),
     /// Whether there is such a node.
     Exists(Option<Stat>),
-    /// It is done.
+    /// The operation succeeded.
     Done,
-    /// It is not done.
+    /// The operation failed.
     Error(super::ErrorCode),
 }
 
 impl Answer<'_> {
-    /// [`Created`](Self::Created).
+    /// Returns a [`Created`](Self::Created) response.
     #[must_use]
     pub const fn created(number: i32, stat: Stat) -> Self {
         Self::Created { number, stat }
     }
 }
 
-/// What the server keeps with a node, as far as it matters here.
+/// The parts of a node's metadata that a lock needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "ZooKeeper's own, and clients build it")]
 pub struct Stat {
-    /// The transaction that made it.
+    /// The ID of the transaction that created the node.
     pub czxid: i64,
-    /// The session that it lives in.
+    /// The session that owns the node.
     pub ephemeral_owner: i64,
 }

@@ -4,23 +4,21 @@ use sha2::{Digest as _, Sha256};
 
 use super::{NodePath, Text, layout::number};
 
-/// Where a lock lives: the node below which its queue stands, from the chroot.
+/// The path of a lock's container node, relative to the chroot.
 ///
-/// A name becomes a path so that plain names stay as they are: the lock `jobs/nightly` is at
-/// `/jobs/nightly`, where a client of Curator or kazoo would put it.
+/// Plain names are unchanged: the lock `jobs/nightly` is at `/jobs/nightly`, as with Curator or
+/// kazoo. The full mapping is:
 ///
-/// 1. The name is cut at each `/`.
-/// 2. What ZooKeeper does not take in a path becomes `%` and two upper-case hexadecimal digits for
-///    each byte: control characters, what Java needs two `char`s for, private and special characters,
-///    bytes that are no UTF-8. So does `%` itself.
-/// 3. A part that would not be the lock's own is made so: an empty one is written `%`, `.` and `..`
-///    as `%2E` and `%2E%2E`, a first part `zookeeper` as `%7Aookeeper`, and of a part that
-///    looks like a place in a queue the last digit is escaped.
-/// 4. If the path has more than 16 parts, or would be longer than 512 bytes, it is `/%sha256-` and the
-///    SHA-256 of the whole name, in hexadecimal digits.
+/// 1. The name is split at each `/`.
+/// 2. `%` and what ZooKeeper rejects are percent-encoded in upper case: control, private-use and
+///    special characters, those above `U+FFFF`, and invalid UTF-8.
+/// 3. Reserved parts are escaped. An empty part becomes `%`, `.` and `..` become `%2E` and
+///    `%2E%2E`, and a first part `zookeeper` becomes `%7Aookeeper`. A part that looks like a queue
+///    entry has its last digit escaped.
+/// 4. A path of more than 16 parts or 512 bytes becomes `/%sha256-` and the name's SHA-256 in
+///    hexadecimal.
 ///
-/// Two names have two paths, since each step can be undone; after step 4 as far as SHA-256 has no
-/// collisions.
+/// Different names get different paths, unless SHA-256 collides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockPath(Text<LONGEST>);
 
@@ -28,27 +26,27 @@ const LONGEST: usize = 512;
 const DEEPEST: usize = 16;
 
 impl LockPath {
-    /// The path of the lock `name`.
+    /// Returns the path of the lock `name`.
     #[must_use]
     pub fn of(name: &[u8]) -> Self {
         Self(spelt(name).unwrap_or_else(|| hashed(name)))
     }
 
-    /// The path, from the chroot: it begins with `/`.
+    /// Returns the path relative to the chroot. It starts with `/`.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Where the fence of a resource of that name is. No lock has this path, and no client takes the node
-    /// for a place in the queue.
+    /// Returns the path of the fence for a resource of this name. It cannot be mistaken for a lock
+    /// or a queue entry.
     #[must_use]
     pub fn fence(&self) -> NodePath {
         Text::of(format_args!("{}/fence%", self.0))
     }
 
-    /// Where its [`leader`](super::leader) shows a value: beside the lock, where nobody takes the node for a
-    /// contender. No lock has this path.
+    /// Returns the path of the [`leader`](super::leader)'s value. It is beside the lock's node, so
+    /// it cannot be mistaken for a queue entry, and no lock has this path.
     #[must_use]
     pub fn leader(&self) -> NodePath {
         Text::of(format_args!("{}%leader", self.0))

@@ -2,27 +2,24 @@ use core::time::Duration;
 
 use tenure_core::Instant;
 
-/// From when on a session's timeout is known to count.
+/// Tracks the instant from which a session's timeout is known to count.
 ///
-/// The leader ends sessions, and it counts a session's timeout from when it last heard of the client. A
-/// request that is sent to another server does not tell it: that server only notes that the client
-/// lives, and passes the note on when the leader next asks for a sign of life, twice a tick (`tickTime`).
-/// If it breaks down in between, the note is lost, although the request was executed and answered. So the
-/// answer to a request proves nothing about the request itself. But what the same server sends arrives in
-/// order. Therefore:
+/// The leader expires a session one timeout after it last heard from the client. A follower only
+/// notes that the client is alive, and forwards the note when the leader pings it, twice per
+/// `tickTime`. If the follower fails in between, the note is lost even though the request was
+/// answered. Messages from one follower do arrive in order, however. So a successful write, sent at
+/// least one tick after an earlier request was answered, proves that the timeout counts from no
+/// earlier than when that earlier request was sent.
 ///
-/// > A write that was sent a tick or more after an earlier request was answered, and was executed,
-/// > proves that the leader counts the timeout from no earlier than when that earlier request was sent.
+/// Only a write proves this. A server that is cut off from the majority still answers reads, pings
+/// and `sync`.
 ///
-/// Only a write does, since only writes go through the leader and its majority: a read, a ping and a
-/// `sync` are also answered by a server that is cut off.
+/// The client therefore sends a request every [`beat`](Self::beat), and a TTL counts from at most
+/// [`allowance`](Self::allowance) before the acknowledged write. If a late beat makes it earlier,
+/// [`as_of`](Self::as_of) reports that.
 ///
-/// So the client sends something every [`beat`](Self::beat), and a term counts from a send that is at most
-/// [`allowance`](Self::allowance) before that of the write which was acknowledged. Where it is more,
-/// since a beat was late, [`as_of`](Self::as_of) says so.
-///
-/// The leader itself, and a server that stands alone, count from the request. Of a server that stands
-/// alone a client can know that it does.
+/// The leader and a standalone server count from the request itself, but a client can only be sure
+/// of the standalone case.
 #[derive(Clone, Debug)]
 pub struct Pulse {
     tick: Option<Duration>,
@@ -42,15 +39,15 @@ struct Heard {
 }
 
 impl Pulse {
-    /// The pulse of a session whose opening was sent at `opened`, with servers whose `tickTime` is `tick`.
-    /// `None`: the server stands alone.
+    /// Creates the tracker for a session requested at `opened`. `tick` is the servers' `tickTime`,
+    /// or `None` for a standalone server.
     #[must_use]
     pub const fn new(opened: Instant, tick: Option<Duration>) -> Self {
         let opening = Heard { sent: opened, answered: opened };
         Self { tick, opened, heard: [opening; KEPT], oldest: 0 }
     }
 
-    /// How much of a term is not relied on; a store's quantum.
+    /// Returns the part of a TTL that is not relied on, which is the store's quantum.
     #[must_use]
     pub const fn allowance(tick: Option<Duration>) -> Duration {
         match tick {
@@ -61,13 +58,13 @@ impl Pulse {
         }
     }
 
-    /// How often to send something at least; `None`: it is not needed.
+    /// Returns the heartbeat interval, or `None` if no heartbeat is needed.
     #[must_use]
     pub fn beat(tick: Option<Duration>) -> Option<Duration> {
         tick.map(|tick| part(tick, 4))
     }
 
-    /// Takes note of a request, of whatever kind, that was answered.
+    /// Records an answered request of any kind.
     pub fn answered(&mut self, sent: Instant, answered: Instant) {
         let Some(tick) = self.tick else { return };
         let last = self.heard.iter().map(|heard| heard.answered).max().unwrap_or(self.opened);
@@ -80,8 +77,8 @@ impl Pulse {
         self.oldest = self.oldest.wrapping_add(1) % KEPT;
     }
 
-    /// For a write about to be sent, at `sent`: what its acknowledgement counts as sent at, if earlier
-    /// than that.
+    /// Returns the instant from which the TTL counts for a write sent at `sent`, if it must count
+    /// from earlier.
     #[must_use]
     pub fn as_of(&self, sent: Instant) -> Option<Instant> {
         let tick = self.tick?;

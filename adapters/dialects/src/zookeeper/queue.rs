@@ -1,6 +1,6 @@
 use super::layout::number;
 
-/// The first place in the queue, if there is one: its holder has the lock.
+/// Returns the first queue entry, which holds the lock.
 #[must_use]
 pub fn first<'a>(children: &[&'a str]) -> Option<&'a str> {
     children

@@ -1,15 +1,15 @@
-//! What a server can be asked about its set-up, outside of a session.
+//! Requests that reveal a server's settings, sent on a separate connection.
 
 use core::time::Duration;
 
-/// The command that every server answers unless it was told not to.
+/// The four-letter command that servers allow by default.
 pub const SRVR: &[u8] = b"srvr";
 
 /// The command that shows the configuration, where `4lw.commands.whitelist` names it.
 pub const CONF: &[u8] = b"conf";
 
-/// Opens a session whose timeout is the one the server allows that is nearest to `millis`: the shortest
-/// for 1, the longest for [`i32::MAX`].
+/// Returns the request that opens a session. The server grants the allowed timeout nearest to
+/// `millis`: its minimum for 1, and its maximum for [`i32::MAX`].
 #[must_use]
 pub fn open(millis: i32) -> [u8; 49] {
     let mut frame = [0; 49];
@@ -21,8 +21,8 @@ pub fn open(millis: i32) -> [u8; 49] {
     frame
 }
 
-/// The timeout that the server grants, by its answer to [`open`]; `None` if `answer` is none, or not
-/// yet whole.
+/// Returns the timeout granted in the response to [`open`], or `None` if it is incomplete or
+/// invalid.
 #[must_use]
 pub fn opened(answer: &[u8]) -> Option<Duration> {
     let (length, frame) = answer.split_first_chunk()?;
@@ -35,7 +35,7 @@ pub fn opened(answer: &[u8]) -> Option<Duration> {
     (i64::from_be_bytes(*session) != 0).then(|| Duration::from_millis(millis))
 }
 
-/// Closes the session.
+/// Returns the request that closes the session.
 #[must_use]
 pub const fn close() -> [u8; 12] {
     const CLOSE_SESSION: i32 = -11;
@@ -43,7 +43,7 @@ pub const fn close() -> [u8; 12] {
     [0, 0, 0, 8, 0, 0, 0, 1, a, b, c, d]
 }
 
-/// The server's version, by its answer to [`SRVR`]: `(3, 8, 0)`.
+/// Parses the version, such as `(3, 8, 0)`, from the response to [`SRVR`].
 #[must_use]
 pub fn version(srvr: &str) -> Option<(u32, u32, u32)> {
     let text = srvr.lines().find_map(|line| line.strip_prefix("Zookeeper version:"))?.trim();
@@ -51,15 +51,15 @@ pub fn version(srvr: &str) -> Option<(u32, u32, u32)> {
     Some((numbers.next()??, numbers.next()??, numbers.next()??))
 }
 
-/// `tickTime`, by the server's answer to [`CONF`].
+/// Parses `tickTime` from the response to [`CONF`].
 #[must_use]
 pub fn tick(conf: &str) -> Option<Duration> {
     let text = conf.lines().find_map(|line| line.strip_prefix("tickTime="))?;
     text.trim().parse().ok().map(Duration::from_millis)
 }
 
-/// How many servers make up the majority's whole, by the content of `/zookeeper/config`; 0 if the server
-/// stands alone.
+/// Counts the voting servers in the content of `/zookeeper/config`. Returns 0 for a standalone
+/// server.
 #[must_use]
 pub fn voters(config: &str) -> usize {
     config.lines().filter(|line| line.starts_with("server.") && !line.contains(":observer")).count()

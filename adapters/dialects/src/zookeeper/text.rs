@@ -1,6 +1,6 @@
 use core::{fmt, fmt::Write as _, ops::Deref};
 
-/// A text of at most `N` bytes, held in place.
+/// A string of at most `N` bytes, stored inline.
 #[derive(Clone, Copy)]
 pub struct Text<const N: usize> {
     bytes: [u8; N],
@@ -19,7 +19,7 @@ impl<const N: usize> Text<N> {
         made
     }
 
-    /// The text.
+    /// Returns the string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.bytes.get(..self.len).and_then(|bytes| str::from_utf8(bytes).ok()).unwrap_or_default()

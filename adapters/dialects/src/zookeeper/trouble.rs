@@ -8,22 +8,22 @@ use super::ErrorCode;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// A request that has no meaning here: one takes a place in a queue, in a session that others share.
+    /// The request is not supported: this store only has a queue in a shared session.
     Unsupported,
     /// The server answered with an error.
     Answered(ErrorCode),
-    /// The same, after a place may have been taken.
+    /// The server returned an error after a queue entry may have been created.
     Halfway(ErrorCode),
-    /// The server's numbers for this lock are used up. The place is gone again.
+    /// The lock's sequence numbers are exhausted. The new entry was removed.
     NumbersUsedUp,
-    /// The lock's node vanished each time before a place could be taken below it.
+    /// The lock's container was repeatedly removed before an entry could be created in it.
     Vanishing,
-    /// The server answered with what does not fit the question.
+    /// The response does not match the request.
     Garbled,
 }
 
 impl Trouble {
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {
