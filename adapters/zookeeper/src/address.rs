@@ -54,7 +54,7 @@ impl Address {
         let sasl = choice(&mut url, "auth", &[("digest", false), ("sasl", true)])?.unwrap_or(false);
         let login = Login::of(&url, sasl)?;
         let private = choice(&mut url, "acl", &[("open", false), ("creator", true)])?;
-        let acls = if private.unwrap_or(login.is_some()) {
+        let acls = if private.unwrap_or_else(|| login.is_some()) {
             Acls::creator_all()
         } else {
             Acls::anyone_all()
