@@ -1,13 +1,14 @@
 use std::{fmt, time::Duration};
 
 use redis::{
-    Client, ConnectionAddr, ConnectionInfo, IntoConnectionInfo as _, ProtocolVersion,
+    Client, ClientTlsConfig, ConnectionAddr, ConnectionInfo, IntoConnectionInfo as _,
+    ProtocolVersion, RedisConnectionInfo, TlsCertificates,
     io::tcp::{TcpSettings, socket2},
 };
 use rustls::crypto::{CryptoProvider, ring};
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, TlsFiles};
 
-use crate::certificates::Files;
+use crate::url::Url;
 
 /// Where the server is and who we are there. Shows no secret.
 #[derive(Clone)]
@@ -15,19 +16,23 @@ pub(crate) struct Address(ConnectionInfo);
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let (url, files) = Files::taken_out_of(url).ok_or_else(malformed)?;
-        let mut info = url.into_connection_info().map_err(|_| malformed())?;
-        if let Some(certificates) = files.read()? {
-            let client = Client::build_with_tls(info, certificates).map_err(|_| {
-                ConnectError::Invalid("the files for TLS hold no certificate and key in PEM".into())
-            })?;
-            info = client.get_connection_info().clone();
-        }
-        let settings = info
-            .redis_settings()
-            .clone()
+        Self::new(&Url::parse(url)?)
+    }
+
+    pub(crate) fn new(url: &Url) -> Result<Self, ConnectError> {
+        let mut settings = RedisConnectionInfo::default()
+            .set_db(url.database)
             .set_protocol(ProtocolVersion::RESP3)
             .set_lib_name("tenure", env!("CARGO_PKG_VERSION"));
+        if let Some(user) = &url.user {
+            settings = settings.set_username(user.expose());
+        }
+        if let Some(password) = &url.password {
+            settings = settings.set_password(password.expose());
+        }
+        let info = url.addr.clone().into_connection_info();
+        let info = info.map_err(|_| ConnectError::Invalid("invalid Redis address".into()))?;
+        let info = with_certificates(info, &url.files)?;
         let tcp = watched(info.tcp_settings().clone().set_nodelay(true));
         let address = Self(info.set_redis_settings(settings).set_tcp_settings(tcp));
         if address.is_tls() && CryptoProvider::get_default().is_none() {
@@ -35,6 +40,11 @@ impl Address {
             let _ = ring::default_provider().install_default();
         }
         Ok(address)
+    }
+
+    /// Names the database and the server.
+    pub(crate) fn scope(&self) -> String {
+        format!("database {} on {self}", self.0.redis_settings().db())
     }
 
     /// The same way in, at another node of the cluster; `None`: the same host.
@@ -69,14 +79,21 @@ fn watched(tcp: TcpSettings) -> TcpSettings {
     tcp
 }
 
-/// Neither the address nor the parser's words: both may hold the password.
-fn malformed() -> ConnectError {
-    ConnectError::Invalid(
-        "this is no address of a Redis server: write redis://host, \
-         redis://user:password@host:6379/0, rediss://host for TLS, or unix:///path/to/socket; \
-         in a password, write % as %25, @ as %40, : as %3A and / as %2F"
-            .into(),
-    )
+fn with_certificates(
+    info: ConnectionInfo,
+    files: &TlsFiles,
+) -> Result<ConnectionInfo, ConnectError> {
+    if files.first_given().is_none() {
+        return Ok(info);
+    }
+    let client_tls = files
+        .identity()?
+        .map(|[client_cert, client_key]| ClientTlsConfig { client_cert, client_key });
+    let certificates = TlsCertificates { client_tls, root_cert: files.ca()? };
+    let client = Client::build_with_tls(info, certificates).map_err(|_| {
+        ConnectError::Invalid("the files for TLS hold no certificate and key in PEM".into())
+    })?;
+    Ok(client.get_connection_info().clone())
 }
 
 impl fmt::Display for Address {
@@ -91,22 +108,64 @@ impl fmt::Debug for Address {
     }
 }
 
-/// Whether locks shall be handed on in the order of waiting: `?queue=fair`.
-pub(crate) fn is_fair(url: &str) -> Result<bool, ConnectError> {
-    let options = url.split_once('?').map_or("", |(_, options)| options);
-    let queue = options.split('&').find_map(|option| option.strip_prefix("queue="));
-    match queue {
-        None => Ok(false),
-        Some("fair") => Ok(true),
-        Some(_) => {
-            Err(ConnectError::Invalid("there is one kind of queue: write ?queue=fair".into()))
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn is_fair(url: &str) -> Result<bool, ConnectError> {
+        Ok(Url::parse(url)?.fair)
+    }
+
+    #[test]
+    fn urls_keep_the_meaning_that_the_redis_crate_gives_them() {
+        for url in [
+            "redis://host/\r\n",
+            "REDIS://host:1/3/",
+            "valkey://u:a@b:c%40%PW@host/3?db=3&ssl=false&protocol=resp3",
+            "valkeys://:pw@[::1]:1?ssl=true&ssl_cert_reqs=required",
+            "redis://user:@host#note",
+            "unix:/run/r.sock",
+            "redis+unix://localhost/run/r%20.sock?db=3&user=u&pass=a+b%2B@c",
+            "valkey+unix:///run/r@1.sock",
+        ] {
+            let meaning = |info: &ConnectionInfo| {
+                let login = info.redis_settings();
+                let (user, password) = (login.username(), login.password());
+                format!("{:?} {} {user:?} {password:?}", info.addr(), login.db())
+            };
+            let ours = Address::parse(url).unwrap();
+            assert_eq!(meaning(&ours.0), meaning(&url.into_connection_info().unwrap()));
+        }
+    }
+
+    #[test]
+    fn options_that_select_a_lock_or_encryption_are_refused_by_name() {
+        for (url, word) in [
+            ("redis://:secret@host?db=3", "/3"),
+            ("redis://:secret@host/2?db=3&db=2", "/3"),
+            ("redis://:secret@host?DB=3", "`DB`"),
+            ("redis://:secret@host?ssl=true", "`ssl`"),
+            ("redis://:secret@host?cacert=/ca.pem", "`cacert`"),
+            ("unix:///r.sock?tls=1&pass=secret", "`tls`"),
+            ("rediss://:secret@host?ssl_cert_reqs=none", "`ssl_cert_reqs`"),
+            ("rediss://:secret@host?ssl_ca_certs=/ca.pem", "`ssl_ca_certs`"),
+            ("rediss://:secret@host/#insecure", "#insecure"),
+            ("redis://:secret@host?prefix=app:", "`prefix`"),
+            ("redis://:secret@host?password=secret2", "`password`"),
+        ] {
+            let Err(ConnectError::Invalid(text)) = Address::parse(url) else { panic!("{url}") };
+            assert!(text.contains(word) && !text.contains("secret"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_password_option_is_used_and_an_unknown_option_is_reported() {
+        let url = Url::parse("redis://host/3?password=p%23w&queu=fair").unwrap();
+        let address = Address::new(&url).unwrap();
+        assert_eq!(address.0.redis_settings().password(), Some("p#w"));
+        assert_eq!(address.scope(), "database 3 on host:6379");
+        assert!(matches!(&url.findings[..], [finding] if finding.text.contains("`queu`")));
+    }
 
     #[test]
     fn a_fair_queue_is_asked_for() {
@@ -143,7 +202,7 @@ mod tests {
     #[test]
     fn what_tls_needs_is_asked_for() {
         for (url, word) in [
-            ("rediss://user:secret@host?cert=/a.pem", "needs its key"),
+            ("rediss://user:secret@host?cert=/a.pem", "needs both cert=FILE and key=FILE"),
             ("rediss://user:secret@host?cacert=/nowhere/ca.pem", "cannot read /nowhere/ca.pem"),
             ("rediss://user:secret@host?cert=/dev/null&key=/dev/null", "PEM"),
         ] {

@@ -2,7 +2,6 @@
 
 mod address;
 mod carrier;
-mod certificates;
 mod converse;
 mod dial;
 mod failure;
@@ -14,7 +13,9 @@ mod queue;
 mod redlock;
 mod renewals;
 mod self_check;
+mod settings;
 mod store;
+mod url;
 mod watchers;
 
 pub use redlock::Redlock;

@@ -13,7 +13,7 @@ use redis::{
     AsyncConnectionConfig, Cmd, Pipeline, PushInfo, PushKind, RedisError, Value,
     aio::MultiplexedConnection,
 };
-use tenure_dialects::redis::{Ask, ErrorReply, Trouble};
+use tenure_dialects::redis::{Ask, ErrorReply, Trouble, settings::Concern};
 use tenure_store::{StoreError, Unanswered};
 use tokio::{
     spawn,
@@ -26,7 +26,8 @@ use crate::{
     carrier::Carrier,
     converse::{self, Begun},
     dial::dial,
-    failure::{cut_off, line_of, not_connected, refused},
+    failure::{cut_off, line_of, not_connected, refused, trouble_at},
+    settings,
     watchers::Watchers,
 };
 
@@ -51,6 +52,8 @@ struct Way {
     watchers: Arc<Watchers>,
     /// A connection here is the one that hears, and so is the next.
     hears: Arc<AtomicBool>,
+    /// The first attempt to connect, which the self-check makes, is over.
+    dialled: Arc<AtomicBool>,
 }
 
 /// A connection that many requests share; each is answered in turn, whether it is still waited for or
@@ -67,7 +70,10 @@ pub(crate) struct Connection {
 
 impl Link {
     pub(crate) fn new(address: Address, watchers: Arc<Watchers>) -> Self {
-        Self { way: Way { address, watchers, hears: Arc::default() }, slot: Arc::default() }
+        Self {
+            way: Way { address, watchers, hears: Arc::default(), dialled: Arc::default() },
+            slot: Arc::default(),
+        }
     }
 
     pub(crate) const fn address(&self) -> &Address {
@@ -156,6 +162,7 @@ impl Way {
             .set_connection_timeout(None)
             .set_response_timeout(None)
             .set_push_sender(move |push| hears.hear(&push));
+        let again = self.dialled.swap(true, Ordering::Relaxed);
         let dialled = dial(self.address.connection_info(), config).await;
         let (commands, carrier) = dialled.map_err(|error| not_connected(&self.address, &error))?;
         let connection = Connection {
@@ -167,6 +174,9 @@ impl Way {
             new: AtomicBool::new(true),
             subscribed: OnceCell::new(),
         };
+        if again {
+            connection.check_eviction().await?;
+        }
         if self.hears.load(Ordering::Relaxed) && !self.watchers.is_empty() {
             // Who may not subscribe any more polls.
             let _ = connection.subscribe().await;
@@ -181,6 +191,24 @@ fn whole(slot: &Option<Arc<Connection>>) -> Option<Arc<Connection>> {
 }
 
 impl Connection {
+    pub(crate) const fn address(&self) -> &Address {
+        &self.way.address
+    }
+
+    /// Refuses a server that may evict the token counter: after a restart or a failover, the same
+    /// address can lead to other settings.
+    async fn check_eviction(&self) -> Result<(), StoreError> {
+        let replies = self.ask_all(&settings::queries()).await.map_err(StoreError::not_sent)?;
+        let (settings, _) =
+            settings::read(&replies).map_err(|trouble| trouble_at(self.address(), trouble))?;
+        let evicts = |concern: &Concern| {
+            matches!(concern, Concern::EvictsCounter(_) | Concern::UnknownEviction)
+        };
+        settings.concerns().find(evicts).map_or(Ok(()), |concern| {
+            Err(StoreError::not_sent(format!("{}: {}", self.address(), concern.text())))
+        })
+    }
+
     /// Sends one command and waits for its answer, an error reply being one.
     ///
     /// # Errors

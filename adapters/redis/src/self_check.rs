@@ -1,15 +1,18 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use redis::{Pipeline, Value};
-use tenure_dialects::redis::{Layout, Script};
+use tenure_dialects::redis::{
+    Layout, Script,
+    settings::{Concern, Settings},
+};
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 use tokio::time::timeout;
 
 use crate::{
     address::Address,
-    failure::no_answer,
+    failure::{no_answer, trouble_at},
     link::{Connection, Link},
+    settings,
 };
 
 /// How long the other nodes of a cluster have, so that one that is gone does not keep anybody from connecting.
@@ -21,24 +24,15 @@ pub(crate) async fn self_check(
     connection: &Connection,
     scripts: &[Script],
 ) -> Result<(Layout, Guarantees, Option<String>), ConnectError> {
-    let mut questions = Pipeline::new();
-    questions.cmd("INFO").cmd("CONFIG").arg("GET").arg("appendfsync");
-    questions.cmd("PUBSUB").arg("NUMSUB").arg(SENTINELS);
+    let mut questions = settings::queries();
     for script in scripts {
         questions.cmd("SCRIPT").arg("LOAD").arg(script.source);
     }
     let answers = connection.ask_all(&questions).await.map_err(ConnectError::Unreachable)?;
-    let info = answers.first().and_then(text);
-    let appendfsync = match answers.get(1) {
-        Some(Value::Map(pairs)) => pairs.first().and_then(|(_, value)| text(value)),
-        Some(_) | None => None,
-    };
-    let sentinels = match answers.get(2) {
-        Some(Value::Array(counts)) => counts.get(1).and_then(number),
-        Some(_) | None => None,
-    };
-    let (layout, guarantees) = assess(info, appendfsync, sentinels)?;
-    let run_id = info.and_then(|info| Info(info).field("run_id")).map(str::to_owned);
+    let (settings, info) = settings::read(&answers)
+        .map_err(|trouble| ConnectError::Unreachable(trouble_at(connection.address(), trouble)))?;
+    let (layout, guarantees) = judge(settings, info)?;
+    let run_id = field(info, "run_id").map(str::to_owned);
     Ok((layout, guarantees, run_id))
 }
 
@@ -109,164 +103,61 @@ pub(crate) fn lower(
     Ok(())
 }
 
-/// Where Sentinels meet: each subscribes to it at every primary that it watches.
-const SENTINELS: &str = "__sentinel__:hello";
-
-fn text(value: &Value) -> Option<&str> {
-    if let Value::BulkString(text) = value {
-        str::from_utf8(text).ok()
-    } else if let Value::VerbatimString { text, .. } = value {
-        Some(text)
-    } else {
-        None
+/// Turns the dialect's verdict into a refusal or into guarantees.
+fn judge(settings: Settings, info: &str) -> Result<(Layout, Guarantees), ConnectError> {
+    if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
+        return Err(ConnectError::Unsafe(describe(concern, info)));
     }
+    let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
+    let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };
+    let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
+    guarantees.findings =
+        settings.concerns().map(|concern| Finding::new(describe(concern, info))).collect();
+    Ok((settings.layout(), guarantees))
 }
 
-const fn number(value: &Value) -> Option<i64> {
-    if let Value::Int(number) = value { Some(*number) } else { None }
-}
-
-/// What a lease is worth on a server with this `INFO`, this `appendfsync` and so many Sentinels, each
-/// `None` if we may not know.
-fn assess(
-    info: Option<&str>,
-    appendfsync: Option<&str>,
-    sentinels: Option<i64>,
-) -> Result<(Layout, Guarantees), ConnectError> {
-    let Some(info) = info else {
-        let finding = "INFO was refused, so nothing of this server could be checked: allow +info, and \
-                       see that maxmemory-policy is noeviction";
-        return Ok((Layout::Standalone, least(vec![Finding::new(finding)])));
+/// Adds the server's own values to the text of a concern.
+fn describe(concern: Concern, info: &str) -> String {
+    let (text, value) = (concern.text(), |name| field(info, name).unwrap_or("?").escape_debug());
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most concerns need no value")]
+    let name = match concern {
+        Concern::Replica => {
+            return format!("{text}, {}:{}", value("master_host"), value("master_port"));
+        }
+        Concern::HasReplicas | Concern::ReplicasHidden => "connected_slaves",
+        Concern::UnknownEviction => "maxmemory_policy",
+        Concern::OldVersion => "redis_version",
+        _ => return text.to_owned(),
     };
-    let info = Info(info);
-    if info.field("redis_mode") == Some("sentinel") {
-        return Err(ConnectError::Unsafe(
-            "this is a Sentinel and keeps no data: ask it where the primary is, with SENTINEL \
-             get-master-addr-by-name, and connect to that"
-                .into(),
-        ));
-    }
-    let layout = match info.field("cluster_enabled") {
-        Some("1") => Layout::Cluster,
-        Some(_) | None => Layout::Standalone,
-    };
-    // In a cluster a replica knows who has the locks.
-    if layout == Layout::Standalone && info.field("role") == Some("slave") {
-        let primary = info.field("master_host").unwrap_or("?");
-        let port = info.field("master_port").unwrap_or("?");
-        return Err(ConnectError::Unsafe(format!(
-            "this server is a replica and takes no locks: connect to its primary, {primary}:{port}"
-        )));
-    }
-    let policy = info.field("maxmemory_policy").unwrap_or_default();
-    if policy.starts_with("allkeys") {
-        return Err(ConnectError::Unsafe(format!(
-            "maxmemory-policy is {policy}: the server may evict the token counter, and the next \
-             holder's token would go back; set it to noeviction, or give locks a server of their own"
-        )));
-    }
-
-    let durable = info.field("aof_enabled") == Some("1") && appendfsync == Some("always");
-    let successor = info.successor(layout, sentinels);
-    let alone = successor.is_none();
-    let mut guarantees = least(info.findings(appendfsync));
-    guarantees.findings.extend(successor.map(Finding::new));
-    if durable {
-        guarantees.fencing = Fencing::Durable;
-    }
-    if alone {
-        guarantees.failover = Failover::Impossible;
-    }
-    Ok((layout, guarantees))
+    format!("{text} ({name} is {})", value(name))
 }
 
-/// What can be said of any server.
-fn least(findings: Vec<Finding>) -> Guarantees {
-    let mut guarantees =
-        Guarantees::new(Fencing::LostWithData, Tenancy::Term, Failover::MayLose, Fairness::None);
-    guarantees.findings = findings;
-    guarantees
-}
-
-/// What `INFO` says: lines of `name:value`.
-struct Info<'a>(&'a str);
-
-impl<'a> Info<'a> {
-    fn field(&self, name: &str) -> Option<&'a str> {
-        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
-    }
-
-    /// Who may take this server's place, and would not know all that was granted here; `None`: nobody.
-    fn successor(&self, layout: Layout, sentinels: Option<i64>) -> Option<String> {
-        let replicas = self.field("connected_slaves").unwrap_or("?");
-        let who = match (layout, replicas, sentinels) {
-            (Layout::Standalone, "0", Some(0)) => return None,
-            (Layout::Standalone, "0", None) => {
-                return Some(
-                    "PUBSUB NUMSUB was refused, so it is not known whether a Sentinel watches this \
-                     server: allow +pubsub|numsub"
-                        .into(),
-                );
-            }
-            (Layout::Standalone, "0", Some(_)) => "a Sentinel watches this server".into(),
-            (Layout::Standalone, replicas, _) => {
-                format!("this server has replicas (connected_slaves is {replicas})")
-            }
-            _ => "this server is in a cluster".into(),
-        };
-        Some(format!(
-            "{who}: replication is asynchronous, so a failover may lose a lease that is held, give it \
-             to another, and repeat its token; if that must not be, use one server without replicas, or \
-             several such servers as a RedLock"
-        ))
-    }
-
-    fn findings(&self, appendfsync: Option<&str>) -> Vec<Finding> {
-        let policy = self.field("maxmemory_policy").filter(|policy| policy.starts_with("volatile"));
-        let eviction = policy.map(|policy| {
-            format!(
-                "maxmemory-policy is {policy}: when memory is short the server may evict a lock that \
-                 is held, and give it to another; set it to noeviction"
-            )
-        });
-        let persistence = match (self.field("aof_enabled"), appendfsync) {
-            (Some("1"), Some("always")) => None,
-            (Some("1"), Some(_)) => Some(
-                "appendfsync is not always: a crash may lose the last second, and with it a grant and \
-                 its token; set it to always if tokens must never go back",
-            ),
-            (Some("1"), None) => Some(
-                "CONFIG GET was refused, so it is not known how often the append-only file is synced: \
-                 allow +config|get if tokens must never go back",
-            ),
-            _ => Some(
-                "there is no append-only file: a crash loses what was granted since the last snapshot, \
-                 and tokens go back; set appendonly to yes and appendfsync to always",
-            ),
-        };
-        let version = self.field("redis_version").filter(|version| older_than(version, (6, 2)));
-        let age = version
-            .map(|version| format!("version {version} is no longer maintained: use 6.2 or later"));
-        [eviction, persistence.map(str::to_owned), age]
-            .into_iter()
-            .flatten()
-            .map(Finding::new)
-            .collect()
-    }
-}
-
-fn older_than(version: &str, floor: (u32, u32)) -> bool {
-    let mut numbers = version.split('.').map(str::parse);
-    matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < floor)
+fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
 #[cfg(test)]
 mod tests {
+    use tenure_dialects::redis::settings::Query;
+
     use super::*;
 
     const STANDALONE: Layout = Layout::Standalone;
     const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n\
                         role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\ncluster_enabled:0\r\n";
+
+    fn assess(
+        info: Option<&str>,
+        appendfsync: Option<&str>,
+        sentinels: Option<i64>,
+    ) -> Result<(Layout, Guarantees), ConnectError> {
+        let (mut settings, info) = (Settings::default(), info.unwrap_or_default());
+        let sentinels = sentinels.map(|count| count.to_string()).unwrap_or_default();
+        settings.read_text(Query::Info, info.as_bytes());
+        settings.read_text(Query::AppendFsync, appendfsync.unwrap_or_default().as_bytes());
+        settings.read_text(Query::Sentinels, sentinels.as_bytes());
+        judge(settings, info)
+    }
 
     fn with(from: &str, to: &str) -> (Layout, Guarantees) {
         assess(Some(&GOOD.replace(from, to)), Some("always"), Some(0)).unwrap()
@@ -299,7 +190,8 @@ mod tests {
 
     #[test]
     fn eviction_is_refused_or_found() {
-        for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random"] {
+        for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random", "optimistic-volatile", "new"]
+        {
             let info = GOOD.replace("noeviction", policy);
             let Err(ConnectError::Unsafe(text)) = assess(Some(&info), None, Some(0)) else {
                 panic!()
@@ -347,7 +239,7 @@ mod tests {
     fn old_versions_are_found() {
         assert!(with("7.0.15", "6.0.16").1.findings[0].text.contains("6.0.16"));
         for version in ["6.2.0", "7.0.15", "10.1", "unstable"] {
-            assert!(!older_than(version, (6, 2)), "{version}");
+            assert_eq!(with("7.0.15", version).1.findings, [], "{version}");
         }
     }
 

@@ -3,13 +3,13 @@ use std::{fmt, ops::ControlFlow, sync::Arc, time::Duration};
 use tenure_core::{Nonce, Reply, RequestKind, Waiting};
 use tenure_dialects::redis::{self as dialect, Ask, Layout, Script, Sight, Trouble, queue::Client};
 use tenure_store::{
-    Answer, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
-    Leaders, LockName, Profile, Store, StoreError,
+    Answer, Call, ConnectError, Executing, Fairness, Fences, Finding, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, Profile, Store, StoreError,
 };
 use tokio::{spawn, time::timeout};
 
 use crate::{
-    address::{Address, is_fair},
+    address::Address,
     converse::{self, Begun},
     failure::{no_answer, trouble_at},
     link::PATIENCE,
@@ -17,6 +17,7 @@ use crate::{
     queue,
     renewals::Renewals,
     self_check::{check_cluster, self_check},
+    url::Url,
     watchers::{Watchers, Watching},
 };
 
@@ -30,7 +31,7 @@ const SCRIPTS: [Script; 6] = [
     Script::INSPECT,
 ];
 
-/// Locks in a Redis server. Cheap to clone; all clones share one connection.
+/// A store on one Redis or Valkey server, or on a cluster. Clones share their connections.
 #[derive(Clone)]
 pub struct RedisStore(pub(crate) Arc<Shared>);
 
@@ -40,41 +41,45 @@ pub(crate) struct Shared {
     renewals: Option<Arc<Renewals>>,
     pub(crate) layout: Layout,
     guarantees: Guarantees,
+    scope: String,
     pub(crate) watchers: Arc<Watchers>,
     /// Who we are in the queues, where locks have them.
     pub(crate) client: Option<Client>,
 }
 
 impl RedisStore {
-    /// Connects, and checks what the server is set up for.
+    /// Connects to the server and checks its settings. Must be called within a tokio runtime.
     ///
-    /// `redis://user:password@host:6379/0`, `rediss://…` for TLS with the host's trusted certificates,
-    /// `unix:///path/to/socket`. In a user name or password, `%`, `@`, `:` and `/` are written as
-    /// `%25`, `%40`, `%3A` and `%2F`.
+    /// `url` is `redis://user:password@host:6379/0`, `rediss://…` for TLS, or
+    /// `unix:///path/to/socket`. Percent-encode `%`, `@`, `:`, `/`, `?` and `#` in a login.
     ///
-    /// `redis://host?queue=fair` hands each lock on in the order of waiting. Without it whoever asks at
-    /// the right moment has it, which costs less where hardly anybody waits.
-    ///
-    /// Must be called within a tokio runtime, which then carries the
-    /// connection.
+    /// With `?queue=fair`, waiters acquire a lock in FIFO order. Without it they race, which is
+    /// cheaper when contention is rare.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if
-    /// the server cannot be reached within 5 s or does not let us in; [`ConnectError::Unsafe`] if it, or
-    /// another node of its cluster, may evict the token counter, or if it is a replica outside of a cluster.
+    /// - [`ConnectError::Invalid`] if the URL is malformed, or has an unsupported option that
+    ///   concerns encryption or which lock is taken.
+    /// - [`ConnectError::Unreachable`] if the server refuses the login or does not answer in 5 s.
+    /// - [`ConnectError::Unsafe`] if it or another node of its cluster may evict the token
+    ///   counter, or if it is a Sentinel, or a replica outside a cluster.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let address = Address::parse(url)?;
+        let url = Url::parse(url)?;
+        let address = Address::new(&url)?;
         let shown = address.to_string();
-        let client = if is_fair(url)? { Some(queue::client()?) } else { None };
-        let checked = timeout(PATIENCE, Self::connect_to(address, client)).await;
+        let client = if url.fair { Some(queue::client()?) } else { None };
+        let checked = timeout(PATIENCE, Self::connect_to(address, client, url.findings)).await;
         checked.unwrap_or_else(|_| {
             let error = format!("{shown}: no answer within {PATIENCE:?}");
             Err(ConnectError::Unreachable(StoreError::not_sent(error)))
         })
     }
 
-    async fn connect_to(address: Address, client: Option<Client>) -> Result<Self, ConnectError> {
+    async fn connect_to(
+        address: Address,
+        client: Option<Client>,
+        ignored_options: Vec<Finding>,
+    ) -> Result<Self, ConnectError> {
         let watchers = Arc::new(Watchers::new(client));
         let nodes = Nodes::new(address, Arc::clone(&watchers));
         let connection = nodes.entry().connection(None).await.map_err(ConnectError::Unreachable)?;
@@ -86,9 +91,14 @@ impl RedisStore {
         if client.is_some() {
             guarantees.fairness = Fairness::Fifo;
         }
+        guarantees.findings.extend(ignored_options);
+        let scope = match layout {
+            Layout::Cluster => format!("the cluster of {}", nodes.address()),
+            Layout::Standalone | _ => nodes.address().scope(),
+        };
         let renewals =
             (layout == Layout::Standalone).then(|| Arc::new(Renewals::new(nodes.entry())));
-        Ok(Self(Arc::new(Shared { nodes, renewals, layout, guarantees, watchers, client })))
+        Ok(Self(Arc::new(Shared { nodes, renewals, layout, guarantees, scope, watchers, client })))
     }
 }
 
@@ -180,6 +190,10 @@ impl Store for RedisStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

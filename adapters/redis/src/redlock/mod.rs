@@ -25,18 +25,13 @@ use self::{
     forming::{Formed, Next, fresh, gather, next_step},
     node::Node,
 };
-use crate::{
-    address::{Address, is_fair},
-    link::PATIENCE,
-    self_check::lower,
-};
+use crate::{address::Address, link::PATIENCE, self_check::lower, url::Url};
 
-/// Locks that up to nine independent Redis servers keep by majority (RedLock), with fencing tokens.
-/// Cheap to clone; all clones share one connection to each server.
+/// A store that holds each lock on a majority of up to nine independent Redis servers (RedLock),
+/// with fencing tokens. Clones share one connection to each server.
 ///
-/// A lock outlives the loss of any minority of the servers. Each must be a primary on its own, neither
-/// a replica nor part of a cluster. The `stores` page of the project says what can go wrong, and how a
-/// server that lost its data comes back ([`readmit`](Self::readmit)).
+/// A lock survives the loss of any minority of the servers. Each must be a standalone primary. A
+/// server that has lost its data stops voting until it is [readmitted](Self::readmit).
 #[derive(Clone)]
 pub struct Redlock(Arc<Shared>);
 
@@ -46,58 +41,66 @@ struct Shared {
     ids: Mutex<Vec<Option<Nonce>>>,
     quorum: Nonce,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl Redlock {
-    /// Connects to the servers, and checks what each is set up for; addresses as in
-    /// [`RedisStore::connect`](crate::RedisStore::connect). Every client must name the same servers, and should in
-    /// the same order: who waits for a lock asks the first one first.
+    /// Connects to the servers and checks their settings. The URLs are those of
+    /// [`RedisStore::connect`](crate::RedisStore::connect). Every client must name the same
+    /// servers, preferably in the same order, because waiters poll the first one.
     ///
-    /// Servers that have never been a quorum become one: for that, all must answer. Later a majority is
-    /// enough; the others join when they answer.
+    /// The first connection forms the quorum and needs every server. Later, a majority is enough.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for addresses that make no sense, for no or more than 9, for one server
-    /// named twice, and for servers of a quorum of another size; [`ConnectError::Unreachable`] if no
-    /// majority answers within 5 s; [`ConnectError::Unsafe`] if a server may evict its counters, is a
-    /// replica or in a cluster, if they vote in different quorums, or if a majority has lost its data.
+    /// - [`ConnectError::Invalid`] for a malformed URL, no servers or more than nine, a server
+    ///   named twice, or servers that belong to a quorum of another size.
+    /// - [`ConnectError::Unreachable`] if no majority answers within 5 s.
+    /// - [`ConnectError::Unsafe`] if a server may evict its counters, is a replica or is in a
+    ///   cluster, if the servers belong to different quorums, or if a majority has lost its data.
     pub async fn connect(
         urls: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Result<Self, ConnectError> {
-        let nodes: Result<Vec<_>, _> = urls
-            .into_iter()
-            .map(|url| match is_fair(url.as_ref())? {
-                false => Ok(Node::new(Address::parse(url.as_ref())?)),
-                true => Err(ConnectError::Invalid(
-                    "a RedLock has no queue: leave out ?queue=fair".into(),
-                )),
-            })
-            .collect();
-        let nodes = nodes?;
+        let (mut nodes, mut ignored_options) = (Vec::new(), Vec::new());
+        for url in urls {
+            let url = Url::parse(url.as_ref())?;
+            if url.fair {
+                let text = "a RedLock has no queue: leave out ?queue=fair";
+                return Err(ConnectError::Invalid(text.into()));
+            }
+            nodes.push(Node::new(Address::new(&url)?));
+            ignored_options.extend(url.findings);
+        }
         if !(1..=9).contains(&nodes.len()) {
             let text = format!("a quorum has 1 to 9 servers, not {}", nodes.len());
             return Err(ConnectError::Invalid(text));
         }
-        let (guarantees, answering) = check(&nodes).await?;
+        let (mut guarantees, answering) = check(&nodes).await?;
+        for finding in ignored_options {
+            if !guarantees.findings.contains(&finding) {
+                guarantees.findings.push(finding);
+            }
+        }
+        let scopes: Vec<_> = nodes.iter().map(|node| node.address().scope()).collect();
+        let scope = format!("a majority of: {}", scopes.join(", "));
         let Formed { quorum, seated } = gather(&nodes, &answering).await?;
-        Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(seated), quorum, guarantees })))
+        Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(seated), quorum, guarantees, scope })))
     }
 
-    /// Lets a server vote again that lost its data, was replaced by another at the same address, or was
-    /// restored from a backup. `url` is its address as it was given to [`connect`](Self::connect).
+    /// Restores the vote of a server that lost its data, was replaced, or was restored from a
+    /// backup. `url` is its address as given to [`connect`](Self::connect). A replaced server must
+    /// never come back.
     ///
-    /// It loses its vote first, if it has one; then all attempts must end that it may have had a part
-    /// in: `longest_term` is the longest term that any client asks for. Then its counters start above
-    /// those of a majority of the others. What stood at that address before must be gone for good.
-    ///
-    /// Dropped before its end, it leaves a server that does not vote; begin again.
+    /// The call removes the server's vote, waits out `longest_term` (the longest TTL that any
+    /// client uses), and sets the server's counters above those of a majority of the others.
+    /// If it is cancelled, the server does not vote until a later call completes.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] if no server was named so; [`ConnectError::Unreachable`] if it does not
-    /// answer, or no majority among the others does; [`ConnectError::Unsafe`] if no majority among the
-    /// others votes, or somebody else changed the server meanwhile.
+    /// - [`ConnectError::Invalid`] if `url` is not one of the servers.
+    /// - [`ConnectError::Unreachable`] if it, or a majority among the others, does not answer.
+    /// - [`ConnectError::Unsafe`] if too few of the others vote, or another client changed the
+    ///   server in the meantime.
     pub async fn readmit(&self, url: &str, longest_term: Duration) -> Result<(), ConnectError> {
         let address = Address::parse(url)?.to_string();
         let Shared { nodes, quorum, .. } = &*self.0;
@@ -249,7 +252,8 @@ impl Shared {
                     held += 1;
                     least = least.min(remaining.unwrap_or(Duration::MAX));
                 }
-                Ok(_) => free += 1,
+                Ok(Sight::Free) => free += 1,
+                Ok(_) => failed = Some(StoreError::unknown(Trouble::Garbled)),
                 Err(error) => failed = Some(error),
             }
             if held == majority {
@@ -302,6 +306,10 @@ impl Store for Redlock {
         &self.0.guarantees
     }
 
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
+    }
+
     fn execute<'a>(&'a self, _: Call<'a>) -> Executing<'a> {
         let text = "a quorum is asked node by node: drive it by a Quorum and its nodes";
         Box::pin(std::future::ready(Err(StoreError::refused(text))))
@@ -332,7 +340,7 @@ impl Nodes for Redlock {
 
 impl fmt::Debug for Redlock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { nodes, ids: _, quorum, guarantees } = &*self.0;
+        let Shared { nodes, ids: _, quorum, guarantees, scope: _ } = &*self.0;
         f.debug_struct("Redlock")
             .field("nodes", nodes)
             .field("quorum", quorum)
