@@ -5,7 +5,7 @@ mod support;
 use std::{
     io::Write as _,
     os::unix::process::{CommandExt as _, ExitStatusExt as _},
-    process::{Command, Stdio},
+    process::Command,
     thread,
 };
 
@@ -140,28 +140,6 @@ fn a_suspended_command_suspends_tenure_and_goes_on_with_it() {
 }
 
 #[test]
-fn signals_are_passed_on() {
-    let home = Home::new();
-    let script = "for s in HUP INT QUIT USR1 USR2 WINCH; do trap \"echo $s\" $s; done; \
-        trap 'echo TERM; exit 4' TERM; echo ready; while :; do sleep 1000 & wait $!; kill $!; done";
-    let mut run = home.start(["run", "n", "--", "bash", "-c", script]);
-    assert_eq!(run.line(), "ready");
-    for (signal, name) in [
-        (Signal::SIGHUP, "HUP"),
-        (Signal::SIGINT, "INT"),
-        (Signal::SIGQUIT, "QUIT"),
-        (Signal::SIGUSR1, "USR1"),
-        (Signal::SIGUSR2, "USR2"),
-        (Signal::SIGWINCH, "WINCH"),
-        (Signal::SIGTERM, "TERM"),
-    ] {
-        run.signal(signal);
-        assert_eq!(run.line(), name);
-    }
-    assert_eq!(run.code(), 4);
-}
-
-#[test]
 fn a_signal_ends_the_waiting() {
     let home = Home::new();
     let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
@@ -235,109 +213,6 @@ fn nothing_waits_for_a_standard_error_that_nobody_reads() {
     command.args(["-c", script, env!("CARGO_BIN_EXE_tenure")]).stdin(pipe);
     command.env("XDG_STATE_HOME", home.folder.path());
     assert_eq!(Running::of(&mut command).line(), "run");
-}
-
-#[test]
-fn a_parent_that_ignores_its_children_hides_no_exit_code() {
-    let home = Home::new();
-    let mut command = Command::new("env");
-    command.args(["--ignore-signal=CHLD", env!("CARGO_BIN_EXE_tenure"), "run", "n", "--"]);
-    command.args(["sh", "-c", "exit 3"]).env("XDG_STATE_HOME", home.folder.path());
-    assert_eq!(command.status().unwrap().code(), Some(3));
-}
-
-/// `script` has a terminal made, on which bash runs the lines. `$TENURE` is the program.
-fn on_a_terminal(home: &Home, lines: &str) -> Running {
-    let mut command = Command::new("script");
-    let shell = "exec bash -c \"$LINES_TO_RUN\"";
-    command.args(["--quiet", "--return", "--command", shell, "/dev/null"]);
-    command.env("XDG_STATE_HOME", home.folder.path());
-    command.env("TENURE", env!("CARGO_BIN_EXE_tenure")).env("LINES_TO_RUN", lines);
-    Running::of(command.stdin(Stdio::piped()))
-}
-
-#[test]
-fn an_interrupted_command_interrupts_the_script_that_wanted_it() {
-    let home = Home::new();
-    let lines = "$TENURE run n -- sh -c 'echo up; exec sleep 1000'; echo next";
-    let mut terminal = on_a_terminal(&home, lines);
-    assert_eq!(terminal.line().trim_end(), "up");
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x03").unwrap();
-    let rest = terminal.rest();
-    assert!(!rest.iter().any(|line| line.contains("next")), "{rest:?}");
-}
-
-#[test]
-fn a_suspended_command_suspends_the_script_that_wanted_it() {
-    let command = r#"$TENURE run n -- sh -c "echo up; read word; echo heard \$word"; echo next"#;
-    for around in ["", "$TENURE run outer -- "] {
-        let home = Home::new();
-        let lines = format!("set -m; sh -c '{around}{command}'; echo stopped; fg >/dev/null");
-        let mut terminal = on_a_terminal(&home, &lines);
-        assert_eq!(terminal.line().trim_end(), "up");
-        terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
-        while !terminal.line().trim_end().ends_with("stopped") {}
-        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
-        let rest = terminal.rest();
-        assert!(rest.iter().any(|line| line.trim_end() == "heard hello"), "{around}: {rest:?}");
-        assert!(rest.iter().any(|line| line.trim_end() == "next"), "{around}: {rest:?}");
-    }
-}
-
-#[test]
-fn who_waits_in_the_background_writes_over_nothing() {
-    let home = Home::new();
-    let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
-    assert_eq!(holder.line(), "held");
-    let mut terminal = on_a_terminal(&home, "set -m; $TENURE run n -- echo ran & wait");
-    let told = terminal.line();
-    assert!(told.contains("waiting") && !told.contains('\x1b'), "{told:?}");
-    drop(holder);
-    let rest = terminal.rest();
-    assert!(rest.iter().any(|line| line.trim_end() == "ran"), "{rest:?}");
-    assert!(!rest.iter().any(|line| line.contains('\x1b')), "{rest:?}");
-}
-
-#[test]
-fn nothing_is_suspended_that_no_shell_could_continue() {
-    let home = Home::new();
-    let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
-    assert_eq!(holder.line(), "held");
-    let lines = "$TENURE run --json n -- sh -c 'echo started; read word; echo heard $word'";
-    let mut terminal = on_a_terminal(&home, lines);
-    while !terminal.line().contains("waiting") {}
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
-    drop(holder);
-    while !terminal.line().contains("started") {}
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1ahello\n").unwrap();
-    let rest = terminal.rest();
-    assert!(rest.iter().any(|line| line.contains("heard hello")), "{rest:?}");
-}
-
-#[test]
-fn a_word_to_the_commands_terminal_suspends_nobody() {
-    let home = Home::new();
-    let lines = "set -m; stty tostop; \
-        $TENURE run --ttl 900ms n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
-    let mut terminal = on_a_terminal(&home, lines);
-    assert_eq!(terminal.line().trim_end(), "up");
-    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
-    let rest = terminal.rest();
-    assert!(rest.iter().any(|line| line.contains("code 70")), "{rest:?}");
-}
-
-#[test]
-fn a_command_in_a_pipeline_can_ask_at_the_terminal() {
-    for lines in [
-        "$TENURE run n -- sh -c 'read word; echo heard $word' | cat",
-        "echo | $TENURE run n -- sh -c 'read word </dev/tty; echo heard $word'",
-    ] {
-        let home = Home::new();
-        let mut terminal = on_a_terminal(&home, lines);
-        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
-        let told = terminal.rest();
-        assert!(told.iter().any(|line| line.contains("heard hello")), "{lines}: {told:?}");
-    }
 }
 
 #[test]

@@ -130,3 +130,40 @@ fn man_pages_and_completions_are_printed() {
         assert!(!script.contains("watchdog"), "{shell} offers what is hidden");
     }
 }
+
+#[cfg(feature = "servers")]
+#[test]
+fn a_store_that_cannot_be_reached_exits_69() {
+    let home = Home::new();
+    let url = "redis://127.0.0.1:1";
+    for arguments in [
+        ["run", "--store", url, "n", "--", "true"].as_slice(),
+        &["status", "--store", url, "n"],
+        &["elect", "--store", url, "n", "--", "true"],
+        &["leader", "--store", url, "n"],
+        &["doctor", url],
+    ] {
+        let output = home.output(arguments);
+        assert_eq!(output.status.code(), Some(69), "{arguments:?}: {}", stderr(&output));
+    }
+    let output = home.output(["run", "--json", "--store", url, "n", "--", "true"]);
+    assert_eq!(output.status.code(), Some(69));
+    let told: serde_json::Value = serde_json::from_slice(&output.stderr).unwrap();
+    assert_eq!(told["event"], "failed");
+}
+
+#[test]
+fn a_file_store_needs_no_tables() {
+    let told = Home::new().output(["store", "init", "file:///tmp/x"]);
+    assert_eq!(told.status.code(), Some(64));
+    assert!(stderr(&told).contains("needs no tables"), "{}", stderr(&told));
+}
+
+#[cfg(all(feature = "servers", not(feature = "sqlserver")))]
+#[test]
+fn a_build_without_sql_server_names_the_feature() {
+    let url = "sqlserver://127.0.0.1:1/app";
+    let refused = Home::new().output(["run", "--store", url, "a lock", "--", "true"]);
+    assert_eq!(refused.status.code(), Some(64));
+    assert!(stderr(&refused).contains("--features sqlserver"), "{}", stderr(&refused));
+}

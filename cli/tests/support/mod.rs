@@ -1,5 +1,5 @@
 //! What the tests of the command share: a state folder of their own, and processes that are watched
-//! by what they say.
+//! by what they say. The crate `tenure-cli-tests` includes this file too.
 
 #![allow(
     dead_code,
@@ -10,11 +10,11 @@
     reason = "each test uses what it needs"
 )]
 
-pub mod redis;
-
 use std::{
+    env,
     ffi::OsStr,
     io::{BufRead, BufReader, Read},
+    path::PathBuf,
     process::{Child, Command, ExitStatus, Output, Stdio},
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
     thread,
@@ -26,6 +26,22 @@ use nix::{
     unistd::Pid,
 };
 use tempfile::TempDir;
+
+/// The command under test. Outside its own crate that is `TENURE`, or `tenure` in the target folder.
+pub fn program() -> PathBuf {
+    if let Some(own) = option_env!("CARGO_BIN_EXE_tenure") {
+        return own.into();
+    }
+    // A test runs from `target/PROFILE/deps`.
+    let built = || env::current_exe().unwrap().ancestors().nth(2).unwrap().join("tenure");
+    let path = env::var_os("TENURE").map_or_else(built, PathBuf::from);
+    assert!(
+        path.is_file(),
+        "{} is missing: run `cargo build -p tenure-cli --all-features`, or set TENURE to the command",
+        path.display()
+    );
+    path
+}
 
 /// A state folder that nobody else uses.
 pub struct Home {
@@ -39,7 +55,7 @@ impl Home {
 
     /// `tenure` with these arguments.
     pub fn tenure<S: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = S>) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+        let mut command = Command::new(program());
         command
             .env_remove("TENURE_STORE")
             .env("XDG_STATE_HOME", self.folder.path())

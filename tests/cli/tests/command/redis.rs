@@ -1,7 +1,5 @@
 //! `tenure run` on Redis: what happens to the command when the server, or tenure itself, is not there.
 
-mod support;
-
 use std::{thread::sleep, time::Duration};
 
 use nix::{
@@ -9,7 +7,12 @@ use nix::{
     unistd::Pid,
 };
 use serde_json::Value;
-use support::{Home, Running, boottime_ms, redis::Server, stderr, stdout, until_gone};
+
+use crate::{
+    checks::{Fence, serves},
+    redis_server::Server,
+    support::{Home, Running, boottime_ms, stderr, stdout, until_gone},
+};
 
 /// Beats until it is killed, and so does a grandchild in a session of its own; TERM is told, and not
 /// obeyed. Standard output ends when the last of them is gone. Descriptor 9 never has anything to
@@ -48,6 +51,12 @@ fn listen(run: &mut Running) -> (Option<u64>, u64) {
         last = time.max(last);
     }
     (term, last)
+}
+
+#[test]
+fn a_redis_server() {
+    let server = tenure_servers::redis::start(&[]).unwrap();
+    serves(&format!("redis://127.0.0.1:{}", server.port()), Fence::Its);
 }
 
 #[test]

@@ -9,20 +9,20 @@ use std::{
 use tenure_servers::redis;
 
 /// One that forgets nothing, over a restart neither.
-pub struct Server(tenure_servers::Server);
+pub(crate) struct Server(tenure_servers::Server);
 
 impl Server {
-    pub fn start(options: &[&str]) -> Self {
+    pub(crate) fn start(options: &[&str]) -> Self {
         let durable = ["--appendonly", "yes", "--appendfsync", "always"];
         Self(redis::start(&[&durable, options].concat()).unwrap())
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("redis://127.0.0.1:{}", self.port())
     }
 
     /// The first line of the answer to a command without spaces in its arguments.
-    pub fn ask(&self, command: &str) -> String {
+    pub(crate) fn ask(&self, command: &str) -> String {
         let mut connection = TcpStream::connect(("127.0.0.1", self.port())).unwrap();
         write!(connection, "{command}\r\n").unwrap();
         let mut line = String::new();
@@ -31,7 +31,7 @@ impl Server {
     }
 
     /// What is left of a key's life, in milliseconds.
-    pub fn time_to_live(&self, key: &str) -> i64 {
+    pub(crate) fn time_to_live(&self, key: &str) -> i64 {
         self.ask(&format!("PTTL {key}")).trim_start_matches(':').parse().unwrap()
     }
 }

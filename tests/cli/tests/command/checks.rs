@@ -1,0 +1,68 @@
+//! The checks that every store must pass.
+
+use crate::support::{Home, stderr, stdout};
+
+/// Whether data can live there, with a check of the store's own.
+#[derive(PartialEq)]
+pub(crate) enum Fence {
+    Its,
+    None,
+}
+
+pub(crate) fn serves(url: &str, fence: Fence) {
+    let home = Home::new();
+    let ran =
+        home.output(["run", "--store", url, "a lock", "--", "sh", "-c", "echo $TENURE_TOKEN"]);
+    assert_eq!(ran.status.code(), Some(0), "{url}: {}", stderr(&ran));
+    let first: u64 = stdout(&ran).trim().parse().unwrap();
+
+    let mut holder = home.start([
+        "run",
+        "--store",
+        url,
+        "a lock",
+        "--",
+        "sh",
+        "-c",
+        "echo $TENURE_TOKEN; sleep 1000",
+    ]);
+    let second: u64 = holder.line().parse().unwrap();
+    assert!(second > first, "{second} after {first}");
+    let busy = home.output(["run", "--store", url, "--no-wait", "a lock", "--", "true"]);
+    assert_eq!(busy.status.code(), Some(75), "{url}: {}", stderr(&busy));
+    let status = home.output(["status", "--store", url, "a lock"]);
+    assert_eq!(status.status.code(), Some(75), "{url}: {}", stderr(&status));
+    drop(holder);
+
+    let doctor = home.output(["doctor", url]);
+    assert_eq!(doctor.status.code(), Some(0), "{url}: {}", stderr(&doctor));
+    for word in ["fencing:", "tenancy:", "failover:", "fairness:"] {
+        assert!(stdout(&doctor).contains(word), "{}", stdout(&doctor));
+    }
+
+    // Two stores of one server may share their fences.
+    let raise = |verb: &str, token: &str| home.output(["fence", verb, "--store", url, url, token]);
+    if fence == Fence::None {
+        assert_eq!(raise("admit", "33").status.code(), Some(64));
+        return;
+    }
+    assert_eq!(raise("admit", "33").status.code(), Some(0), "{}", stderr(&raise("admit", "33")));
+    assert_eq!(raise("install", "34").status.code(), Some(0));
+    let stale = raise("admit", "33");
+    assert_eq!((stale.status.code(), stdout(&stale)), (Some(77), String::new()));
+    assert!(stderr(&stale).contains("stale token 33: 34 is installed"), "{}", stderr(&stale));
+    assert_eq!(raise("install", "33").status.code(), Some(77));
+    assert_eq!(raise("admit", "0").status.code(), Some(64));
+}
+
+/// Without its tables it is refused, with the command that makes them, and that can be repeated.
+pub(crate) fn is_prepared(url: &str) {
+    let home = Home::new();
+    let ran = home.output(["run", "--store", url, "a lock", "--", "true"]);
+    assert!(matches!(ran.status.code(), Some(64 | 69)), "{url}: {}", stderr(&ran));
+    assert!(stderr(&ran).contains("tenure store init"), "{}", stderr(&ran));
+    for _ in 0..2 {
+        let made = home.output(["store", "init", url]);
+        assert_eq!(made.status.code(), Some(0), "{url}: {}", stderr(&made));
+    }
+}

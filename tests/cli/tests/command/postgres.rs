@@ -1,0 +1,44 @@
+//! The command on PostgreSQL.
+
+use std::process::Command;
+
+use tenure_servers::postgres;
+
+use crate::{
+    checks::{Fence, is_prepared, serves},
+    support::{Home, stderr},
+};
+
+#[test]
+fn a_postgres() {
+    let server = postgres::start(&[]).unwrap();
+    let place = format!("postgres@127.0.0.1:{}/postgres", server.port());
+    is_prepared(&format!("postgres://{place}"));
+    serves(&format!("postgres://{place}"), Fence::Its);
+    serves(&format!("postgres+advisory://{place}"), Fence::Its);
+}
+
+/// A session has no deadline before that, and its lock is given back at it.
+#[test]
+fn a_session_that_cannot_be_renewed_stops_the_command_in_time() {
+    let server = postgres::start(&[]).unwrap();
+    let place = format!("127.0.0.1:{}/postgres", server.port());
+    let (home, admin) = (Home::new(), format!("postgres://postgres@{place}"));
+    assert!(home.output(["store", "init", &admin]).status.success());
+    let execute = |sql| {
+        let done = Command::new("psql").args([&admin, "-c", sql]).output().unwrap();
+        assert!(done.status.success(), "{}", stderr(&done));
+    };
+    execute("CREATE USER app SUPERUSER");
+
+    let store = format!("postgres+advisory://app@{place}");
+    let script = "trap 'echo told; exit' TERM; echo up; while :; do sleep 0.01; done";
+    let options = ["run", "--json", "--ttl", "10s", "--grace", "3s", "--store", &store, "n"];
+    let mut run = home.start(options.iter().chain(&["--", "sh", "-c", script]));
+    assert_eq!(run.line(), "up");
+    // Which is what a renewal asks for.
+    execute("REVOKE EXECUTE ON FUNCTION pg_backend_pid FROM PUBLIC; ALTER USER app NOSUPERUSER");
+    assert_eq!((run.line(), run.code()), ("told".to_owned(), 70));
+    let told = run.rest_told();
+    assert!(!told.iter().any(|line| line.contains(r#""event":"lost""#)), "{told:#?}");
+}

@@ -1,0 +1,102 @@
+//! Job control on a terminal. Needs `bash` and `script`.
+
+use std::{
+    io::Write as _,
+    process::{Command, Stdio},
+};
+
+use crate::support::{Home, Running, program};
+
+/// `script` has a terminal made, on which bash runs the lines. `$TENURE` is the program.
+fn on_a_terminal(home: &Home, lines: &str) -> Running {
+    let mut command = Command::new("script");
+    let shell = "exec bash -c \"$LINES_TO_RUN\"";
+    command.args(["--quiet", "--return", "--command", shell, "/dev/null"]);
+    command.env("XDG_STATE_HOME", home.folder.path());
+    command.env("TENURE", program()).env("LINES_TO_RUN", lines);
+    Running::of(command.stdin(Stdio::piped()))
+}
+
+#[test]
+fn an_interrupted_command_interrupts_the_script_that_wanted_it() {
+    let home = Home::new();
+    let lines = "$TENURE run n -- sh -c 'echo up; exec sleep 1000'; echo next";
+    let mut terminal = on_a_terminal(&home, lines);
+    assert_eq!(terminal.line().trim_end(), "up");
+    terminal.child.stdin.as_ref().unwrap().write_all(b"\x03").unwrap();
+    let rest = terminal.rest();
+    assert!(!rest.iter().any(|line| line.contains("next")), "{rest:?}");
+}
+
+#[test]
+fn a_suspended_command_suspends_the_script_that_wanted_it() {
+    let command = r#"$TENURE run n -- sh -c "echo up; read word; echo heard \$word"; echo next"#;
+    for around in ["", "$TENURE run outer -- "] {
+        let home = Home::new();
+        let lines = format!("set -m; sh -c '{around}{command}'; echo stopped; fg >/dev/null");
+        let mut terminal = on_a_terminal(&home, &lines);
+        assert_eq!(terminal.line().trim_end(), "up");
+        terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
+        while !terminal.line().trim_end().ends_with("stopped") {}
+        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
+        let rest = terminal.rest();
+        assert!(rest.iter().any(|line| line.trim_end() == "heard hello"), "{around}: {rest:?}");
+        assert!(rest.iter().any(|line| line.trim_end() == "next"), "{around}: {rest:?}");
+    }
+}
+
+#[test]
+fn who_waits_in_the_background_writes_over_nothing() {
+    let home = Home::new();
+    let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
+    assert_eq!(holder.line(), "held");
+    let mut terminal = on_a_terminal(&home, "set -m; $TENURE run n -- echo ran & wait");
+    let told = terminal.line();
+    assert!(told.contains("waiting") && !told.contains('\x1b'), "{told:?}");
+    drop(holder);
+    let rest = terminal.rest();
+    assert!(rest.iter().any(|line| line.trim_end() == "ran"), "{rest:?}");
+    assert!(!rest.iter().any(|line| line.contains('\x1b')), "{rest:?}");
+}
+
+#[test]
+fn nothing_is_suspended_that_no_shell_could_continue() {
+    let home = Home::new();
+    let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
+    assert_eq!(holder.line(), "held");
+    let lines = "$TENURE run --json n -- sh -c 'echo started; read word; echo heard $word'";
+    let mut terminal = on_a_terminal(&home, lines);
+    while !terminal.line().contains("waiting") {}
+    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
+    drop(holder);
+    while !terminal.line().contains("started") {}
+    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1ahello\n").unwrap();
+    let rest = terminal.rest();
+    assert!(rest.iter().any(|line| line.contains("heard hello")), "{rest:?}");
+}
+
+#[test]
+fn a_word_to_the_commands_terminal_suspends_nobody() {
+    let home = Home::new();
+    let lines = "set -m; stty tostop; \
+        $TENURE run --ttl 900ms n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
+    let mut terminal = on_a_terminal(&home, lines);
+    assert_eq!(terminal.line().trim_end(), "up");
+    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    let rest = terminal.rest();
+    assert!(rest.iter().any(|line| line.contains("code 70")), "{rest:?}");
+}
+
+#[test]
+fn a_command_in_a_pipeline_can_ask_at_the_terminal() {
+    for lines in [
+        "$TENURE run n -- sh -c 'read word; echo heard $word' | cat",
+        "echo | $TENURE run n -- sh -c 'read word </dev/tty; echo heard $word'",
+    ] {
+        let home = Home::new();
+        let mut terminal = on_a_terminal(&home, lines);
+        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
+        let told = terminal.rest();
+        assert!(told.iter().any(|line| line.contains("heard hello")), "{lines}: {told:?}");
+    }
+}
