@@ -4,11 +4,13 @@
 //! [`Server`]. One that cannot be started is an error: a test that was skipped has shown nothing.
 
 pub mod azurite;
+pub mod chosen;
 pub mod cosmos;
 pub mod etcd;
 mod family;
 mod heir;
 pub mod mariadb;
+pub mod mysql;
 mod node;
 pub mod postgres;
 #[cfg(feature = "proxy")]

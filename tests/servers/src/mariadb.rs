@@ -5,14 +5,18 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, bail};
 use rustix::process::geteuid;
 
-use crate::{Place, Server, server::Recipe};
+use crate::{Place, Server, chosen, mysql, server::Recipe};
 
-/// A `mariadbd` whose user `root` has no password, with these options besides.
+/// A `mariadbd` whose user `root` has no password, with these options besides. Starts
+/// MySQL instead if [`chosen::MYSQL`] is set.
 ///
 /// # Errors
 ///
 /// It does not start.
 pub fn start(options: &[&str]) -> Result<Server> {
+    if let Some(programs) = chosen::folder(chosen::MYSQL) {
+        return mysql::start(&programs, options);
+    }
     Server::start(MariaDb { options: options.iter().map(|&option| option.to_owned()).collect() })
 }
 

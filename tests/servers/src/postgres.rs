@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Signal, geteuid};
 
-use crate::{Place, Server, server::Recipe};
+use crate::{Place, Server, chosen, server::Recipe};
 
 /// A `postgres` whose superuser is `postgres`, without a password, with these settings besides.
 ///
@@ -148,8 +148,11 @@ fn unprivileged(program: &Path) -> Command {
     command
 }
 
-/// Where Debian keeps the server's programs, of the highest version.
+/// The folder that [`chosen::POSTGRES`] names, or else Debian's for its highest version.
 fn programs() -> Result<PathBuf> {
+    if let Some(programs) = chosen::folder(chosen::POSTGRES) {
+        return Ok(programs);
+    }
     let versions = fs::read_dir("/usr/lib/postgresql")
         .context("postgres must be installed (Debian: postgresql)")?;
     let newest = versions

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{Place, Server, server::Recipe};
+use crate::{Place, Server, chosen, server::Recipe};
 
 /// A `redis-server` without persistence, with these arguments besides.
 ///
@@ -54,6 +54,13 @@ pub fn cli(server: &Server, words: &[&str]) -> Result<String> {
     Ok(said)
 }
 
+/// The Valkey or Redis in the folder that [`chosen::REDIS`] names, or else the system's Redis.
+fn server_program() -> Command {
+    let Some(folder) = chosen::folder(chosen::REDIS) else { return Command::new("redis-server") };
+    let valkey = folder.join("valkey-server");
+    Command::new(if valkey.exists() { valkey } else { folder.join("redis-server") })
+}
+
 struct Redis {
     peer_option: Option<&'static str>,
     args: Vec<String>,
@@ -63,7 +70,7 @@ impl Recipe for Redis {
     const NAME: &'static str = "redis-server";
 
     fn command(&self, place: &Place) -> Command {
-        let mut server = Command::new("redis-server");
+        let mut server = server_program();
         server.args(["--bind", "127.0.0.1", "--port", &place.port.to_string(), "--save", ""]);
         if let Some(option) = self.peer_option {
             server.args([option, &place.peer_port.to_string()]);
@@ -91,7 +98,7 @@ impl Recipe for Sentinel {
     }
 
     fn command(&self, place: &Place) -> Command {
-        let mut sentinel = Command::new("redis-server");
+        let mut sentinel = server_program();
         sentinel.arg(place.folder.join("sentinel.conf")).arg("--sentinel");
         sentinel.args(["--bind", "127.0.0.1", "--port", &place.port.to_string()]);
         sentinel.arg("--dir").arg(&place.folder);

@@ -1,0 +1,67 @@
+//! MySQL.
+
+use std::{
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use rustix::process::geteuid;
+
+use crate::{Place, Server, server::Recipe};
+
+/// Starts the `mysqld` in the folder `programs` with these additional options. Its user `root` has no
+/// password.
+///
+/// # Errors
+///
+/// It does not start.
+pub fn start(programs: &Path, options: &[&str]) -> Result<Server> {
+    let options = options.iter().map(|&option| option.to_owned()).collect();
+    Server::start(MySql { mysqld: programs.join("mysqld"), options })
+}
+
+struct MySql {
+    mysqld: PathBuf,
+    options: Vec<String>,
+}
+
+impl MySql {
+    fn mysqld(&self, place: &Place) -> Command {
+        let mut mysqld = Command::new(&self.mysqld);
+        // `--no-defaults` must come first. An unprivileged user may not reach the installation.
+        mysqld.arg("--no-defaults").args(geteuid().is_root().then_some("--user=root"));
+        mysqld.arg(format!("--datadir={}", place.folder.join("data").display()));
+        mysqld.arg(format!("--tmpdir={}", place.folder.display()));
+        mysqld.arg("--innodb-redo-log-capacity=8M");
+        mysqld
+    }
+}
+
+impl Recipe for MySql {
+    const NAME: &'static str = "mysqld";
+
+    fn prepare(&self, place: &Place) -> Result<()> {
+        let made = self.mysqld(place).arg("--initialize-insecure").stdin(Stdio::null()).output();
+        let made = made.with_context(|| format!("cannot run {}", self.mysqld.display()))?;
+        ensure!(made.status.success(), "mysqld: {}", String::from_utf8_lossy(&made.stderr));
+        Ok(())
+    }
+
+    fn command(&self, place: &Place) -> Command {
+        let mut server = self.mysqld(place);
+        server.arg(format!("--socket={}", place.folder.join("socket").display()));
+        server.arg(format!("--pid-file={}", place.folder.join("pid").display()));
+        server.args([
+            "--mysqlx=OFF",
+            "--bind-address=127.0.0.1",
+            &format!("--port={}", place.port),
+        ]);
+        server.args(&self.options);
+        server
+    }
+
+    fn serves(&self, _: &Place, said: &str) -> bool {
+        said.contains("ready for connections")
+    }
+}
