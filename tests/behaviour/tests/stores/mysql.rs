@@ -6,11 +6,11 @@ use tenure_mysql::{MySqlGetLockStore, MySqlStore, init};
 use tenure_servers::{Server, mariadb};
 use tokio::runtime::Runtime;
 
-use crate::postgres;
+use crate::sql;
 
 pub(crate) const SUBJECT: Subject = Subject {
     name: "mysql",
-    traits: postgres::SUBJECT.traits,
+    traits: sql::LEASE_TABLE,
     start: || Ok(Box::new(MariaDb::start("mysql")?)),
     connect: |url| Box::pin(async move { Ok(Arc::new(MySqlStore::connect(&url).await?) as _) }),
 };
@@ -18,7 +18,7 @@ pub(crate) const SUBJECT: Subject = Subject {
 pub(crate) const GET_LOCK: Subject = Subject {
     name: "mysql-getlock",
     // The token is counted by a statement of its own.
-    traits: Traits { round_trips: Some([2, 1]), ..postgres::ADVISORY.traits },
+    traits: Traits { round_trips: Some([2, 1]), ..sql::SESSION_LOCKS },
     start: || Ok(Box::new(MariaDb::start("mysql+getlock")?)),
     connect: |url| {
         Box::pin(async move { Ok(Arc::new(MySqlGetLockStore::connect(&url).await?) as _) })

@@ -1,37 +1,23 @@
-use std::{slice, sync::Arc, time::Duration};
+use std::{slice, sync::Arc};
 
 use anyhow::Result;
-use tenure::{Failover, Fairness, Fencing, Tenancy};
-use tenure_behaviour::{Rig, Subject, Traits};
+use tenure_behaviour::{Rig, Subject};
 use tenure_postgres::{PostgresAdvisoryStore, PostgresStore, init};
 use tenure_servers::{Server, postgres};
 use tokio::runtime::Runtime;
 
+use crate::sql;
+
 pub(crate) const SUBJECT: Subject = Subject {
     name: "postgres",
-    traits: Traits {
-        fencing: Fencing::Durable,
-        tenancy: Tenancy::Term,
-        failover: Failover::Impossible,
-        fairness: Fairness::None,
-        term: Duration::from_secs(5),
-        round_trips: Some([1, 1]),
-        fenced: true,
-        elections: true,
-        crowded: true,
-        whole: true,
-        shared: true,
-        proxied: true,
-        served: true,
-        outlives_restart: true,
-    },
+    traits: sql::LEASE_TABLE,
     start: || Ok(Box::new(Postgres::start("postgres")?)),
     connect: |url| Box::pin(async move { Ok(Arc::new(PostgresStore::connect(&url).await?) as _) }),
 };
 
 pub(crate) const ADVISORY: Subject = Subject {
     name: "postgres-advisory",
-    traits: Traits { tenancy: Tenancy::Session, outlives_restart: false, ..SUBJECT.traits },
+    traits: sql::SESSION_LOCKS,
     start: || Ok(Box::new(Postgres::start("postgres+advisory")?)),
     connect: |url| {
         Box::pin(async move { Ok(Arc::new(PostgresAdvisoryStore::connect(&url).await?) as _) })

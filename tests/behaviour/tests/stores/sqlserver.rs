@@ -7,7 +7,7 @@ use tenure_servers::{Server, this_program};
 use tenure_sqlserver::{SqlServerAppLockStore, SqlServerStore, init};
 use tokio::runtime::Runtime;
 
-use crate::postgres;
+use crate::sql;
 
 /// Names a database of a real server on this host, which is then tried instead of the stand-in.
 const VARIABLE: &str = "TENURE_SQLSERVER_URL";
@@ -29,7 +29,7 @@ pub(crate) fn tries(case: &str) -> bool {
 const SUBJECT: Subject = Subject {
     name: "sqlserver",
     // The client library is slow where it is not optimised, and a stand-in shows nothing by a crowd.
-    traits: Traits { crowded: false, ..postgres::SUBJECT.traits },
+    traits: Traits { crowded: false, ..sql::LEASE_TABLE },
     start: || Ok(Box::new(SqlServer::start("sqlserver")?)),
     connect: |url| Box::pin(async move { Ok(Arc::new(SqlServerStore::connect(&url).await?) as _) }),
 };
@@ -37,7 +37,7 @@ const SUBJECT: Subject = Subject {
 const APPLOCK: Subject = Subject {
     name: "sqlserver-applock",
     // Who of many sessions has a lock is not for everybody to see.
-    traits: Traits { crowded: false, elections: false, ..postgres::ADVISORY.traits },
+    traits: Traits { crowded: false, elections: false, ..sql::SESSION_LOCKS },
     start: || Ok(Box::new(SqlServer::start("sqlserver+applock")?)),
     connect: |url| {
         Box::pin(async move { Ok(Arc::new(SqlServerAppLockStore::connect(&url).await?) as _) })
