@@ -1,8 +1,8 @@
-//! The check for data that live in the server, within the caller's own transaction.
+//! Fences writes to MySQL or MariaDB inside the caller's transaction.
 //!
-//! A new holder [`install`]s its token before it first reads, and [`admit`]s each transaction that
-//! writes. The fence's row stays locked until the transaction ends, so that no newer holder can be
-//! installed between the check and the commit (S17).
+//! A new holder calls [`install`] before its first read, and [`admit`] in each transaction that
+//! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
+//! installed between the check and the commit.
 //!
 //! ```no_run
 //! # use mysql_async::{TxOpts, prelude::Queryable as _};
@@ -17,8 +17,8 @@
 //! # }
 //! ```
 //!
-//! Both change what `LAST_INSERT_ID()` says in the caller's connection. From plain SQL the same are two
-//! statements; see [the dialect](tenure_dialects::mysql::fence).
+//! Both functions change the connection's `LAST_INSERT_ID()`. For plain SQL, see
+//! [the dialect](tenure_dialects::mysql::fence).
 
 use mysql_async::Transaction;
 use tenure_core::Token;
@@ -30,15 +30,15 @@ use tenure_store::FenceError;
 
 use crate::converse::converse;
 
-/// Raises the fence of `resource` to `token`, so that once `tx` is committed no lower one is admitted.
-/// What `tx` reads after it contains every write that was admitted before (S18), if `tx` has read
-/// nothing yet: under `REPEATABLE READ` it reads what there was at its first read. Whoever may do this
-/// can lock others out.
+/// Raises the fence of `resource` to `token`. Once `tx` commits, lower tokens are rejected.
+///
+/// Later reads in `tx` see all previously admitted writes, provided `tx` has not read anything yet:
+/// `REPEATABLE READ` takes its snapshot at the first read.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: the caller does not hold the lease any more.
-/// [`FenceError::Store`] if the server did not do it; the transaction is then to be rolled back.
+/// [`FenceError::Stale`] if the fence has seen a higher token. [`FenceError::Store`] if the
+/// statement failed. Roll back in either case.
 pub async fn install(
     tx: &mut Transaction<'_>,
     resource: &[u8],
@@ -47,12 +47,11 @@ pub async fn install(
     offer(tx, dialect::install(resource, token)).await
 }
 
-/// Asks for the writes of `tx` under `token`. One holder may do this many times.
+/// Checks that `tx` may write under `token`. A holder may call this any number of times.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: roll back. [`FenceError::Store`] as for
-/// [`install`].
+/// The same as [`install`].
 pub async fn admit(
     tx: &mut Transaction<'_>,
     resource: &[u8],

@@ -25,11 +25,14 @@ use crate::{
     session::{PATIENCE, Session, opened_within},
 };
 
-/// Locks of `GET_LOCK`, with tokens. Cheap to clone.
+/// `GET_LOCK` locks with fencing tokens. Clones are cheap.
 ///
-/// A lock is the server's own of the name [`UserLock`](tenure_dialects::mysql::UserLock), so any client
-/// that locks this name excludes it and is excluded by it. It ends with the connection: no term is
-/// promised. All clones hold their locks in one connection, and lose them together.
+/// Any client that locks the same [`UserLock`](tenure_dialects::mysql::UserLock) name contends for
+/// the lock. A lock has no TTL: all clones hold their locks on one connection, and lose them
+/// together when it closes.
+///
+/// Names are server-wide, but tokens are counted in the URL's database. An acquire is refused if
+/// another database is seen to count the same name.
 #[derive(Clone)]
 pub struct MySqlGetLockStore(Arc<Shared>);
 
@@ -46,17 +49,16 @@ struct Shared {
 }
 
 impl MySqlGetLockStore {
-    /// Connects, and checks what the server is set up for.
+    /// Connects and checks the server's settings.
     ///
-    /// `mysql+getlock://user:password@host:3306/database`, or `mariadb+getlock://...`, with the
-    /// parameters of [`MySqlStore::connect`](crate::MySqlStore::connect). The tables must be there; see
-    /// [`init`](crate::init()). Must be called within a tokio runtime, which then carries the
-    /// connections.
+    /// The URL is `mysql+getlock://user:password@host:3306/database` or `mariadb+getlock://...`.
+    /// The options and requirements are those of
+    /// [`MySqlStore::connect`](crate::MySqlStore::connect).
     ///
     /// # Errors
     ///
-    /// As for [`MySqlStore::connect`](crate::MySqlStore::connect), and [`ConnectError::Unsafe`] if the
-    /// server is one of a cluster, or if a proxy answers for it.
+    /// Those of [`MySqlStore::connect`](crate::MySqlStore::connect), and [`ConnectError::Unsafe`]
+    /// for a cluster member or a proxy.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await

@@ -15,8 +15,7 @@ use crate::{
     address::Address, counters::quoted, failure::unknown_state, link::Link, session::PATIENCE,
 };
 
-/// Leases in a table of a database of MariaDB or MySQL. Cheap to clone; all clones share up to four
-/// connections.
+/// Leases in a MySQL or MariaDB table. Clones are cheap, and share up to four connections.
 #[derive(Clone)]
 pub struct MySqlStore(Arc<Shared>);
 
@@ -27,20 +26,19 @@ struct Shared {
 }
 
 impl MySqlStore {
-    /// Connects, and checks what the server is set up for.
+    /// Connects and checks the server's settings.
     ///
-    /// `mysql://user:password@host:3306/database`, or `mariadb://...`. With the `mysql` client's
-    /// parameters for TLS: `ssl-mode` (`disabled`, `required`, `verify-identity`), `ssl-ca` (else
-    /// Mozilla's certificates are trusted), `ssl-cert` and `ssl-key`; or with `socket`, the path of a
-    /// Unix socket. The tables must be there; see [`init`](crate::init()). Must be called within a tokio
-    /// runtime, which then carries the connections.
+    /// The URL is `mysql://user:password@host:3306/database` or `mariadb://...`. Its options are
+    /// `ssl-mode` (`disabled`, `required` or `verify-identity`), `ssl-ca`, `ssl-cert`, `ssl-key`
+    /// and `socket`. Create the tables first with [`init`](crate::init()). The connections run on
+    /// the caller's tokio runtime.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if
-    /// the server cannot be reached within 5 s, does not let us in, or has no tables of ours;
-    /// [`ConnectError::Unsafe`] if it is a replica or takes no writes, if a table of ours is not of
-    /// InnoDB, or if it is older than MariaDB 10.3 or MySQL 5.7.
+    /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server
+    /// does not answer within 5 s, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
+    /// if it is a replica, is read-only, has a table that is not InnoDB, or is older than MariaDB
+    /// 10.3 or MySQL 5.7.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await

@@ -16,5 +16,5 @@ mod session;
 pub use get_lock::MySqlGetLockStore;
 pub use init::init;
 pub use lease::MySqlStore;
-/// The client library, some of whose types are in this crate's interface.
+/// The client library, whose types appear in this crate's API.
 pub use mysql_async;

@@ -26,11 +26,11 @@ use crate::{
     session::{Session, opened_within, shorter},
 };
 
-/// Application locks of `sp_getapplock`, with tokens. Cheap to clone.
+/// `sp_getapplock` locks with fencing tokens. Clones are cheap.
 ///
-/// A lock is the server's own of the name [`AppLock`](tenure_dialects::sqlserver::AppLock) in the address's
-/// database, so any client that locks this name there excludes it and is excluded by it. It ends with the
-/// session: no term is promised. All clones hold their locks in one session, and lose them together.
+/// Any client that locks the same [`AppLock`](tenure_dialects::sqlserver::AppLock) name in the same
+/// database contends for the lock. A lock has no TTL: all clones hold their locks in one session,
+/// and lose them together when it ends.
 #[derive(Clone)]
 pub struct SqlServerAppLockStore(Arc<Shared>);
 
@@ -47,16 +47,14 @@ struct Shared {
 }
 
 impl SqlServerAppLockStore {
-    /// Connects, and checks what the database is set up for.
+    /// Connects and checks the database's settings.
     ///
-    /// `sqlserver+applock://user:password@host:1433/database`, with the parameters of
-    /// [`SqlServerStore::connect`](crate::SqlServerStore::connect). The tables must be there; see
-    /// [`init`](crate::init()). Must be called within a tokio runtime, which then carries the
-    /// connections.
+    /// The URL is `sqlserver+applock://user:password@host:1433/database`. The options and
+    /// requirements are those of [`SqlServerStore::connect`](crate::SqlServerStore::connect).
     ///
     /// # Errors
     ///
-    /// As for [`SqlServerStore::connect`](crate::SqlServerStore::connect).
+    /// Those of [`SqlServerStore::connect`](crate::SqlServerStore::connect).
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await

@@ -1,8 +1,8 @@
-//! The check for data that live in SQL Server, within the caller's own transaction.
+//! Fences writes to SQL Server inside the caller's transaction.
 //!
-//! A new holder [`install`]s its token before it first reads, and [`admit`]s each transaction that
-//! writes. The fence's row stays locked until the transaction ends, so that no newer holder can be
-//! installed between the check and the commit (S17).
+//! A new holder calls [`install`] before its first read, and [`admit`] in each transaction that
+//! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
+//! installed between the check and the commit.
 //!
 //! ```no_run
 //! # use tenure_sqlserver::mssql_tds::{
@@ -19,8 +19,8 @@
 //! # }
 //! ```
 //!
-//! From plain SQL: `EXEC dbo.tenure_admit N'orders', 34`, which throws error 50017 for a stale token. Both name
-//! the same fence.
+//! In plain SQL, `EXEC dbo.tenure_admit N'orders', 34` checks the same fence. It throws error 50017
+//! for a stale token.
 
 use mssql_tds::connection::tds_client::TdsClient;
 use tenure_core::Token;
@@ -32,15 +32,13 @@ use tenure_store::FenceError;
 
 use crate::{converse::converse, transaction::expect_transaction};
 
-/// Raises the fence of `resource` to `token`, so that once the transaction of `client` is committed no
-/// lower one is admitted. What it reads after it contains every write that was admitted before (S18).
-/// Whoever may do this can lock others out.
+/// Raises the fence of `resource` to `token`. Once the transaction commits, lower tokens are
+/// rejected. Later reads see all previously admitted writes.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: the caller does not hold the lease any more.
-/// [`FenceError::Store`] if `client` has no transaction, or the server did not do it; the transaction is
-/// then to be rolled back, if the server has not done that already.
+/// [`FenceError::Stale`] if the fence has seen a higher token. [`FenceError::Store`] if `client`
+/// has no transaction or the statement failed. Roll back, unless the server has done so.
 pub async fn install(
     client: &mut TdsClient,
     resource: &[u8],
@@ -49,11 +47,11 @@ pub async fn install(
     offer(client, dialect::install(resource, token)).await
 }
 
-/// Asks for the writes of the transaction of `client` under `token`. One holder may do this many times.
+/// Checks that the transaction may write under `token`. A holder may call this any number of times.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: roll back. [`FenceError::Store`] as for [`install`].
+/// The same as [`install`].
 pub async fn admit(
     client: &mut TdsClient,
     resource: &[u8],

@@ -8,13 +8,13 @@ use crate::{
     session::{batch, open},
 };
 
-/// Creates the tables and procedures that the stores and the fence need, in the schema `dbo` of the
-/// database that the address names. May be called again, and by many at once; what is there stays as it is.
+/// Creates Tenure's tables in the schema `dbo`, and creates or replaces its procedures. Existing
+/// tables are left unchanged, so it is safe to call repeatedly and concurrently.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the
-/// server cannot be reached within 5 s, or refuses, for example since the user may not create tables.
+/// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server does
+/// not answer within 5 s or refuses, for example because the user may not create tables.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
     let created = async {

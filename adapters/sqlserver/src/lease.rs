@@ -16,8 +16,7 @@ use crate::{
     address::Address, failure::unknown_state, link::Link, self_check::self_check, session::PATIENCE,
 };
 
-/// Leases in a table of a database of SQL Server. Cheap to clone; all clones share up to four
-/// connections.
+/// Leases in a SQL Server table. Clones are cheap, and share up to four connections.
 #[derive(Clone)]
 pub struct SqlServerStore(Arc<Shared>);
 
@@ -28,21 +27,18 @@ struct Shared {
 }
 
 impl SqlServerStore {
-    /// Connects, and checks what the database is set up for.
+    /// Connects and checks the database's settings.
     ///
-    /// `sqlserver://user:password@host:1433/database`, or `mssql://...`, with Microsoft's parameters for
-    /// TLS: `encrypt` (`true`, which is the default; `strict`, which is TDS 8.0; or `false`, which
-    /// encrypts the login only), `trustServerCertificate=true`, `hostNameInCertificate` and
-    /// `serverCertificate`, a file with the one certificate to accept. The tables must be there; see
-    /// [`init`](crate::init()). Must be called within a tokio runtime, which then carries the
-    /// connections.
+    /// The URL is `sqlserver://user:password@host:1433/database` or `mssql://...`. Its options are
+    /// `encrypt` (`true` by default, `strict` or `false`), `trustServerCertificate`,
+    /// `hostNameInCertificate` and `serverCertificate`. Create the tables first with
+    /// [`init`](crate::init()). The connections run on the caller's tokio runtime.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if
-    /// the server cannot be reached within 5 s, does not let us in, or has no tables of ours;
-    /// [`ConnectError::Unsafe`] if the database takes no writes or is `tempdb`, or if the server is older
-    /// than 2016.
+    /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server
+    /// does not answer within 5 s, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
+    /// if the database is read-only or `tempdb`, or the server is older than 2016.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await

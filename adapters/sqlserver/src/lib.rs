@@ -15,6 +15,6 @@ mod transaction;
 pub use applock::SqlServerAppLockStore;
 pub use init::init;
 pub use lease::SqlServerStore;
-/// The client library, some of whose types are in this crate's interface.
+/// The client library, whose types appear in this crate's API.
 pub use mssql_tds;
 pub use transaction::{SqlServerRowLock, SqlServerXactLock};

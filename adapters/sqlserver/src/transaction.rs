@@ -21,18 +21,17 @@ const AT: &str = "the transaction";
 /// "Lock request time out period exceeded."
 const LOCKED: ErrorCode = ErrorCode::number(1222);
 
-/// An application lock that the caller's own transaction holds until it ends: `sp_getapplock` with the
-/// owner `Transaction`. For work that is done within one transaction nothing else is needed, not even a
-/// token.
+/// An application lock that is held until the caller's transaction ends. Work that stays inside
+/// that transaction needs no token.
 #[derive(Clone, Debug)]
 pub struct SqlServerXactLock(Held);
 
 impl SqlServerXactLock {
-    /// Takes `lock` for the transaction of `client`, if nobody else has it: no session and no transaction.
+    /// Takes `lock` for the transaction of `client`. Returns `None` if it is held elsewhere.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]: there is no transaction, or it is to be rolled back.
+    /// [`StoreError`] if there is no transaction or the statement failed. Roll back.
     pub async fn try_acquire(
         client: &mut TdsClient,
         lock: &LockName,
@@ -43,14 +42,14 @@ impl SqlServerXactLock {
         Ok(transaction.map(|transaction| Self(Held { transaction, lock: lock.clone() })))
     }
 
-    /// A token for what leaves the transaction: a call to another service, a write to another
-    /// database. It is committed in a connection of `store`, which must be of the same database, and then
-    /// `client` is asked for its transaction: since that still stands, the lock was held throughout, and
-    /// every later holder's token is above this one.
+    /// Returns a fencing token for effects outside the transaction, such as a call to a service.
+    ///
+    /// `store` commits the token on a connection of its own. The transaction is then confirmed to
+    /// be still open, so every later holder gets a higher token.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; the lock may be lost, and no token was given out.
+    /// [`StoreError`] if `store` is connected to another database, or the lock may have been lost.
     pub async fn token(
         &self,
         client: &mut TdsClient,
@@ -60,24 +59,23 @@ impl SqlServerXactLock {
     }
 }
 
-/// A row of the caller's own table that the caller's own transaction has locked.
+/// A lock on a row of the caller's table, held until the caller's transaction ends.
 #[derive(Clone, Debug)]
 pub struct SqlServerRowLock(Held);
 
 impl SqlServerRowLock {
-    /// Locks the row that `select` finds, and returns it. `None`: there is no such row, or somebody else has it.
+    /// Locks and returns the row that `select` finds. Returns `None` if it is missing or locked.
     ///
-    /// Where it may find several, it is to be a `SELECT TOP (1)`: the server locks all that it finds.
-    ///
-    /// `select` has the hints `UPDLOCK`, which takes the lock, and `NOWAIT` or `READPAST`, which does not
-    /// wait for another's; for example `SELECT total FROM orders WITH (UPDLOCK, HOLDLOCK, ROWLOCK, NOWAIT)
-    /// WHERE id = @id`. Tokens are those of `lock`, which must be a name for this very row.
+    /// `select` needs the hint `UPDLOCK`, and `NOWAIT` or `READPAST`: for example `SELECT total
+    /// FROM orders WITH (UPDLOCK, HOLDLOCK, ROWLOCK, NOWAIT) WHERE id = @id`. The server locks
+    /// every row found, so use `TOP (1)` if several can match. `lock` names the row's token
+    /// counter, and must identify this row.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]: there is no transaction, `select` does not lock, or the server refused it. The
-    /// transaction is then to be rolled back; with `SET XACT_ABORT ON` the server has done it, also where
-    /// `NOWAIT` found the row locked.
+    /// [`StoreError`] if there is no transaction, a hint is missing, or the statement failed. Roll
+    /// back. With `SET XACT_ABORT ON` the server has already done so, also when `NOWAIT` finds the
+    /// row locked.
     pub async fn try_acquire(
         client: &mut TdsClient,
         lock: &LockName,
@@ -109,11 +107,11 @@ impl SqlServerRowLock {
         Ok(Some((Self(Held { transaction, lock: lock.clone() }), row)))
     }
 
-    /// As [`SqlServerXactLock::token`].
+    /// Returns a fencing token, like [`SqlServerXactLock::token`].
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Those of [`SqlServerXactLock::token`].
     pub async fn token(
         &self,
         client: &mut TdsClient,

@@ -1,14 +1,11 @@
-//! The check for data that live in the server: no older holder's write after a newer holder was
-//! installed.
+//! Rejects a stale holder's writes to MySQL or MariaDB.
 //!
-//! A fence is a row that keeps the highest token seen by a resource. The statement here goes into the
-//! caller's own transaction, before its writes: the row stays locked until that transaction ends, so no
-//! newer holder can be installed in between (S17). A new holder [`install`]s its token before it first
-//! reads, and what it then reads contains every write that was admitted before (S18). Under `REPEATABLE
-//! READ`, which is the default, that holds only if nothing was read in the transaction before: its
-//! snapshot is of its first read.
+//! A fence is a row with the highest token that a resource has seen. Send the statement in the
+//! write's transaction, first: the row stays locked until the transaction ends. A new holder calls
+//! [`install`] before its first read, and then sees all admitted writes. Under `REPEATABLE READ`,
+//! the transaction must not have read anything earlier.
 //!
-//! From plain SQL the same is, in a transaction,
+//! In plain SQL:
 //!
 //! ```sql
 //! INSERT INTO tenure_v1_fence (key_hash, name, token)
@@ -25,7 +22,7 @@ use super::{error_codes::read, last_token};
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble};
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Whoever may do this can lock everybody else out.
+/// Any user who may do this can lock out all others.
 #[must_use]
 pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
@@ -38,16 +35,16 @@ pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     (Offer(token), step)
 }
 
-/// Starts to ask for a write under `token`.
+/// Starts to check a write under `token`.
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     install(resource, token)
 }
 
-/// What a fence says. After [`StaleToken`] the caller's transaction is to be rolled back.
+/// The result of a fence check. After [`StaleToken`], roll the transaction back.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer(Token);
 

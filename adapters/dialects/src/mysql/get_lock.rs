@@ -1,8 +1,8 @@
-//! Locks of `GET_LOCK`, which belong to a connection.
+//! `GET_LOCK` locks, which belong to a connection.
 //!
-//! Everything that is said about one attempt goes to one connection. The server grants a name again to
-//! the connection that has it already, so a connection must not be asked for a lock that it holds, or
-//! that it may hold.
+//! Send all requests of one attempt on one connection. The server grants a name again to the
+//! connection that holds it, so never [`acquire`] a lock that the connection may hold. [`try_lock`]
+//! checks this on the server.
 
 use core::time::Duration;
 
@@ -30,10 +30,8 @@ SELECT IS_USED_LOCK(?) = CONNECTION_ID() AND CAST(@@global.read_only AS CHAR) IN
     CONNECTION_ID()";
 const UNLOCK: &str = "SELECT RELEASE_LOCK(?)";
 
-/// Starts to take `lock`, and then to commit a token for it on the same connection.
-///
-/// The server answers at once. A conversation that is dropped half-way frees nothing: [`release`] the
-/// lock, or close the connection.
+/// Starts to take `lock` without waiting, and then to commit its token on the same connection.
+/// Dropping the conversation releases nothing: call [`release`] or close the connection.
 #[must_use]
 pub fn acquire(lock: &[u8]) -> (Acquire<'_>, Step<'_, Locked>) {
     let user_lock = UserLock::of(lock);
@@ -109,9 +107,9 @@ impl<'a> Conversation<'a> for TryLock<'a> {
     }
 }
 
-/// Starts to ask whether the connection of a grant still has its lock. `connection` is the grant's
-/// [`Locked::Granted`] one; another in its place is a proxy's doing, and the lock is `Gone`. So it is if the
-/// server takes no writes any more; then the connection may still have it there, and is to be closed.
+/// Starts to check that `connection`, from [`Locked::Granted`], still holds the lock. The reply is
+/// `Gone` on any other connection, and on a read-only server. Close the connection then, since it
+/// may still hold the lock.
 #[must_use]
 pub fn probe(
     user_lock: UserLock,
@@ -122,13 +120,13 @@ pub fn probe(
     (Probe { connection, term }, step)
 }
 
-/// Starts to free a lock, on the connection of its grant. What the connection did not have is `Gone`.
+/// Starts to release a lock on its holder's connection. The reply is `Gone` if it was not held.
 #[must_use]
 pub fn release(user_lock: UserLock) -> (Release, Step<'static, Reply>) {
     (Release, Step::Send(unlock(user_lock)))
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts to inspect `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
@@ -141,7 +139,7 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     (Look, step)
 }
 
-/// What came of an acquire.
+/// The result of an acquire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Locked {
@@ -150,20 +148,19 @@ pub enum Locked {
     Granted {
         /// The grant's token.
         token: Token,
-        /// The server's number for the connection (`CONNECTION_ID()`).
+        /// The server's ID of the connection (`CONNECTION_ID()`).
         connection: i64,
     },
-    /// Somebody else has it.
+    /// Another client holds the lock.
     #[non_exhaustive]
     Busy {
-        /// The last token given out, where there is one. The holder's, unless that is no client of
-        /// Tenure.
+        /// The last token issued, if any. It is the holder's if the holder uses Tenure.
         holder: Option<Token>,
     },
 }
 
 impl Locked {
-    /// What the machine is told.
+    /// Converts the result to the reply for the state machine.
     #[must_use]
     pub const fn reply(self, nonce: Nonce) -> Reply {
         match self {
@@ -175,7 +172,7 @@ impl Locked {
     }
 }
 
-/// An acquire under way.
+/// An acquire in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Acquire<'a> {
     lock: &'a [u8],
@@ -265,7 +262,7 @@ impl Asked {
     }
 }
 
-/// A probe under way.
+/// A probe in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Probe {
     connection: i64,
@@ -292,7 +289,7 @@ impl<'a> Conversation<'a> for Probe {
     }
 }
 
-/// A release under way.
+/// A release in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Release;
@@ -313,23 +310,23 @@ impl<'a> Conversation<'a> for Release {
     }
 }
 
-/// A look at a lock under way.
+/// An inspection in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Look;
 
-/// What a look at a lock showed.
+/// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
-        /// The holder's token; `None` if the holder is no client of Tenure.
+        /// The holder's token, or `None` if the holder does not use Tenure.
         token: Option<Token>,
-        /// The server's number for the holder's connection.
+        /// The server's ID of the holder's connection.
         connection: i64,
     },
 }

@@ -1,7 +1,6 @@
-//! The value that the holder of a lock shows to everybody: what an election has beside its lock.
+//! The value that a leader publishes.
 //!
-//! It is a row of `tenure_v1_leader`, and belongs to the token that it was shown under. So it is worth
-//! nothing once another has the lock, or nobody.
+//! It is a row of `tenure_v1_leader`, and is visible only while the lock is held with its token.
 
 use core::time::Duration;
 
@@ -11,13 +10,13 @@ use super::UserLock;
 pub use crate::sql::leader::{Look, Proclaim};
 use crate::sql::{Key, Statement, Step};
 
-/// Which lock it is that decides who leads.
+/// The kind of lock that decides the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
-    /// One of the [lease table](super::lease).
+    /// A [lease](super::lease).
     Lease,
-    /// One of [`GET_LOCK`](super::get_lock).
+    /// A [`GET_LOCK`](super::get_lock) lock.
     GetLock,
 }
 
@@ -60,7 +59,7 @@ WHERE leader.key_hash = ? AND leader.kind = '",
     };
 }
 
-/// Starts to show `value` as `leader`'s.
+/// Starts to publish `value` for `leader`.
 #[must_use]
 pub fn proclaim<'a>(
     kind: Kind,
@@ -89,7 +88,7 @@ pub fn proclaim<'a>(
     (Proclaim { error: super::error }, step)
 }
 
-/// Starts to look who has `lock` and shows a value. `keep` is given what is found.
+/// Starts to read the leader and its value, and passes them to `keep`.
 #[must_use]
 pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
 where

@@ -18,10 +18,8 @@ const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = include_str!("inspect.sql");
 
-/// Starts to ask the lease table for what a machine requests of `lock`.
-///
-/// A lease that is free is taken by one statement. One that is not is looked at by a second, for who
-/// has it and for how long.
+/// Starts `request` for `lock`. An acquire that finds the lock busy sends a second statement, which
+/// reads the holder's token and remaining time.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     let (key, step) = match Key::checked(lock) {
@@ -31,7 +29,7 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     (Lease { key, request, busy: false }, step)
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts to inspect `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
@@ -41,7 +39,7 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     (Look(read), step)
 }
 
-/// A request to the lease table under way.
+/// A request to the lease table in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Lease {
     key: Key,

@@ -2,16 +2,16 @@ use core::fmt;
 
 use crate::sql::{Param, ShortText};
 
-/// The name that a lock has for `GET_LOCK`.
+/// A lock's name for `GET_LOCK`.
 ///
-/// The server takes at most 64 characters and may ignore case. So only a plain name is its own: 1 to 64
-/// printable characters of ASCII, without spaces and capital letters, not beginning with `tenure:`. Any
-/// other goes by `tenure:` and the first 56 hexadecimal digits of its SHA-256.
+/// The server allows 64 characters and may ignore case. A name is used unchanged if it has 1 to 64
+/// printable ASCII characters, no spaces or capitals, and does not start with `tenure:`. Any other
+/// becomes `tenure:` and the first 56 hexadecimal digits of its SHA-256.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct UserLock(ShortText);
 
 impl UserLock {
-    /// The name for `GET_LOCK` of the lock named `name`.
+    /// Returns the `GET_LOCK` name for `name`.
     #[must_use]
     pub fn of(name: &[u8]) -> Self {
         if !is_plain(name) {
@@ -22,7 +22,7 @@ impl UserLock {
         Self(text)
     }
 
-    /// As text.
+    /// Returns the name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.0.as_str()

@@ -1,56 +1,25 @@
-//! The dialect of MariaDB 10.3 and later and of MySQL 5.7 and later, which say the same here.
+//! The SQL for MariaDB 10.3 or later and MySQL 5.7 or later.
 //!
-//! # What is kept
+//! [`SCHEMA`] creates four tables, keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)):
+//! `tenure_v1_lease` for [`lease`], `tenure_v1_counter` for the tokens of [`get_lock`],
+//! `tenure_v1_fence` for [`fence`], and `tenure_v1_leader` for [`leader`]. [`settings`] judges
+//! whether a server is safe.
 //!
-//! [`SCHEMA`] creates four tables, all keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)) with
-//! the name beside it for people:
+//! # Design
 //!
-//! | table | one row for each |
-//! | --- | --- |
-//! | `tenure_v1_lease` | lock of the lease table: its last token, and who holds it until when |
-//! | `tenure_v1_counter` | lock of `GET_LOCK`: its last token |
-//! | `tenure_v1_fence` | fenced resource: the highest token seen |
-//! | `tenure_v1_leader` | election: what its leader shows |
+//! The servers share no `RETURNING` clause, so each write passes its token through
+//! `LAST_INSERT_ID(expression)`; 0 means that no row was changed. The affected-row count is not
+//! used, because it depends on a connection flag. A column is assigned only from itself and from
+//! later columns, so the order of assignment does not matter.
 //!
-//! The `1` is the version of the layout; two versions can stand side by side.
+//! A demoted (`read_only`) server keeps its connections and lets some users write. Each write
+//! therefore sets the token to null there, which fails with error 1048. A replica that replays the
+//! statement is exempt, because its `server_id` differs from the one that [`SESSION`] saved.
 //!
-//! # How one statement says enough
+//! Expiry uses `UTC_TIMESTAMP(6)`, the time at which the statement began. That is after the client
+//! sent it and before any wait for a row, so a lease never expires earlier than its holder expects.
 //!
-//! The two servers have no `RETURNING` in common. Every change here passes a token through
-//! `LAST_INSERT_ID(expression)`, which the server sends back with its "OK" as the last insert id: 0 says
-//! that no row was ours to change. How many rows were changed is not looked at, since that number
-//! depends on a flag of the connection, and is 0 for a row that was found and already had its value.
-//!
-//! A column is only assigned from itself and from columns that are assigned after it. So it does not
-//! matter whether the server assigns from left to right or all at once.
-//!
-//! A server that is demoted (`read_only`) keeps its connections, and some users may write there as before,
-//! while its successor grants the same leases to others. So every change sets the token to null there, which
-//! is an error (1048). A replica that reads a log of statements executes them too, and is to take them: it is
-//! known by its `server_id`, which is another one than [`SESSION`] noted.
-//!
-//! Time is the server's, in UTC: `UTC_TIMESTAMP(6)`, which is when the statement began. That is after it
-//! was sent, since each statement is its own transaction, and before any row was waited for; so a term
-//! counts from no earlier than the client counts (D1), and a lease is not found expired before it is.
-//!
-//! # Two kinds of lock
-//!
-//! [`lease`] keeps a term: one upsert, idempotent by nonce. [`get_lock`] keeps a connection: the
-//! server's own lock by the name [`UserLock`], and a token that is committed on the same connection once
-//! the lock is granted. Any client that locks the same name excludes Tenure and is excluded by it. A
-//! plain name is its own; in SQL another one's is
-//!
-//! ```sql
-//! CONCAT('tenure:', LEFT(SHA2('Nightly', 256), 56))
-//! ```
-//!
-//! | name | `GET_LOCK` |
-//! | --- | --- |
-//! | `nightly` | `nightly` |
-//! | `Nightly` | `tenure:ab6b5a4d586bafebcff63e5e391bba6c0032cd73c2f7ac2fe0b292f6` |
-//! | `größe` (UTF-8) | `tenure:d353a2671b67afff0941ae456e5c76e9394bd6579774ae7542a6185f` |
-//!
-//! # A conversation
+//! # Example
 //!
 //! ```
 //! use core::time::Duration;
@@ -88,7 +57,7 @@ use tenure_core::Token;
 
 use crate::sql::{ErrorCode, ErrorReply};
 
-/// What an error means that the server answered with, also to the attempt to log in.
+/// Classifies an error from the server, including one from the login.
 #[must_use]
 pub fn error(code: ErrorCode) -> ErrorReply {
     error_codes::read(code)

@@ -1,8 +1,7 @@
-//! Locks of `sp_getapplock`, which belong to a session or to a transaction.
+//! `sp_getapplock` locks, which belong to a session or a transaction.
 //!
-//! The row of a lock's token names the attempt that got it. So the server itself can say whether a
-//! session has the lock for this attempt, and everything here may be asked again: an acquire that was
-//! answered to nobody is found or undone by its nonce. All that is said about one attempt goes to one
+//! The counter's row records the nonce of the attempt that holds the lock, so every request can be
+//! repeated, and an unanswered acquire can be undone. Send all requests of one attempt in one
 //! session.
 
 use tenure_core::{Promise, Reply, RequestKind, Token};
@@ -25,10 +24,8 @@ const INSPECT: &str = include_str!("applock_inspect.sql");
 const IN_TRANSACTION: &str = include_str!("applock_transaction.sql");
 const COUNT: &str = include_str!("count.sql");
 
-/// Starts to ask a session for what a machine requests of `lock`.
-///
-/// The server answers at once. If it grants the lock and cannot count its token, it takes the lock back
-/// in the same batch (S16).
+/// Starts `request` for `lock`, without waiting. If the token cannot be committed, the same batch
+/// releases the lock.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind) -> (Session, Step<'_, Reply>) {
     let step = match statement(lock, request) {
@@ -91,7 +88,7 @@ impl<'a> Conversation<'a> for Place {
     }
 }
 
-/// Starts to look at `lock` without taking part, in a session that does not have it.
+/// Starts to inspect `lock` without acquiring it, in a session that does not have it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'_, Sight>) {
     let step = match Key::checked(lock) {
@@ -101,7 +98,7 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'_, Sight>) {
     (Look, step)
 }
 
-/// Starts to take `lock` for the transaction that this is sent in, and with which it ends.
+/// Starts to take `lock` until the end of the current transaction.
 #[must_use]
 pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'_, Option<i64>>) {
     let step = match Key::checked(lock) {
@@ -117,12 +114,11 @@ pub fn transaction() -> (OneNumber, Step<'static, i64>) {
     (OneNumber, Step::Send(Statement::new(TRANSACTION, [])))
 }
 
-/// Says which transaction it is in. Outside of one that is a new number each time.
+/// Selects the current transaction's ID. Outside a transaction it differs each time.
 pub const TRANSACTION: &str = "SELECT CURRENT_TRANSACTION_ID();";
 
-/// Starts to commit the next token of `lock`, for a transaction that holds it. Send it in another session,
-/// outside of a transaction, and ask for the [`transaction`] of the first one after it: if that still
-/// stands, it has held the lock throughout.
+/// Starts to commit the next token of a lock that a transaction holds. Send it in another session,
+/// outside a transaction. Then confirm with [`transaction`] that the holder's is still open.
 #[must_use]
 pub fn count(lock: &[u8]) -> (OneNumber, Step<'_, i64>) {
     let step = match Key::checked(lock) {
@@ -132,7 +128,7 @@ pub fn count(lock: &[u8]) -> (OneNumber, Step<'_, i64>) {
     (OneNumber, step)
 }
 
-/// A request to a session under way.
+/// A request to a session in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Session(RequestKind);
 
@@ -148,22 +144,21 @@ impl<'a> Conversation<'a> for Session {
     }
 }
 
-/// A look at a lock under way.
+/// An inspection in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Look;
 
-/// What a look at a lock showed.
+/// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
-        /// The last token given out, where there is one. The holder's, unless that is no client of
-        /// Tenure.
+        /// The last token issued, if any. It is the holder's if the holder uses Tenure.
         token: Option<Token>,
     },
 }
@@ -184,7 +179,7 @@ impl<'a> Conversation<'a> for Look {
     }
 }
 
-/// A lock of a transaction, asked for. Comes to the number of the transaction that has it.
+/// An acquire for a transaction. The reply is the transaction's ID, or `None` if the lock is busy.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct InTransaction;
@@ -206,7 +201,7 @@ impl<'a> Conversation<'a> for InTransaction {
     }
 }
 
-/// A number, asked for.
+/// A query whose reply is one integer.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct OneNumber;

@@ -3,30 +3,30 @@ use tenure_core::Failure;
 use super::error_codes::read;
 use crate::sql::{Answer, Cell, Conversation, Statement, Step, Trouble};
 
-/// What a database is set up for, as far as any user may ask.
+/// The database settings that any user can read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "tests of drivers build it")]
 #[expect(clippy::struct_excessive_bools, reason = "they are what the server said")]
 pub struct Facts {
-    /// The server's major version: 13 is 2016. It says nothing of a cloud's.
+    /// The server's major version; 13 is 2016. It is meaningless for a cloud service.
     pub version: i64,
-    /// It is a service of Azure or Fabric.
+    /// Whether the server is an Azure or Fabric service.
     pub cloud: bool,
-    /// It takes writes.
+    /// Whether the database accepts writes.
     pub writable: bool,
     /// No commit waits for the disk (`DELAYED_DURABILITY = FORCED`).
     pub delayed: bool,
-    /// It is in an availability group.
+    /// Whether the database is in an availability group.
     pub replicated: bool,
-    /// It is `tempdb`, which is empty after a restart.
+    /// Whether the database is `tempdb`, which a restart empties.
     pub temporary: bool,
-    /// The lease table is there, and this user has a right to it.
+    /// Whether the lease table exists and this user has a permission on it.
     pub leases: bool,
-    /// The same of the table with the tokens of application locks.
+    /// Whether the counter table exists and this user has a permission on it.
     pub counters: bool,
 }
 
-/// Starts to ask what the database is set up for.
+/// Starts to read the database's settings.
 #[must_use]
 pub fn facts() -> (Asked, Step<'static, Facts>) {
     (Asked, Step::Send(Statement::new(FACTS, [])))
@@ -68,7 +68,7 @@ impl<'a> Conversation<'a> for Mirroring {
     }
 }
 
-/// A question for [`Facts`] under way.
+/// A query for [`Facts`] in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Asked;

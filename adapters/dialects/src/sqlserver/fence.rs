@@ -1,14 +1,11 @@
-//! The check for data that live in SQL Server: no older holder's write after a newer holder was
-//! installed.
+//! Rejects a stale holder's writes to SQL Server.
 //!
-//! A fence is a row that keeps the highest token seen by a resource. The batch here goes into the
-//! caller's own transaction, before its writes: the row stays locked until that transaction ends, so no
-//! newer holder can be installed in between (S17). A new holder [`install`]s its token before it first
-//! reads, and what it then reads contains every write that was admitted before (S18). An error rolls the
-//! transaction back.
+//! A fence is a row with the highest token that a resource has seen. Send the batch in the write's
+//! transaction, first: the row stays locked until the transaction ends, and an error rolls it back.
+//! A new holder calls [`install`] before its first read, and then sees all admitted writes.
 //!
-//! From plain SQL the same is `EXEC dbo.tenure_admit N'orders', 34` in a transaction, which throws
-//! [`STALE`](super::STALE), and `EXEC dbo.tenure_install N'orders', 34`.
+//! In plain SQL, use `dbo.tenure_install` and `dbo.tenure_admit`, which throw
+//! [`STALE`](super::STALE).
 
 use tenure_core::{Fence, StaleToken, Token};
 
@@ -16,7 +13,7 @@ use super::error_codes::read;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Whoever may do this can lock everybody else out.
+/// Any user who may do this can lock out all others.
 #[must_use]
 pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
@@ -29,19 +26,19 @@ pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     (Offer(token), step)
 }
 
-/// Starts to ask for a write under `token`.
+/// Starts to check a write under `token`.
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     install(resource, token)
 }
 
-/// The one statement of a fence. It comes to the highest token seen.
+/// Raises a fence, and selects the highest token seen.
 pub const RAISE: &str = include_str!("fence_raise.sql");
 
-/// What a fence says. After [`StaleToken`] the caller's transaction is to be rolled back.
+/// The result of a fence check. After [`StaleToken`], roll the transaction back.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer(Token);
 

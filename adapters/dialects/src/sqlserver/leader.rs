@@ -1,8 +1,8 @@
-//! The value that the holder of a lease shows to everybody: what an election has beside its lock.
+//! The value that a leader publishes.
 //!
-//! It is a row of `dbo.tenure_v1_leader`, and belongs to the token that it was shown under. So it is worth
-//! nothing once another has the lease, or nobody. Application locks have no such value: who of many
-//! sessions has one is only told to those with the right `VIEW SERVER STATE`.
+//! It is a row of `dbo.tenure_v1_leader`, and is visible only while the lease is held with its
+//! token. Application locks have no elections, because seeing their holder needs `VIEW SERVER
+//! STATE`.
 
 use core::time::Duration;
 
@@ -17,7 +17,7 @@ pub const STATEMENTS: [&str; 2] = [PROCLAIM, LOOK];
 const PROCLAIM: &str = include_str!("proclaim.sql");
 const LOOK: &str = include_str!("look.sql");
 
-/// Starts to show `value` as `leader`'s.
+/// Starts to publish `value` for `leader`.
 #[must_use]
 pub fn proclaim<'a>(lock: &'a [u8], leader: Leader, value: &'a [u8]) -> (Proclaim, Step<'a, bool>) {
     let step = match Key::checked(lock) {
@@ -33,7 +33,7 @@ pub fn proclaim<'a>(lock: &'a [u8], leader: Leader, value: &'a [u8]) -> (Proclai
     (Proclaim { error: super::error }, step)
 }
 
-/// Starts to look who has `lock` and shows a value. `keep` is given what is found.
+/// Starts to read the leader and its value, and passes them to `keep`.
 #[must_use]
 pub fn look<K, R>(lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
 where

@@ -14,7 +14,7 @@ const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = include_str!("inspect.sql");
 
-/// Starts to ask the lease table for what a machine requests of `lock`.
+/// Starts `request` for `lock`.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     let step = match statement(lock, request) {
@@ -24,7 +24,7 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     (Lease(request), step)
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts to inspect `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {

@@ -5,10 +5,10 @@ use crate::sql::{Param, ShortText};
 /// The most UTF-16 units that `sp_getapplock` looks at. It cuts off the rest.
 const MOST: usize = 255;
 
-/// The name that a lock has for `sp_getapplock`.
+/// A lock's name for `sp_getapplock`.
 ///
-/// A name is its own if it is of 1 to 255 UTF-16 units, without control characters and without white
-/// space at its ends, and does not begin with `tenure:`. Any other goes by `tenure:` and the first 56
+/// A name is used unchanged if it has 1 to 255 UTF-16 units, no control characters, no white space
+/// at its ends, and does not start with `tenure:`. Any other becomes `tenure:` and the first 56
 /// hexadecimal digits of its SHA-256.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct AppLock<'a>(Name<'a>);
@@ -20,7 +20,7 @@ enum Name<'a> {
 }
 
 impl<'a> AppLock<'a> {
-    /// The name for `sp_getapplock` of the lock named `name`.
+    /// Returns the `sp_getapplock` name for `name`.
     #[must_use]
     pub fn of(name: &'a [u8]) -> Self {
         Self(match str::from_utf8(name) {
@@ -29,7 +29,7 @@ impl<'a> AppLock<'a> {
         })
     }
 
-    /// As text.
+    /// Returns the name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         match &self.0 {

@@ -1,45 +1,20 @@
-//! The dialect of SQL Server 2016 SP1 and later, and of Azure SQL.
+//! The T-SQL for SQL Server 2016 SP1 or later and Azure SQL. No real server has executed it yet.
 //!
-//! No statement here was executed by such a server yet: they are written by its manual, and `cargo xtask
-//! check` has a parser of the language read them.
+//! [`SCHEMA`] creates four tables in `dbo`, keyed by the SHA-256 of a name
+//! ([`Key`](crate::sql::Key)): `tenure_v1_lease` for [`lease`], `tenure_v1_counter` for the tokens
+//! of [`applock`], `tenure_v1_fence` for [`fence`], and `tenure_v1_leader` for [`leader`].
 //!
-//! # What is kept
+//! # Design
 //!
-//! [`SCHEMA`] creates four tables, all keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)) with
-//! the name beside it for people:
+//! Each request is one batch for `sp_executesql`, with parameters `@p1`, `@p2` and so on. No batch
+//! opens a transaction, and the write that grants something is the last step that can fail. With
+//! the settings of [`SESSION`] an error ends the batch, so it means that nothing was granted.
 //!
-//! | table | one row for each |
-//! | --- | --- |
-//! | `dbo.tenure_v1_lease` | lock of the lease table: its last token, and who holds it until when |
-//! | `dbo.tenure_v1_counter` | application lock: its last token, and the attempt that got it |
-//! | `dbo.tenure_v1_leader` | election: what its leader shows |
-//! | `dbo.tenure_v1_fence` | fenced resource: the highest token seen |
+//! Expiry uses `SYSUTCDATETIME()`, read when the batch begins. That is after the client sent it and
+//! before any wait for a row, so a lease never expires earlier than its holder expects. On Windows
+//! the clock advances in steps of [`TICK`].
 //!
-//! The `1` is the version of the layout; two versions can stand side by side.
-//!
-//! # How one request is one statement
-//!
-//! Each text is a batch, which answers with one row of integers, and takes its values as `@p1`, `@p2` and
-//! so on (`sp_executesql`). No batch opens a transaction: each of its changes is one by itself, and the
-//! one that grants something is the last thing in it that can fail. So an error means that nothing was
-//! granted, if the session is as [`SESSION`] makes it: an error then ends the batch.
-//!
-//! Time is the server's, in UTC: `SYSUTCDATETIME()`, read once when the batch begins. That is after it was
-//! sent and before any row was waited for; so a term counts from no earlier than the client counts (D1),
-//! and a lease is not found expired before it is. On Windows that clock may stand still for [`TICK`].
-//!
-//! # Two kinds of lock
-//!
-//! [`lease`] keeps a term. [`applock`] keeps a session, or the caller's transaction: the server's own lock
-//! of `sp_getapplock`, by the name [`AppLock`]. Any client that locks the same name in the same database,
-//! for the principal `public`, excludes Tenure and is excluded by it. Most names are their own; in SQL
-//! another one's is
-//!
-//! ```sql
-//! N'tenure:' + LOWER(LEFT(CONVERT(char(64), HASHBYTES('SHA2_256', 'tenure:a'), 2), 56))
-//! ```
-//!
-//! # A conversation
+//! # Example
 //!
 //! ```
 //! use core::time::Duration;
@@ -76,7 +51,7 @@ pub use lock_name::AppLock;
 
 use crate::sql::{ErrorCode, ErrorReply};
 
-/// What an error means that the server answered with, also to the attempt to log in.
+/// Classifies an error from the server, including one from the login.
 #[must_use]
 pub fn error(code: ErrorCode) -> ErrorReply {
     error_codes::read(code)
