@@ -13,7 +13,7 @@ use tenure_store::{Call, ConnectError, LockName, Notices, StoreError, Tenancy};
 use tokio::{
     sync::{mpsc, oneshot},
     task::AbortHandle,
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 use crate::{
@@ -35,6 +35,7 @@ pub(crate) struct Holder {
 }
 
 struct Order {
+    asked: Instant,
     lock: LockName,
     request: RequestKind,
     notices: Notices,
@@ -65,7 +66,7 @@ impl Holder {
     pub(crate) async fn execute(&self, call: &Call<'_>) -> Result<Reply, StoreError> {
         let (reply, answer) = oneshot::channel();
         let (lock, notices) = (call.lock.clone(), call.notices.clone());
-        let order = Order { lock, request: call.request, notices, reply };
+        let order = Order { asked: Instant::now(), lock, request: call.request, notices, reply };
         let ended = |words| format!("{}: the connection has ended{words}", self.address);
         if self.orders.send(order).is_err() {
             return Err(StoreError::not_sent(ended("")));
@@ -154,6 +155,8 @@ struct Holdings {
     held: HashMap<UserLock, Holding>,
     /// Locks that were found to have no counter in another database.
     checked: HashSet<UserLock>,
+    /// The server's counter tables, and when the query for them was sent.
+    counters: Option<(Instant, Counters)>,
 }
 
 /// How many checked locks a connection remembers.
@@ -170,10 +173,14 @@ struct Holding {
 impl Holdings {
     /// Returns whether it is certain what the connection has after it.
     async fn serve(&mut self, session: &Session, order: Order) -> bool {
-        let Order { lock, request, notices, reply } = order;
+        let Order { asked, lock, request, notices, reply } = order;
         let acquires = matches!(request, RequestKind::Acquire { .. });
         if acquires && reply.is_closed() {
             return true;
+        }
+        // Listing is slow, so acquires that were already waiting share one list.
+        if acquires {
+            self.counters.take_if(|(listed, _)| *listed <= asked);
         }
         let answer = self.execute(session, &lock, request, &notices).await;
         let certain = !matches!(&answer, Err(error) if error.failure() == Failure::Unknown);
@@ -247,7 +254,11 @@ impl Holdings {
             return Ok(());
         }
         let address = &session.address;
-        let counters = Counters::list(address, &mut session).await?;
+        let listed = match self.counters.take() {
+            Some(listed) => listed,
+            None => (Instant::now(), Counters::list(address, &mut session).await?),
+        };
+        let (_, counters) = self.counters.insert(listed);
         if let Some(other) = counters.find(address, &mut session, Some(Key::of(lock))).await? {
             return Err(StoreError::refused(format!(
                 "{address}: this lock has a token counter in database {other}, and GET_LOCK names \
