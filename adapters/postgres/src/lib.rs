@@ -2,6 +2,7 @@
 
 mod address;
 mod advisory;
+mod announced_pid;
 mod converse;
 mod failure;
 pub mod fence;
@@ -9,6 +10,7 @@ mod init;
 mod lease;
 mod link;
 mod parameter;
+mod pinning;
 mod renewals;
 mod self_check;
 mod session;

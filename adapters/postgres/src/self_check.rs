@@ -1,9 +1,9 @@
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
-use tokio_postgres::{Error, Row, SimpleQueryMessage};
+use tokio_postgres::{Error, Row};
 
-use crate::{address::Address, failure::not_connected, session::Session};
+use crate::{address::Address, failure::not_connected, pinning::is_pinned, session::Session};
 
 /// What was found of a server.
 #[derive(Debug)]
@@ -23,35 +23,9 @@ pub(crate) async fn self_check(
     let session = Session::open(address, &[], ()).await.map_err(unreachable)?;
     let row = session.client().query_typed(QUESTIONS, &[]).await.map_err(failed)?;
     let facts = row.first().map(Facts::read).transpose().map_err(failed)?.unwrap_or_default();
-    let pooled = is_pooled(address, &session).await?;
+    let pooled = !facts.standby && !is_pinned(&session).await.map_err(unreachable)?;
     let guarantees = assess(&facts, pooled, tenancy)?;
     Ok(Checked { guarantees, pooled })
-}
-
-/// Two sessions that are served by the same backend, or one that is served by two, are a pooler's. The
-/// second one keeps a transaction open meanwhile, so that a pooler cannot but give itself away.
-async fn is_pooled(address: &Address, first: &Session) -> Result<bool, ConnectError> {
-    let failed = |error: Error| ConnectError::Unreachable(not_connected(address, &error));
-    let before = backend(first).await.map_err(failed)?;
-    let second = Session::open(address, &[], ()).await.map_err(ConnectError::Unreachable)?;
-    match second.client().batch_execute("BEGIN").await {
-        // No server refuses this, but a pooler may that knows single statements only.
-        Err(error) if error.as_db_error().is_some() => return Ok(true),
-        begun => begun.map_err(failed)?,
-    }
-    let other = backend(&second).await.map_err(failed)?;
-    let pooled = before == other || backend(first).await.map_err(failed)? != before;
-    second.client().batch_execute("ROLLBACK").await.map_err(failed)?;
-    Ok(pooled)
-}
-
-async fn backend(session: &Session) -> Result<Option<String>, Error> {
-    let said = session.client().simple_query("SELECT pg_backend_pid()").await?;
-    let pid = |message: &SimpleQueryMessage| {
-        let SimpleQueryMessage::Row(row) = message else { return None };
-        row.get(0).map(str::to_owned)
-    };
-    Ok(said.iter().find_map(pid))
 }
 
 const QUESTIONS: &str = "\

@@ -16,6 +16,7 @@ use futures_util::{
 use tenure_dialects::sql::{Conversation, Statement, Step};
 use tenure_store::StoreError;
 use tokio::{
+    sync::watch,
     task::AbortHandle,
     time::{Instant, sleep, timeout},
 };
@@ -54,6 +55,7 @@ pub(crate) struct Session {
     opened: Instant,
     broken: Arc<AtomicBool>,
     carrier: AbortHandle,
+    notifications: watch::Receiver<String>,
 }
 
 /// What a session tells unasked.
@@ -79,15 +81,16 @@ impl Session {
         statements: &[&'static str],
         ears: impl Ears,
     ) -> Result<Self, StoreError> {
-        let failed = |error| not_connected(address, &error);
         let (client, mut connection) = dial(address).await?;
         let (opened, broken) = (Instant::now(), Arc::new(AtomicBool::new(false)));
+        let (heard, notifications) = watch::channel(String::new());
         let carrier = tokio::spawn({
             let broken = Arc::clone(&broken);
             async move {
                 while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
                     if let AsyncMessage::Notification(told) = message {
                         ears.told(told.payload());
+                        heard.send_modify(|last| told.payload().clone_into(last));
                     }
                 }
                 broken.store(true, Ordering::Relaxed);
@@ -96,13 +99,21 @@ impl Session {
         })
         .abort_handle();
         let (address, prepared) = (address.clone(), Vec::new());
-        let mut session = Self { address, client, prepared, opened, broken, carrier };
+        let mut session =
+            Self { address, client, prepared, opened, broken, carrier, notifications };
+        session.prepare(statements).await?;
+        Ok(session)
+    }
+
+    /// Prepares `statements`. The session must be pinned to its backend.
+    pub(crate) async fn prepare(&mut self, statements: &[&'static str]) -> Result<(), StoreError> {
         let prepare = |text: &&'static str| {
-            let (text, client) = (*text, &session.client);
+            let (text, client) = (*text, &self.client);
             async move { Ok((text, client.prepare(text).await?)) }
         };
-        session.prepared = try_join_all(statements.iter().map(prepare)).await.map_err(failed)?;
-        Ok(session)
+        let prepared = try_join_all(statements.iter().map(prepare)).await;
+        self.prepared = prepared.map_err(|error| not_connected(&self.address, &error))?;
+        Ok(())
     }
 
     /// Has a whole conversation.
@@ -125,6 +136,11 @@ impl Session {
         };
         let values = statement.values().map(Parameter);
         self.client.query_raw(prepared, values).await?.try_collect().await
+    }
+
+    /// Returns a receiver of the latest notification's payload.
+    pub(crate) fn notifications(&self) -> watch::Receiver<String> {
+        self.notifications.clone()
     }
 
     pub(crate) const fn address(&self) -> &Address {

@@ -10,7 +10,10 @@ use std::{
 use foldhash::{HashMap, HashSet};
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
-    postgres::advisory::{self, STATEMENTS},
+    postgres::{
+        advisory::{self, STATEMENTS},
+        settings::Concern,
+    },
     sql::Key,
 };
 use tenure_store::{Notices, StoreError};
@@ -19,6 +22,7 @@ use tokio::{runtime::Handle, spawn, sync::Mutex as AsyncMutex, time::timeout};
 use crate::{
     address::Address,
     failure::not_connected,
+    pinning::is_pinned,
     session::{Ears, PATIENCE, Session},
 };
 
@@ -213,7 +217,12 @@ impl Pool {
     async fn open(&self) -> Result<Arc<Host>, StoreError> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let ears = Ends { pool: Weak::clone(&self.me), id };
-        let session = Session::open(&self.address, &STATEMENTS, ears).await?;
+        let mut session = Session::open(&self.address, &[], ears).await?;
+        if !is_pinned(&session).await? {
+            let text = Concern::NotPinned.text();
+            return Err(StoreError::refused(format!("{}: {text}", self.address)));
+        }
+        session.prepare(&STATEMENTS).await?;
         let set = session.client().batch_execute(SETTINGS).await;
         set.map_err(|error| not_connected(&self.address, &error))?;
         // Not every platform that a server runs on can do this.

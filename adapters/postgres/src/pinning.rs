@@ -1,0 +1,70 @@
+//! Proves that a connection keeps one backend to itself.
+//!
+//! Seeing the same backend twice proves nothing, because a pooler may reuse it by chance.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    time::Duration,
+};
+
+use tenure_store::StoreError;
+use tokio::time::timeout;
+use tokio_postgres::Error;
+
+use crate::{announced_pid::announced_pid, failure::not_connected, session::Session};
+
+/// The channel is named after the backend, so a shared backend is left with at most one. The `DO`
+/// block hides the command from poolers that emulate `LISTEN`.
+const LISTEN: &str =
+    "DO $$ BEGIN EXECUTE format('LISTEN %I', 'tenure_v1_probe_' || pg_backend_pid()); END $$";
+
+/// Returns whether `session`, which must be idle, is proven to be pinned to its backend.
+///
+/// A pooler announces a process ID of its own at login, so the backend's ID proves a direct
+/// connection. Behind a pooler, the proof is a notification that arrives while the session is idle:
+/// a pooler that shares backends detaches an idle client, and so cannot deliver one.
+pub(crate) async fn is_pinned(session: &Session) -> Result<bool, StoreError> {
+    let failed = |error| not_connected(session.address(), &error);
+    let pid = backend(session).await.map_err(failed)?;
+    if pid.is_some() && pid == announced_pid(session.client()).await {
+        return Ok(true);
+    }
+    let sender = Session::open(session.address(), &[], ()).await?;
+    hears_while_idle(session, &sender, pid).await.map_err(failed)
+}
+
+async fn hears_while_idle(
+    session: &Session,
+    sender: &Session,
+    pid: Option<i32>,
+) -> Result<bool, Error> {
+    let Some(number) = pid else { return Ok(false) };
+    if backend(sender).await? == pid {
+        return Ok(false);
+    }
+    session.client().batch_execute(LISTEN).await?;
+    let mut pinned = false;
+    for wait in [20, 200, 2000].map(Duration::from_millis) {
+        let payload = RandomState::new().hash_one(()).to_string();
+        let mut heard = session.notifications();
+        let notify = format!("SELECT pg_notify('tenure_v1_probe_{number}', '{payload}')");
+        sender.client().batch_execute(&notify).await?;
+        let arrived = timeout(wait, heard.wait_for(|heard| *heard == payload));
+        pinned = arrived.await.is_ok_and(|heard| heard.is_ok());
+        // A pinned session that was merely slow has the notification after these two statements.
+        if pinned
+            || backend(session).await? != pid
+            || backend(session).await? != pid
+            || *heard.borrow() != payload
+        {
+            break;
+        }
+    }
+    session.client().batch_execute(&LISTEN.replace("LISTEN", "UNLISTEN")).await?;
+    Ok(pinned)
+}
+
+async fn backend(session: &Session) -> Result<Option<i32>, Error> {
+    let rows = session.client().query_typed("SELECT pg_backend_pid()", &[]).await?;
+    rows.first().map(|row| row.try_get(0)).transpose()
+}
