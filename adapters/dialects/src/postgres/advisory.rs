@@ -49,6 +49,14 @@ const TRY_LOCK: &str = draw!(
     where "pg_try_advisory_lock($1::bigint)",
     first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
 );
+const WANT: &str = "SELECT set_config('tenure.wanted', $1::bigint::text, false), \
+                    set_config('tenure.wait', $2::bigint::text, false)";
+const WAIT: &str = include_str!("advisory_wait.sql");
+/// Returns no row unless [`WAIT`] took the lock.
+const CLAIM: &str = draw!(
+    where "current_setting('tenure.wanted') = ''",
+    first "WHEN $1::bigint IS NULL THEN NULL"
+);
 const NEXT_TOKEN: &str = include_str!("advisory_next_token.sql");
 const HOLDER: &str = include_str!("advisory_inspect.sql");
 const PROBE: &str = "SELECT pg_backend_pid()";
@@ -87,6 +95,20 @@ pub fn acquire(
         Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
     };
     (Acquire { key, patience, asked: Asked::Lock { block } }, step)
+}
+
+/// Waits for `lock` again, for at most `patience`, after a blocking [`acquire`] returned `Busy`.
+///
+/// Unlike `acquire`, it writes no error to the server's log when the wait times out, so it can be
+/// repeated indefinitely. It takes one more round trip after the lock becomes free.
+#[must_use]
+pub fn keep_waiting(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locked>) {
+    let patience = millis(patience);
+    let (key, step) = match Key::checked(lock) {
+        Ok(key) => (key, Step::Send(Statement::new(WANT, [key.number().into(), patience.into()]))),
+        Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+    };
+    (Acquire { key, patience, asked: Asked::Want }, step)
 }
 
 /// Starts to ask whether the session of a grant still stands. `backend` is the grant's
@@ -191,6 +213,10 @@ enum Asked {
     Lock {
         block: bool,
     },
+    /// The three steps of [`keep_waiting`].
+    Want,
+    Wait,
+    Claim,
     /// For a token in place of one that the session cannot trust.
     Token,
     /// Who else has the lock.
@@ -214,21 +240,26 @@ impl<'a> Conversation<'a> for Acquire {
         let (asked, statement) = match (self.asked, answer) {
             (Asked::Undo(undoing), _) => return Step::Done(undoing.end(answer)),
             (Asked::Holder, Answer::Row([_, last])) => return busy(token(*last)),
-            (Asked::Holder, _) => return busy(None),
+            (Asked::Holder, _) | (Asked::Claim, Answer::Done { .. }) => return busy(None),
+            (Asked::Want, Answer::Row([_, _])) => (Asked::Wait, Statement::new(WAIT, [])),
+            (Asked::Wait, Answer::Done { .. }) => {
+                (Asked::Claim, Statement::new(CLAIM, [self.key.number().into(), mark(self.key, 0)]))
+            }
             (Asked::Lock { block: false }, Answer::Done { .. }) => {
                 (Asked::Holder, Statement::new(HOLDER, [self.key.number().into()]))
             }
-            (asked, Answer::Row([drawn, reserved, backend])) => {
-                match (token(*drawn), backend.integer(), asked) {
-                    (Some(drawn), Some(backend), _) if Some(drawn) <= token(*reserved) => {
-                        return Step::Done(Ok(Locked::Granted { token: drawn, backend }));
-                    }
-                    (Some(drawn), Some(_), Asked::Lock { .. }) => {
-                        (Asked::Token, next_token(self.key, self.patience, drawn))
-                    }
-                    _ => undo(Undoing::Garbled),
+            (
+                asked @ (Asked::Lock { .. } | Asked::Claim | Asked::Token),
+                Answer::Row([drawn, reserved, backend]),
+            ) => match (token(*drawn), backend.integer(), asked) {
+                (Some(drawn), Some(backend), _) if Some(drawn) <= token(*reserved) => {
+                    return Step::Done(Ok(Locked::Granted { token: drawn, backend }));
                 }
-            }
+                (Some(drawn), Some(_), Asked::Lock { .. } | Asked::Claim) => {
+                    (Asked::Token, next_token(self.key, self.patience, drawn))
+                }
+                _ => undo(Undoing::Garbled),
+            },
             (_, Answer::Error(LOCK_NOT_AVAILABLE)) => undo(Undoing::Waited),
             (_, Answer::Error(code)) => undo(Undoing::Failed(read(code))),
             (_, Answer::Row(_) | Answer::Done { .. }) => undo(Undoing::Garbled),

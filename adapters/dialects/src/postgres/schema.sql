@@ -19,8 +19,27 @@ COMMENT ON TABLE tenure_v1_lease IS 'Tenure: who holds which lease until when; k
 -- The tokens of advisory locks and of transactions. A crash may set a sequence back, to before numbers that
 -- were told already. So they are reserved in a table that is durable, ten thousand at a time, and few of them wait
 -- for the disk.
-CREATE SEQUENCE IF NOT EXISTS tenure_v1_token;
-COMMENT ON SEQUENCE tenure_v1_token IS 'Tenure: the last token of any advisory lock';
+--
+-- Advisory locks belong to the whole database, and clients refuse them if it has two such sequences.
+-- So none is added while another schema's is in use. Without rights on that schema, the size of its
+-- tenure_v1_intact tells.
+DO $$
+BEGIN
+    IF NOT EXISTS (
+        SELECT FROM pg_class AS counter JOIN pg_class AS intact USING (relnamespace)
+        JOIN pg_namespace AS other ON other.oid = relnamespace
+        WHERE counter.relname = 'tenure_v1_token' AND intact.relname = 'tenure_v1_intact'
+            AND counter.relpersistence <> 't' AND other.nspname <> current_schema()
+            AND CASE WHEN counter.relkind <> 'S' THEN false
+                WHEN has_sequence_privilege(counter.oid, 'SELECT')
+                THEN pg_sequence_last_value(counter.oid) IS NOT NULL
+                ELSE pg_relation_size(intact.oid) > 0 END
+    ) THEN
+        CREATE SEQUENCE IF NOT EXISTS tenure_v1_token;
+        COMMENT ON SEQUENCE tenure_v1_token IS 'Tenure: the last token of any advisory lock';
+    END IF;
+END
+$$;
 CREATE TABLE IF NOT EXISTS tenure_v1_reserve (
     one boolean PRIMARY KEY DEFAULT true CHECK (one),
     token bigint NOT NULL

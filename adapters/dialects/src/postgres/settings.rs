@@ -271,7 +271,7 @@ impl Concern {
                 "a failover keeps what was granted only if it promotes a synchronous standby, and \
                  a lease only if that one's clock is right: keep all clocks in step"
             }
-            Self::Unmaintained => "this version is no longer maintained: use 14 or later",
+            Self::Unmaintained => "versions before 14 are no longer maintained: upgrade",
         }
     }
 }
