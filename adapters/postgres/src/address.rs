@@ -1,5 +1,6 @@
 use std::{
     fmt,
+    ops::Range,
     str::FromStr as _,
     sync::{
         Arc,
@@ -8,11 +9,36 @@ use std::{
     time::Duration,
 };
 
-use percent_encoding::percent_decode_str;
-use tenure_store::ConnectError;
-use tokio_postgres::config::{Config, Host, SslMode, TargetSessionAttrs};
+use tenure_store::{ConnectError, StoreUrl, UrlError};
+use tokio_postgres::config::{Config, Host, TargetSessionAttrs};
 
-use crate::tls::{Tls, Verify};
+use crate::{
+    environment::{self, Environment},
+    tls::Tls,
+    tls_options,
+};
+
+const EXPECTED: &str = "postgres://user:password@host:5432/database, with ?sslmode=verify-full \
+                        for TLS, or postgres+advisory://... for advisory locks";
+
+/// The options whose values the client library parses.
+const LIBRARY_OPTIONS: [&str; 15] = [
+    "user",
+    "dbname",
+    "options",
+    "application_name",
+    "hostaddr",
+    "connect_timeout",
+    "tcp_user_timeout",
+    "keepalives",
+    "keepalives_idle",
+    "keepalives_interval",
+    "keepalives_retries",
+    "target_session_attrs",
+    "load_balance_hosts",
+    "channel_binding",
+    "sslnegotiation",
+];
 
 /// How long it may take to reach one address of a host's name. There may be several, and the first one dark.
 const REACH: Duration = Duration::from_millis(1250);
@@ -26,6 +52,8 @@ pub(crate) struct Address {
     /// The place of the one that answered last.
     answered: Arc<AtomicUsize>,
     pub(crate) tls: Tls,
+    /// The scheme ends in `+advisory`.
+    pub(crate) advisory: bool,
 }
 
 impl Address {
@@ -33,66 +61,63 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let rest =
-            ["postgres://", "postgresql://", "postgres+advisory://", "postgresql+advisory://"]
-                .iter()
-                .find_map(|scheme| url.strip_prefix(scheme))
-                .ok_or_else(malformed)?;
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        // Of a password that is not escaped, a part would be taken for a host, and shown.
-        let (authority, database) = place.split_once('/').unwrap_or((place, ""));
-        if authority.matches('@').count() > 1 || database.contains('@') {
-            return Err(malformed());
-        }
-        let mut ours = TlsParameters::default();
-        let mut theirs = String::new();
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            if !ours.take(pair)? {
-                theirs.push(if theirs.is_empty() { '?' } else { '&' });
-                theirs.push_str(pair);
-            }
-        }
-        let (mode, tls) = ours.resolve()?;
-        let read = |place: &str| {
-            let read = Config::from_str(&format!("postgres://{place}{theirs}"));
-            let mut config = read.map_err(|_| malformed())?;
-            config.ssl_mode(mode);
-            // Of a server that is gone we then hear within half a minute. There are no keepalives
-            // while something that was said is on its way, so that has a limit of its own.
-            config
-                .keepalives_idle(Duration::from_secs(15))
-                .keepalives_interval(Duration::from_secs(5))
-                .keepalives_retries(3);
-            if config.get_tcp_user_timeout().is_none() {
-                config.tcp_user_timeout(Duration::from_secs(30));
-            }
-            if config.get_connect_timeout().is_none() {
-                config.connect_timeout(REACH);
-            }
-            if config.get_application_name().is_none() {
-                config.application_name(concat!("tenure/", env!("CARGO_PKG_VERSION")));
-            }
-            Ok(config)
+        Self::resolve(url, &environment::of_process)
+    }
+
+    fn resolve(url: &str, env: Environment<'_>) -> Result<Self, ConnectError> {
+        let mut url = StoreUrl::parse(url).map_err(malformed)?;
+        let advisory = match url.scheme() {
+            "postgres" | "postgresql" => false,
+            "postgres+advisory" | "postgresql+advisory" => true,
+            _ => return Err(malformed(UrlError::Scheme)),
         };
-        let config = read(place)?;
-        if config.get_hosts().is_empty() {
-            return Err(malformed());
+        let mut names: Vec<_> = url.hosts().iter().map(|host| host.name().to_owned()).collect();
+        names.extend(url.options().take_all("host"));
+        if names.is_empty() {
+            return Err(malformed(UrlError::Host));
         }
-        let mut hosts: Vec<Config> = if config.get_hostaddrs().is_empty() {
-            let (login, hosts) = authority.split_at(authority.find('@').map_or(0, |at| at + 1));
-            let alone = |host| read(&format!("{login}{host}/{database}"));
-            hosts.split(',').map(alone).collect::<Result<_, _>>()?
+        let has_ports = url.hosts().iter().all(|host| host.port().is_some());
+        let ports = ports(&mut url, names.len())?;
+
+        // As in libpq, the TLS variables do not apply to Unix sockets.
+        let sockets = names.iter().filter(|name| name.starts_with('/')).count();
+        let tls_env = |name: &str| env(name).filter(|_| sockets < names.len());
+        environment::refuse_unsupported_security(&tls_env)?;
+        if sockets > 0 {
+            environment::refuse_unless("PGREQUIREPEER", &[], env)?;
+            environment::refuse_unless("PGREQUIREAUTH", &[], env)?;
+        }
+        let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
+        let mut common = common_config(&mut url, &tls_env)?;
+        common.ssl_mode(mode);
+        let all = LIBRARY_OPTIONS.join(", ");
+        url.options().refuse_rest(&format!(
+            "host, port, password, sslmode, sslrootcert, sslcert, sslkey, {all}"
+        ))?;
+        environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
+
+        let with_hosts = |places: Range<usize>| {
+            let mut config = common.clone();
+            for (place, name) in names.iter().enumerate().take(places.end).skip(places.start) {
+                config.host(name);
+                if let Some(port) = ports.get(place).or_else(|| ports.first()) {
+                    config.port(*port);
+                }
+            }
+            if names.len() > 1 {
+                // Only one of them takes locks, and after a failover it is another.
+                config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+            }
+            config
+        };
+        let config = with_hosts(0..names.len());
+        let hosts = if config.get_hostaddrs().is_empty() {
+            (0..names.len()).map(|place| with_hosts(place..place + 1)).collect()
         } else {
             // They belong to the hosts by their places.
             vec![config.clone()]
         };
-        if config.get_hosts().len() > 1 {
-            // Only one of them takes locks, and after a failover it is another.
-            for host in &mut hosts {
-                host.target_session_attrs(TargetSessionAttrs::ReadWrite);
-            }
-        }
-        Ok(Self { config, hosts, answered: Arc::default(), tls })
+        Ok(Self { config, hosts, answered: Arc::default(), tls, advisory })
     }
 
     /// What to connect to, each with its place, and first the one that answered last.
@@ -107,66 +132,75 @@ impl Address {
     }
 }
 
-/// What the address says about TLS, in libpq's words.
-#[derive(Default)]
-struct TlsParameters {
-    mode: Option<String>,
-    root: Option<String>,
-    certificate: Option<String>,
-    key: Option<String>,
+/// Returns the ports of the hosts, followed by those of the option `port`.
+fn ports(url: &mut StoreUrl, hosts: usize) -> Result<Vec<u16>, ConnectError> {
+    let mut ports: Vec<_> = url.hosts().iter().map(|host| host.port().unwrap_or(5432)).collect();
+    let lists = url.options().take_all("port");
+    for port in lists.iter().flat_map(|list| list.split(',')) {
+        let port = if port.is_empty() { Ok(5432) } else { port.parse() };
+        ports.push(port.map_err(|_| malformed(UrlError::Port))?);
+    }
+    if !lists.is_empty() && ports.len() > 1 && ports.len() != hosts {
+        let text = "the URL option `port` belongs to the option `host`: write host:port instead";
+        return Err(ConnectError::Invalid(text.into()));
+    }
+    Ok(ports)
 }
 
-impl TlsParameters {
-    /// Whether the parameter is one of ours.
-    fn take(&mut self, pair: &str) -> Result<bool, ConnectError> {
-        let (name, value) = pair.split_once('=').ok_or_else(malformed)?;
-        let place = match name {
-            "sslmode" => &mut self.mode,
-            "sslrootcert" => &mut self.root,
-            "sslcert" => &mut self.certificate,
-            "sslkey" => &mut self.key,
-            _ => return Ok(false),
+/// Returns the settings that all hosts share.
+fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, ConnectError> {
+    let mut pairs = String::new();
+    for name in LIBRARY_OPTIONS {
+        let (mut source, mut values) = (name, url.options().take_all(name));
+        let variable = match name {
+            "channel_binding" => Some("PGCHANNELBINDING"),
+            "sslnegotiation" => Some("PGSSLNEGOTIATION"),
+            _ => None,
         };
-        let value = percent_decode_str(value).decode_utf8().map_err(|_| malformed())?;
-        *place = Some(value.into_owned());
-        Ok(true)
-    }
-
-    fn resolve(self) -> Result<(SslMode, Tls), ConnectError> {
-        let root = self.root.as_deref();
-        let (mode, verify) = match self.mode.as_deref() {
-            Some("disable") => (SslMode::Disable, Verify::Nothing),
-            None | Some("prefer") => (SslMode::Prefer, Verify::Nothing),
-            Some("require") if root.is_none() => (SslMode::Require, Verify::Nothing),
-            Some("require" | "verify-ca") => (SslMode::Require, Verify::Chain),
-            Some("verify-full") => (SslMode::Require, Verify::ChainAndName),
-            Some(_) => {
-                return Err(ConnectError::Invalid(
-                    "sslmode is one of disable, prefer, require, verify-ca and verify-full".into(),
-                ));
+        if let Some(variable) = variable.filter(|_| values.is_empty()) {
+            source = variable;
+            values.extend(env(variable));
+        }
+        for value in values {
+            let pair = format!("{name}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'"));
+            if Config::from_str(&pair).is_err() {
+                return Err(ConnectError::Invalid(format!("`{source}` has an unsupported value")));
             }
-        };
-        let identity = match (&self.certificate, &self.key) {
-            (Some(certificate), Some(key)) => Some((certificate.as_str(), key.as_str())),
-            (None, None) => None,
-            (Some(_), None) | (None, Some(_)) => {
-                return Err(ConnectError::Invalid(
-                    "a client certificate takes both sslcert=FILE and sslkey=FILE".into(),
-                ));
-            }
-        };
-        Ok((mode, Tls::new(verify, root, identity)?))
+            pairs.push_str(&pair);
+        }
     }
+    let mut config = Config::from_str(&pairs).map_err(|_| malformed(UrlError::Encoding))?;
+    if let (None, Some(user)) = (config.get_user(), url.user()) {
+        config.user(user);
+    }
+    let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
+    if let (None, Some(database)) = (config.get_dbname(), database) {
+        config.dbname(database);
+    }
+    let password = url.options().take_secret("password");
+    if let Some(password) = password.as_ref().or_else(|| url.password()) {
+        config.password(password.expose());
+    }
+    // Detects a dead server within half a minute. Keepalives are not sent while data is
+    // unacknowledged, so that case has its own timeout.
+    config
+        .keepalives_idle(Duration::from_secs(15))
+        .keepalives_interval(Duration::from_secs(5))
+        .keepalives_retries(3);
+    if config.get_tcp_user_timeout().is_none() {
+        config.tcp_user_timeout(Duration::from_secs(30));
+    }
+    if config.get_connect_timeout().is_none() {
+        config.connect_timeout(REACH);
+    }
+    if config.get_application_name().is_none() {
+        config.application_name(concat!("tenure/", env!("CARGO_PKG_VERSION")));
+    }
+    Ok(config)
 }
 
-fn malformed() -> ConnectError {
-    // Neither the address nor the parser's words: both may hold the password.
-    ConnectError::Invalid(
-        "this is no address of a Postgres server: write postgres://user:password@host:5432/database, \
-         with ?sslmode=verify-full for TLS, or postgres+advisory://... for advisory locks; in a \
-         password, write % as %25, @ as %40, : as %3A and / as %2F"
-            .into(),
-    )
+fn malformed(error: UrlError) -> ConnectError {
+    error.for_store("PostgreSQL", EXPECTED)
 }
 
 impl fmt::Display for Address {
@@ -177,6 +211,7 @@ impl fmt::Display for Address {
                 f.write_str(",")?;
             }
             match host {
+                Host::Tcp(host) if host.contains(':') => write!(f, "[{host}]")?,
                 Host::Tcp(host) => f.write_str(host)?,
                 #[cfg(unix)]
                 Host::Unix(path) => path.display().fmt(f)?,
@@ -196,7 +231,106 @@ impl fmt::Debug for Address {
 
 #[cfg(test)]
 mod tests {
+    use tokio_postgres::config::{ChannelBinding, SslMode};
+
     use super::*;
+    use crate::tls::Verify;
+
+    /// Resolves `url` in an environment of `NAME=value` or nothing.
+    fn with(variable: &str, url: &str) -> Result<Address, ConnectError> {
+        let env = |name: &str| Some(variable.strip_prefix(name)?.strip_prefix('=')?.to_owned());
+        Address::resolve(url, &env)
+    }
+
+    #[test]
+    fn urls_mean_what_they_mean_to_the_client_library() {
+        for url in [
+            "postgresql://app:pw@h:1/app?channel_binding=require&application_name=it's%5C",
+            "postgres://app:pw@h:1/app?options=-c%20search_path%3Dlocks&connect_timeout=10",
+            "postgres://app:pw@h:1/app?options=-c search_path=locks&keepalives=1",
+            "postgres://h:1/other?user=app&password=p+w&dbname=app",
+            "postgresql:///app?host=/run/pg&port=1&user=app",
+            "postgresql://app@/app?host=/run/pg&port=1",
+            "postgresql://app@%2Frun%2Fpg:1/app",
+            "postgres://app:p:w#%zz%40%2F%3F@[::ffff:127.0.0.1]:1",
+            "postgres://app@a,b:2/app?target_session_attrs=read-write",
+        ] {
+            let (ours, theirs) = (with("", url).unwrap().config, Config::from_str(url).unwrap());
+            let parts = |c: &Config| {
+                let login = (c.get_user(), c.get_password(), c.get_channel_binding());
+                let place = (c.get_hosts(), c.get_ports(), c.get_dbname(), c.get_options());
+                format!("{login:?} {place:?}")
+            };
+            assert_eq!(parts(&ours), parts(&theirs), "{url}");
+        }
+    }
+
+    #[test]
+    fn tls_variables_and_files_are_honoured() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = folder.path().join("root.pem").display().to_string();
+        let certificate = rcgen::generate_simple_self_signed(["h".to_owned()]).unwrap().cert;
+        std::fs::write(&root, certificate.pem()).unwrap();
+        let (variable, option) =
+            (format!("PGSSLROOTCERT={root}"), format!("h/d?sslrootcert={root}"));
+        for (variable, url, mode, verify) in [
+            ("PGSSLMODE=verify-full", "h/d", SslMode::Require, Verify::ChainAndName),
+            ("PGSSLMODE=verify-full", "h/d?sslmode=disable", SslMode::Disable, Verify::Nothing),
+            ("PGSSLMODE=verify-full", "/d?host=/run/pg", SslMode::Prefer, Verify::Nothing),
+            ("PGREQUIRESSL=1", "h/d", SslMode::Require, Verify::Nothing),
+            (&variable, "h/d?sslmode=require", SslMode::Require, Verify::Chain),
+            ("", &option, SslMode::Require, Verify::Chain),
+            ("PGSSLMODE=prefer", &option, SslMode::Prefer, Verify::Chain),
+            ("", "h/d?sslrootcert=system", SslMode::Require, Verify::ChainAndName),
+        ] {
+            let address = with(variable, &format!("postgres://{url}")).unwrap();
+            let resolved = (address.config.get_ssl_mode(), address.tls.verify());
+            assert_eq!(resolved, (mode, verify), "{variable} {url}");
+        }
+        let bound = with("PGCHANNELBINDING=require", "postgres://h/d").unwrap();
+        assert_eq!(bound.config.get_channel_binding(), ChannelBinding::Require);
+    }
+
+    #[test]
+    fn variables_and_options_that_are_not_honoured_are_refused_by_name() {
+        for variable in [
+            "PGSERVICE=secret",
+            "PGHOSTADDR=127.0.0.2",
+            "PGPORT=6432",
+            "PGUSER=secret",
+            "PGDATABASE=secret",
+            "PGOPTIONS=--search-path=secret",
+            "PGSSLMODE=secret",
+            "PGSSLROOTCERT=secret",
+            "PGSSLCERT=secret",
+            "PGSSLKEY=secret",
+            "PGSSLCRL=secret",
+            "PGGSSENCMODE=require",
+            "PGCHANNELBINDING=secret",
+            "PGSSLMINPROTOCOLVERSION=TLSv1.3",
+            "PGREQUIREAUTH=scram-sha-256",
+        ] {
+            let text = with(variable, "postgres://h").unwrap_err().to_string();
+            let (name, _) = variable.split_once('=').unwrap();
+            assert!(text.contains(name) && !text.contains("secret"), "{text}");
+        }
+        for name in ["schema", "ssl", "sslmod", "port", "target_session_attrs"] {
+            let text = with("", &format!("postgres://h/d?{name}=1")).unwrap_err().to_string();
+            assert!(text.contains(&format!("`{name}`")), "{text}");
+        }
+    }
+
+    #[test]
+    fn variables_that_do_not_move_the_lock_are_accepted() {
+        for variable in ["PGPORT=1", "PGUSER=x", "PGDATABASE=x", "PGHOST=x", "PGOPTIONS=-c role=x"]
+        {
+            let address = with(variable, "postgres://u@h:2/d?options=-c%20jit%3Doff").unwrap();
+            assert_eq!(address.to_string(), "h:2");
+        }
+        for variable in ["PGPORT=5432", "PGDATABASE=u", "PGOPTIONS=-c jit=off"] {
+            assert_eq!(with(variable, "postgres://u@h").unwrap().to_string(), "h:5432");
+        }
+    }
 
     #[test]
     fn addresses_are_read() {
@@ -254,7 +388,9 @@ mod tests {
             "http://user:secret@host",
             "postgres://",
             "postgres://user:secret@host:secret/d",
-            "postgres://user:secret@host/d?secret=1",
+            "postgres://user:secret@host/d?secret",
+            "postgres://user:secret@host/d?unknown=secret",
+            "postgres://user:secret?secret@host/d?sslmode=disable",
             "postgres://user:secret@host/d?sslmode=secret",
             "postgres://user:secret@host/d?sslcert=secret",
             "postgres://user:secret@host/d?sslmode=verify-full&sslrootcert=/secret",

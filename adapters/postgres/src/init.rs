@@ -1,8 +1,11 @@
-use tenure_dialects::postgres::SCHEMA;
+use tenure_dialects::postgres::{SCHEMA, settings::Concern};
 use tenure_store::{ConnectError, StoreError};
 use tokio_postgres::error::SqlState;
 
-use crate::{address::Address, failure::not_connected, lease::within_patience, session::Session};
+use crate::{
+    address::Address, failure::not_connected, lease::within_patience, scope::Scope,
+    session::Session,
+};
 
 /// Creates the tables and functions that the stores and the fence need, in the first schema of the
 /// search path. May be called again, and by many at once; what is there stays as it is, and must be the user's own.
@@ -14,7 +17,14 @@ use crate::{address::Address, failure::not_connected, lease::within_patience, se
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
     within_patience(&address, async {
-        let session = Session::open(&address, &[], ()).await.map_err(ConnectError::Unreachable)?;
+        let session = Session::open(&address, ()).await.map_err(ConnectError::Unreachable)?;
+        if address.advisory {
+let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
+if scope.has_other_counter() {
+let text = Concern::CounterElsewhere.text();
+return Err(ConnectError::Unsafe(format!("{text}; found: {}", scope.counters())));
+}
+}
         let created = session.client().batch_execute(SCHEMA).await;
         created.map_err(|error| {
             ConnectError::Unreachable(match error.code() {

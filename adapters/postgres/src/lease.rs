@@ -7,6 +7,7 @@ use tenure_dialects::{
         fence::{self, Offer, Verdict},
         leader::{self, Kind},
         lease::{self, Sight},
+        settings::Concern,
     },
     sql::{Conversation, Key, Step},
 };
@@ -19,8 +20,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     address::Address,
+    failure::unknown_state,
     link::Link,
-    self_check::{Checked, self_check},
+    self_check::{Checked, counter_concern, self_check},
     session::{PATIENCE, ROW_PATIENCE},
     watchers::Watchers,
 };
@@ -33,6 +35,9 @@ pub(crate) struct Shared {
     link: Link,
     guarantees: Guarantees,
     watchers: Arc<Watchers>,
+    scope: String,
+    database: String,
+    counter_concern: Option<Concern>,
 }
 
 impl PostgresStore {
@@ -55,17 +60,38 @@ impl PostgresStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let Checked { guarantees, pooled } = self_check(&address, Tenancy::Term).await?;
+        let Checked { guarantees, pooled, settings, scope: found } =
+            self_check(&address, Tenancy::Term).await?;
+        let counter_concern = counter_concern(settings);
+        let mut scope = found.of_leases(&address);
+        if counter_concern.is_some() {
+            scope = format!("{scope} (advisory locks are refused here: {})", found.counters());
+        }
+        let database = found.database;
         let watchers = Arc::<Watchers>::default();
         let link = Link::new(address, pooled, Arc::clone(&watchers));
         link.line(None).await.map_err(ConnectError::Unreachable)?;
-        Ok(Self(Arc::new(Shared { link, guarantees, watchers })))
+        Ok(Self(Arc::new(Shared { link, guarantees, watchers, scope, database, counter_concern })))
     }
 }
 
 impl PostgresStore {
+    /// Refuses unless this store has the only token counter of `database`.
+    pub(crate) fn check_counter_of(&self, database: &str) -> Result<(), StoreError> {
+        if database != self.0.database {
+            return Err(StoreError::refused(
+                "the store and the transaction use different databases, so the token would come \
+                 from another counter: connect the store to the transaction's database",
+            ));
+        }
+        self.0.counter_concern.map_or(Ok(()), |concern| Err(StoreError::refused(concern.text())))
+    }
+
     /// A token for what a transaction holds in another session.
     pub(crate) async fn draw(&self) -> Result<Token, StoreError> {
+        if let Some(concern @ Concern::CounterElsewhere) = self.0.counter_concern {
+            return Err(StoreError::refused(concern.text()));
+        }
         self.0.patiently(advisory::draw()).await
     }
 }
@@ -136,7 +162,8 @@ impl Shared {
                 remaining: Some(remaining),
                 holder: None,
             }),
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 
@@ -206,6 +233,10 @@ impl Store for PostgresStore {
         &self.0.guarantees
     }
 
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move { self.0.execute(call).await.map(Into::into) })
     }
@@ -255,7 +286,7 @@ impl Leaders for PostgresStore {
 
 impl fmt::Debug for PostgresStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { link, guarantees, watchers } = &*self.0;
+        let Shared { link, guarantees, watchers, .. } = &*self.0;
         f.debug_struct("PostgresStore")
             .field("link", link)
             .field("guarantees", guarantees)

@@ -14,6 +14,7 @@ use tokio::{
 use crate::{
     address::Address,
     failure::not_connected,
+    pinning::is_soon_pinned,
     session::{Ears, PATIENCE, READ_ONLY, Session},
     watchers::Watchers,
 };
@@ -36,6 +37,7 @@ struct Way {
 /// A session that many requests share, and that may listen.
 pub(crate) struct Line {
     pub(crate) session: Session,
+    pinned: bool,
     listening: OnceCell<()>,
 }
 
@@ -94,12 +96,14 @@ impl Link {
 impl Way {
     async fn open(&self) -> Result<Line, StoreError> {
         let ears = Wakes(Arc::clone(&self.watchers));
-        let statements: &[_] = if self.pooled { &[] } else { &STATEMENTS };
-        let session = Session::open(&self.address, statements, ears).await?;
-        let line = Line { session, listening: OnceCell::new() };
-        if self.pooled {
-            return Ok(line);
+        let mut session = Session::open(&self.address, ears).await?;
+        // A new connection may lead through a pooler although the first one did not.
+        if self.pooled || !is_soon_pinned(&session).await? {
+            session.stop_pipelining();
+            return Ok(Line { session, pinned: false, listening: OnceCell::new() });
         }
+        session.prepare(&STATEMENTS).await?;
+        let line = Line { session, pinned: true, listening: OnceCell::new() };
         let set = line.session.client().batch_execute(SETTINGS).await;
         set.map_err(|error| not_connected(&self.address, &error))?;
         if !self.watchers.is_empty() {
@@ -114,6 +118,10 @@ impl Line {
     /// Has the session listen for wake-ups, once.
     pub(crate) async fn listen(&self) -> Result<(), StoreError> {
         const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };
+        if !self.pinned {
+            // Waiters also poll.
+            return Ok(());
+        }
         let listen = || async {
             match self.session.client().batch_execute("LISTEN tenure_v1").await {
                 // A standby cannot, and wakes nobody. The next session listens again.

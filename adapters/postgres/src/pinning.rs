@@ -24,13 +24,29 @@ const LISTEN: &str =
 /// connection. Behind a pooler, the proof is a notification that arrives while the session is idle:
 /// a pooler that shares backends detaches an idle client, and so cannot deliver one.
 pub(crate) async fn is_pinned(session: &Session) -> Result<bool, StoreError> {
+    prove(session, None).await
+}
+
+/// Like [`is_pinned`], for a caller that also works unpinned: it does not wait long for a pooler
+/// to provide a second connection.
+pub(crate) async fn is_soon_pinned(session: &Session) -> Result<bool, StoreError> {
+    prove(session, Some(Duration::from_millis(1500))).await
+}
+
+async fn prove(session: &Session, limit: Option<Duration>) -> Result<bool, StoreError> {
     let failed = |error| not_connected(session.address(), &error);
     let pid = backend(session).await.map_err(failed)?;
     if pid.is_some() && pid == announced_pid(session.client()).await {
         return Ok(true);
     }
-    let sender = Session::open(session.address(), &[], ()).await?;
-    hears_while_idle(session, &sender, pid).await.map_err(failed)
+    let probe = async {
+        let sender = Session::open(session.address(), ()).await?;
+        hears_while_idle(session, &sender, pid).await.map_err(failed)
+    };
+    match limit {
+        Some(limit) => Ok(matches!(timeout(limit, probe).await, Ok(Ok(true)))),
+        None => probe.await,
+    }
 }
 
 async fn hears_while_idle(

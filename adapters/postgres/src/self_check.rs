@@ -1,138 +1,149 @@
+use tenure_dialects::{
+    postgres::{
+        self,
+        settings::{Concern, QUERY, Settings},
+    },
+    sql::ErrorCode,
+};
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
-use tokio_postgres::{Error, Row};
 
-use crate::{address::Address, failure::not_connected, pinning::is_pinned, session::Session};
+use crate::{
+    address::Address,
+    failure::not_connected,
+    parameter::cells,
+    pinning::{is_pinned, is_soon_pinned},
+    scope::Scope,
+    session::Session,
+};
 
-/// What was found of a server.
+/// The result of checking a server.
 #[derive(Debug)]
 pub(crate) struct Checked {
     pub(crate) guarantees: Guarantees,
-    /// A pooler hands out another session for each transaction.
+    /// The connection is not proven to keep its backend.
     pub(crate) pooled: bool,
+    pub(crate) settings: Settings,
+    pub(crate) scope: Scope,
 }
 
-/// Asks the server what it is set up for.
+/// Reads the server's settings, and refuses it if they are unsafe.
 pub(crate) async fn self_check(
     address: &Address,
     tenancy: Tenancy,
 ) -> Result<Checked, ConnectError> {
-    let unreachable = |error: StoreError| ConnectError::Unreachable(error);
-    let failed = |error: Error| unreachable(not_connected(address, &error));
-    let session = Session::open(address, &[], ()).await.map_err(unreachable)?;
-    let row = session.client().query_typed(QUESTIONS, &[]).await.map_err(failed)?;
-    let facts = row.first().map(Facts::read).transpose().map_err(failed)?.unwrap_or_default();
-    let pooled = !facts.standby && !is_pinned(&session).await.map_err(unreachable)?;
-    let guarantees = assess(&facts, pooled, tenancy)?;
-    Ok(Checked { guarantees, pooled })
-}
-
-const QUESTIONS: &str = "\
-SELECT pg_is_in_recovery(), current_setting('server_version_num')::integer,
-    current_setting('fsync') = 'on', current_setting('full_page_writes') = 'on',
-    current_setting('synchronous_commit'), current_setting('synchronous_standby_names') <> '',
-    (SELECT count(*) FROM pg_stat_replication)
-        + (SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'physical'),
-    current_setting('default_transaction_isolation'),
-    EXISTS (SELECT FROM pg_class WHERE relpersistence <> 'p' AND oid IN (
-        to_regclass('tenure_v1_lease'), to_regclass('tenure_v1_reserve'), to_regclass('tenure_v1_fence'))),
-    EXISTS (SELECT FROM pg_class WHERE relpersistence = 'p' AND oid = to_regclass('tenure_v1_intact'))";
-
-/// What the server says of itself.
-#[derive(Clone, Debug, Default)]
-struct Facts {
-    standby: bool,
-    version: i32,
-    fsync: bool,
-    full_page_writes: bool,
-    synchronous_commit: String,
-    synchronous_standbys: bool,
-    standbys: i64,
-    isolation: String,
-    unlogged: bool,
-    hides_crashes: bool,
-}
-
-impl Facts {
-    fn read(row: &Row) -> Result<Self, Error> {
-        Ok(Self {
-            standby: row.try_get(0)?,
-            version: row.try_get(1)?,
-            fsync: row.try_get(2)?,
-            full_page_writes: row.try_get(3)?,
-            synchronous_commit: row.try_get(4)?,
-            synchronous_standbys: row.try_get(5)?,
-            standbys: row.try_get(6)?,
-            isolation: row.try_get(7)?,
-            unlogged: row.try_get(8)?,
-            hides_crashes: row.try_get(9)?,
-        })
-    }
-
-    fn findings(&self, pooled: bool, tenancy: Tenancy) -> Vec<Finding> {
-        let major = self.version / 10_000;
-        let promotes = "a failover keeps what was granted only if it promotes a synchronous standby, \
-                        and a lease only if that one's clock is right: keep all clocks in step";
-        [
-            (!self.fsync, "fsync is off: a crash of the host may lose grants and their tokens; set it to on".to_owned()),
-            (!self.full_page_writes, "full_page_writes is off: a crash of the host may tear a table of Tenure, and tokens go back; set it to on".to_owned()),
-            (self.unlogged, "a table of Tenure is unlogged or temporary, so that a crash empties it, and tokens start again: ALTER TABLE ... SET LOGGED".to_owned()),
-            (self.hides_crashes, "tenure_v1_intact is logged, so that a crash goes unnoticed, and tokens of advisory locks and transactions may repeat: ALTER TABLE tenure_v1_intact SET UNLOGGED".to_owned()),
-            (pooled && self.synchronous_commit == "off", "synchronous_commit is off, and a pooler keeps us from setting it: a crash may lose the last grants and their tokens; set it to on, or connect to the server itself".to_owned()),
-            (pooled && self.isolation != "read committed", format!("default_transaction_isolation is {}, and a pooler keeps us from setting it: two who want one lease refuse each other now and then (40001); set it to read committed, or connect to the server itself", self.isolation)),
-            (pooled, "a pooler hands out another session for each transaction: statements are not prepared, and no wake-up arrives, so waiters poll; connect to the server itself".to_owned()),
-            (self.synchronous_standbys && tenancy == Tenancy::Term, promotes.to_owned()),
-            (major < 14, format!("version {major} is no longer maintained: use 14 or later")),
-        ]
-        .into_iter()
-        .filter_map(|(is_so, text)| is_so.then(|| Finding::new(text)))
-        .collect()
-    }
-}
-
-/// What a lease is worth on such a server.
-fn assess(facts: &Facts, pooled: bool, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
-    if facts.standby {
-        return Err(ConnectError::Unsafe(
-            "this server is a standby and takes no locks: connect to its primary, for example with \
-             every host in the address"
-                .into(),
-        ));
-    }
-    if facts.version < 120_000 {
-        return Err(ConnectError::Unsafe(format!(
-            "this server's version is {}: PostgreSQL 12 or later is needed",
-            facts.version / 10_000
-        )));
-    }
-    if pooled && tenancy == Tenancy::Session {
-        return Err(ConnectError::Unsafe(
-            "a pooler hands out another session for each transaction (PgBouncer's pool_mode \
-             transaction or statement), so an advisory lock would be taken in one session and given \
-             back in another: connect to the server itself, or use the lease table (postgres://)"
-                .into(),
-        ));
-    }
-    // Our own sessions do not leave it off, unless a pooler hands them on.
-    let commits = !(pooled && facts.synchronous_commit == "off");
-    let durable =
-        facts.fsync && facts.full_page_writes && !facts.unlogged && !facts.hides_crashes && commits;
-    let waits_for_standby = !matches!(facts.synchronous_commit.as_str(), "local" | "remote_write");
-    let failover = match (facts.synchronous_standbys, facts.standbys) {
-        (true, _) if tenancy == Tenancy::Term && waits_for_standby && commits => Failover::Keeps,
-        (false, 0) => Failover::Impossible,
-        (true | false, _) => Failover::MayLose,
+    let session = Session::open(address, ()).await.map_err(ConnectError::Unreachable)?;
+    let settings = read_settings(&session).await.map_err(ConnectError::Unreachable)?;
+    let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
+    // Only a server that is otherwise acceptable is probed.
+    assess(settings, false, tenancy).map_err(|error| {
+        if counter_concern(settings).is_some() && tenancy == Tenancy::Session {
+            ConnectError::Unsafe(format!("{error}; found: {}", scope.counters()))
+        } else {
+            error
+        }
+    })?;
+    let pinned = if tenancy == Tenancy::Session {
+        is_pinned(&session).await
+    } else {
+        is_soon_pinned(&session).await
     };
-    let fencing = if durable { Fencing::Durable } else { Fencing::LostWithData };
+    let pooled = !pinned.map_err(ConnectError::Unreachable)?;
+    let guarantees = assess(settings, pooled, tenancy)?;
+    if tenancy == Tenancy::Term && scope.schema.is_none() {
+        // Behind a pooler no statement is prepared, so nothing else would notice.
+        let missing = postgres::error(ErrorCode::state(b"42P01"));
+        return Err(ConnectError::Unreachable(StoreError::refused(format!(
+            "{address}: {missing}"
+        ))));
+    }
+    Ok(Checked { guarantees, pooled, settings, scope })
+}
+
+/// Repeats the checks for advisory locks on a new session, which may have reached another server
+/// or pooler. A standby is accepted, because it refuses each request and may be promoted.
+pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
+    let settings = read_settings(session).await?.advisory(true).pinned(is_pinned(session).await?);
+    let refused =
+        settings.concerns().find(|concern| concern.is_unsafe() && *concern != Concern::Standby);
+    refused.map_or(Ok(()), |concern| {
+        Err(StoreError::refused(format!("{}: {}", session.address(), concern.text())))
+    })
+}
+
+/// Returns why this schema cannot issue tokens for advisory locks, if it cannot.
+pub(crate) fn counter_concern(settings: Settings) -> Option<Concern> {
+    let mut concerns = settings.advisory(true).concerns();
+    concerns.find(|concern| matches!(concern, Concern::SeveralCounters | Concern::CounterElsewhere))
+}
+
+async fn read_settings(session: &Session) -> Result<Settings, StoreError> {
+    let row = session.client().query_typed_one(QUERY, &[]).await;
+    Ok(Settings::read(&cells(&row.map_err(|error| not_connected(session.address(), &error))?)))
+}
+
+/// Returns the guarantees of a server with these settings.
+fn assess(settings: Settings, pooled: bool, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
+    let settings = settings.advisory(tenancy == Tenancy::Session).pinned(!pooled);
+    let describe = |concern: Concern| match (concern, settings.major_version()) {
+        (Concern::TooOld | Concern::Unmaintained, Some(major)) => {
+            format!("this server's version is {major}: {}", concern.text())
+        }
+        _ => concern.text().to_owned(),
+    };
+    if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
+        return Err(ConnectError::Unsafe(describe(concern)));
+    }
+    let failover = match (settings.survives_failover(), settings.has_standbys()) {
+        (true, _) => Failover::Keeps,
+        (false, true) => Failover::MayLose,
+        (false, false) => Failover::Impossible,
+    };
+    let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let mut guarantees = Guarantees::new(fencing, tenancy, failover, Fairness::None);
-    guarantees.findings = facts.findings(pooled, tenancy);
+    guarantees.findings = settings.concerns().map(describe).map(Finding::new).collect();
     Ok(guarantees)
 }
 
 #[cfg(test)]
 mod tests {
+    use tenure_dialects::sql::Cell;
+
     use super::*;
+
+    /// The columns of the query that these tests vary.
+    #[derive(Clone, Default)]
+    struct Facts {
+        version: i64,
+        fsync: bool,
+        full_page_writes: bool,
+        synchronous_commit: String,
+        synchronous_standbys: bool,
+        standbys: i64,
+        isolation: String,
+        unlogged: bool,
+        hides_crashes: bool,
+    }
+
+    fn assess(facts: &Facts, pooled: bool, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
+        let flag = |value: bool| Cell::Integer(value.into());
+        let row = [
+            flag(false),
+            Cell::Integer(facts.version),
+            flag(facts.fsync),
+            flag(facts.full_page_writes),
+            Cell::Text(facts.synchronous_commit.as_bytes()),
+            flag(facts.synchronous_standbys),
+            Cell::Integer(facts.standbys),
+            Cell::Text(facts.isolation.as_bytes()),
+            flag(facts.unlogged),
+            flag(facts.hides_crashes),
+            Cell::Integer(1),
+            flag(true),
+        ];
+        super::assess(Settings::read(&row), pooled, tenancy)
+    }
 
     fn good() -> Facts {
         Facts {

@@ -16,7 +16,7 @@ use futures_util::{
 use tenure_dialects::sql::{Conversation, Statement, Step};
 use tenure_store::StoreError;
 use tokio::{
-    sync::watch,
+    sync::{Mutex, watch},
     task::AbortHandle,
     time::{Instant, sleep, timeout},
 };
@@ -56,6 +56,8 @@ pub(crate) struct Session {
     broken: Arc<AtomicBool>,
     carrier: AbortHandle,
     notifications: watch::Receiver<String>,
+    /// Present if statements are sent one at a time. `true`: a reply may still be outstanding.
+    in_flight: Option<Mutex<bool>>,
 }
 
 /// What a session tells unasked.
@@ -71,16 +73,12 @@ pub(crate) trait Ears: Send + Sync + 'static {
 impl Ears for () {}
 
 impl Session {
-    /// A session with these statements prepared.
+    /// Connects and logs in.
     ///
     /// # Errors
     ///
     /// Whatever was to be sent in it has not been sent.
-    pub(crate) async fn open(
-        address: &Address,
-        statements: &[&'static str],
-        ears: impl Ears,
-    ) -> Result<Self, StoreError> {
+    pub(crate) async fn open(address: &Address, ears: impl Ears) -> Result<Self, StoreError> {
         let (client, mut connection) = dial(address).await?;
         let (opened, broken) = (Instant::now(), Arc::new(AtomicBool::new(false)));
         let (heard, notifications) = watch::channel(String::new());
@@ -99,10 +97,16 @@ impl Session {
         })
         .abort_handle();
         let (address, prepared) = (address.clone(), Vec::new());
-        let mut session =
-            Self { address, client, prepared, opened, broken, carrier, notifications };
-        session.prepare(statements).await?;
-        Ok(session)
+        Ok(Self {
+            address,
+            client,
+            prepared,
+            opened,
+            broken,
+            carrier,
+            notifications,
+            in_flight: None,
+        })
     }
 
     /// Prepares `statements`. The session must be pinned to its backend.
@@ -114,6 +118,28 @@ impl Session {
         let prepared = try_join_all(statements.iter().map(prepare)).await;
         self.prepared = prepared.map_err(|error| not_connected(&self.address, &error))?;
         Ok(())
+    }
+
+    /// Sends one statement at a time from now on. A pooler that sees the reply to one statement
+    /// and only a part of the next may give that part's backend to another client.
+    pub(crate) fn stop_pipelining(&mut self) {
+        self.in_flight = Some(Mutex::new(true));
+    }
+
+    async fn rows_alone(
+        &self,
+        in_flight: &Mutex<bool>,
+        statement: &Statement<'_>,
+    ) -> Result<Vec<Row>, Error> {
+        let mut in_flight = in_flight.lock().await;
+        if *in_flight {
+            // Waits for the reply to a cancelled request, with a message that cannot be split.
+            self.client.batch_execute("").await?;
+        }
+        *in_flight = true;
+        let rows = self.client.ask(statement).await;
+        *in_flight = rows.is_err();
+        rows
     }
 
     /// Has a whole conversation.
@@ -130,6 +156,9 @@ impl Session {
 
     /// To the end, since a commit may still fail after its row came.
     async fn rows(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
+        if let Some(in_flight) = &self.in_flight {
+            return Box::pin(self.rows_alone(in_flight, statement)).await;
+        }
         let known = self.prepared.iter().find(|(text, _)| *text == statement.text());
         let Some((_, prepared)) = known else {
             return self.client.ask(statement).await;

@@ -1,4 +1,4 @@
-use std::{fmt, fs, sync::Arc};
+use std::{fmt, sync::Arc};
 
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
@@ -31,12 +31,12 @@ pub(crate) enum Verify {
 }
 
 impl Tls {
-    /// `root` is a file of trusted certificates, or `system` for those of this host, which is the
-    /// default; `identity` are the files of our certificate and its key.
+    /// `root` holds the trusted certificates in PEM; without it, those of this host are trusted.
+    /// `identity` holds the client's certificate and its key.
     pub(crate) fn new(
         verify: Verify,
-        root: Option<&str>,
-        identity: Option<(&str, &str)>,
+        root: Option<&[u8]>,
+        identity: Option<&[Vec<u8>; 2]>,
     ) -> Result<Self, ConnectError> {
         let provider = CryptoProvider::get_default()
             .cloned()
@@ -60,10 +60,13 @@ impl Tls {
             .with_custom_certificate_verifier(Arc::new(verifier));
         let config = match identity {
             None => config.with_no_client_auth(),
-            Some((certificate, key)) => {
-                let chain = certificates(certificate)?;
-                let key = PrivateKeyDer::from_pem_slice(&read(key)?)
-                    .map_err(|_| ConnectError::Invalid(format!("there is no key in {key}")))?;
+            Some([certificate, key]) => {
+                let chain = certificates(certificate, "sslcert or PGSSLCERT")?;
+                let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| {
+                    ConnectError::Invalid(
+                        "there is no key in the file of sslkey or PGSSLKEY".into(),
+                    )
+                })?;
                 config.with_client_auth_cert(chain, key).map_err(|error| {
                     ConnectError::Invalid(format!("the client certificate is no use: {error}"))
                 })?
@@ -82,26 +85,24 @@ impl Tls {
     }
 }
 
-fn roots(file: Option<&str>) -> Result<RootCertStore, ConnectError> {
+fn roots(pem: Option<&[u8]>) -> Result<RootCertStore, ConnectError> {
     let mut roots = RootCertStore::empty();
-    let trusted = match file {
-        None | Some("system") => rustls_native_certs::load_native_certs().certs,
-        Some(file) => certificates(file)?,
+    let trusted = match pem {
+        None => rustls_native_certs::load_native_certs().certs,
+        Some(pem) => certificates(pem, "sslrootcert or PGSSLROOTCERT")?,
     };
     roots.add_parsable_certificates(trusted);
     Ok(roots)
 }
 
-fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
-    CertificateDer::pem_slice_iter(&read(file)?)
+fn certificates(pem: &[u8], option: &str) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
+    CertificateDer::pem_slice_iter(pem)
         .collect::<Result<Vec<_>, _>>()
         .ok()
         .filter(|certificates| !certificates.is_empty())
-        .ok_or_else(|| ConnectError::Invalid(format!("there is no certificate in {file}")))
-}
-
-fn read(file: &str) -> Result<Vec<u8>, ConnectError> {
-    fs::read(file).map_err(|error| ConnectError::Invalid(format!("cannot read {file}: {error}")))
+        .ok_or_else(|| {
+            ConnectError::Invalid(format!("there is no certificate in the file of {option}"))
+        })
 }
 
 /// Checks as much as was asked for. Whatever is checked, the server must have the certificate's key.

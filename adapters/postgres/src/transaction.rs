@@ -49,6 +49,9 @@ impl<'t> PgXactLock<'t> {
     ///
     /// [`StoreError`]; the lock may be lost, and no token was given out.
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
+        let row = self.0.client.query_typed_one("SELECT current_database()::text", &[]).await;
+        let database = row.and_then(|row| row.try_get::<_, String>(0));
+        store.check_counter_of(&database.map_err(|failed| cut_off(&AT, &failed))?)?;
         self.0.token(store).await
     }
 }

@@ -10,10 +10,7 @@ use std::{
 use foldhash::{HashMap, HashSet};
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
-    postgres::{
-        advisory::{self, STATEMENTS},
-        settings::Concern,
-    },
+    postgres::advisory::{self, STATEMENTS},
     sql::Key,
 };
 use tenure_store::{Notices, StoreError};
@@ -22,7 +19,7 @@ use tokio::{runtime::Handle, spawn, sync::Mutex as AsyncMutex, time::timeout};
 use crate::{
     address::Address,
     failure::not_connected,
-    pinning::is_pinned,
+    self_check::check_advisory_session,
     session::{Ears, PATIENCE, Session},
 };
 
@@ -53,6 +50,8 @@ pub(crate) struct Pool {
 pub(crate) struct Host {
     id: u64,
     pub(crate) session: Session,
+    /// How long one statement may wait for a lock.
+    pub(crate) longest_wait: Duration,
 }
 
 #[derive(Default)]
@@ -217,18 +216,19 @@ impl Pool {
     async fn open(&self) -> Result<Arc<Host>, StoreError> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let ears = Ends { pool: Weak::clone(&self.me), id };
-        let mut session = Session::open(&self.address, &[], ears).await?;
-        if !is_pinned(&session).await? {
-            let text = Concern::NotPinned.text();
-            return Err(StoreError::refused(format!("{}: {text}", self.address)));
-        }
+        let mut session = Session::open(&self.address, ears).await?;
+        check_advisory_session(&session).await?;
         session.prepare(&STATEMENTS).await?;
         let set = session.client().batch_execute(SETTINGS).await;
         set.map_err(|error| not_connected(&self.address, &error))?;
         // Not every platform that a server runs on can do this.
         let _ = session.client().batch_execute(CHECK_CLIENT).await;
         let _ = session.client().batch_execute(advisory::LEARN_RESERVE).await;
-        Ok(Arc::new(Host { id, session }))
+        let row = session.client().query_typed_one(LONGEST_WAIT, &[]).await;
+        let millis = row.and_then(|row| row.try_get::<_, i64>(0));
+        let millis = millis.map_err(|error| not_connected(&self.address, &error))?;
+        let longest_wait = Duration::from_millis(millis.unsigned_abs());
+        Ok(Arc::new(Host { id, session, longest_wait }))
     }
 
     fn ended(&self, id: u64) {
@@ -252,6 +252,11 @@ SELECT set_config(name, value, false) FROM (VALUES
     ('tcp_user_timeout', '30s'), ('plan_cache_mode', 'force_generic_plan')
 ) AS wanted (name, value) JOIN pg_settings USING (name);
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
+
+/// A waiting statement has a snapshot, and a holder's `CREATE INDEX CONCURRENTLY` waits until that
+/// is gone. So a wait ends after 500 ms, and before the server would report a deadlock.
+const LONGEST_WAIT: &str = "SELECT least(500, greatest(10, setting::bigint / 2)) \
+                            FROM pg_settings WHERE name = 'deadlock_timeout'";
 
 /// A backend that waits for a lock does not look at its connection otherwise. PostgreSQL 14 and later.
 const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";

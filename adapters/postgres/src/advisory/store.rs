@@ -17,12 +17,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     gates::Gates,
-    pool::{Attempt, Holding, Manner, Pool, Taking},
+    pool::{Attempt, Holding, Host, Manner, Pool, Taking},
 };
 use crate::{
     address::Address,
+    failure::unknown_state,
     lease::within_patience,
-    self_check::self_check,
+    self_check::{Checked, self_check},
     session::{PATIENCE, ROW_PATIENCE},
 };
 
@@ -42,6 +43,7 @@ struct Shared {
     pool: Arc<Pool>,
     gates: Gates,
     guarantees: Guarantees,
+    scope: String,
 }
 
 impl PostgresAdvisoryStore {
@@ -62,10 +64,11 @@ impl PostgresAdvisoryStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let guarantees = self_check(&address, Tenancy::Session).await?.guarantees;
+        let Checked { guarantees, scope, .. } = self_check(&address, Tenancy::Session).await?;
+        let scope = scope.of_advisory_locks(&address);
         let pool = Pool::new(address);
         pool.aside().await.map_err(ConnectError::Unreachable)?;
-        Ok(Self(Arc::new(Shared { pool, gates: Gates::default(), guarantees })))
+        Ok(Self(Arc::new(Shared { pool, gates: Gates::default(), guarantees, scope })))
     }
 }
 
@@ -137,14 +140,15 @@ impl Shared {
             return Err(self.undone("it was given up"));
         };
         let host = &seat.host;
-        let wait = manner == Manner::Wait;
-        let patience = match (manner, call.time_left) {
-            (Manner::Wait, None) => None,
-            (Manner::Wait, Some(time_left)) => Some(within(Some(time_left), time_left)),
-            (Manner::Try, time_left) => Some(within(time_left, ROW_PATIENCE)),
+        let lock = call.lock.as_bytes();
+        let locked = match manner {
+            Manner::Wait => wait(host, lock, call.time_left).await,
+            Manner::Try => {
+                let patience = within(call.time_left, ROW_PATIENCE);
+                host.session.converse(advisory::acquire(lock, false, Some(patience))).await
+            }
         };
-        let asked = advisory::acquire(call.lock.as_bytes(), wait, patience);
-        match host.session.converse(asked).await {
+        match locked {
             Ok(Locked::Granted { token, backend, .. }) => {
                 let (host, notices) = (Arc::clone(host), call.notices.clone());
                 if taking.hold(Holding { host, token, backend, notices }) {
@@ -193,7 +197,8 @@ impl Shared {
                 remaining: None,
                 holder: Some(format!("the session of backend {backend}; see pg_stat_activity")),
             }),
-            Sight::Free | _ => Ok(Inspection::Free),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
         }
     }
 
@@ -217,6 +222,21 @@ impl Shared {
     }
 }
 
+/// Waits for `lock` in a series of short statements.
+async fn wait(host: &Host, lock: &[u8], time_left: Option<Duration>) -> Result<Locked, StoreError> {
+    let begun = Instant::now();
+    let limit = time_left.map_or(Duration::MAX, |time_left| within(Some(time_left), time_left));
+    let mut asked = advisory::acquire(lock, true, Some(limit.min(host.longest_wait)));
+    loop {
+        let locked = host.session.converse(asked).await?;
+        let left = limit.saturating_sub(begun.elapsed());
+        if left.is_zero() || !matches!(locked, Locked::Busy { .. }) {
+            return Ok(locked);
+        }
+        asked = advisory::keep_waiting(lock, left.min(host.longest_wait));
+    }
+}
+
 /// Less than the machine waits, so that it hears how it ended: by a tenth, but no more than 200 ms.
 fn within(time_left: Option<Duration>, most: Duration) -> Duration {
     let time_left = time_left.unwrap_or(PATIENCE);
@@ -234,6 +254,10 @@ impl Store for PostgresAdvisoryStore {
 
     fn guarantees(&self) -> &Guarantees {
         &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {

@@ -8,6 +8,9 @@ mod database;
 mod fence;
 mod leaders;
 mod lease;
+mod migrations;
+mod pooler;
+mod scope;
 mod transaction;
 
 use tenure_asking as asking;

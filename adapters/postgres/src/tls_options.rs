@@ -1,0 +1,77 @@
+//! Resolves libpq's TLS options from the URL and, where the URL has none, from the environment.
+
+use std::fs;
+
+use tenure_store::{ConnectError, TlsFiles, UrlOptions};
+use tokio_postgres::config::SslMode;
+
+use crate::{
+    environment::Environment,
+    tls::{Tls, Verify},
+};
+
+pub(crate) fn resolve(
+    options: &mut UrlOptions,
+    env: Environment<'_>,
+) -> Result<(SslMode, Tls), ConnectError> {
+    let files = TlsFiles::take(options, ["sslrootcert", "sslcert", "sslkey"]);
+    let (source, mode) = match (options.take("sslmode"), env("PGSSLMODE")) {
+        (Some(mode), _) => ("sslmode", Some(mode)),
+        (None, Some(mode)) => {
+            if mode == "disable" {
+                files.refuse_without_tls("unset PGSSLMODE, or add sslmode=verify-full")?;
+            }
+            ("PGSSLMODE", Some(mode))
+        }
+        (None, None) => {
+            let required = env("PGREQUIRESSL").is_some_and(|value| value.starts_with('1'));
+            ("PGREQUIRESSL", required.then(|| "require".to_owned()))
+        }
+    };
+    // Files from the environment are defaults for connections that use TLS.
+    let env = |name: &str| env(name).filter(|_| mode.as_deref() != Some("disable"));
+    let [root, ..] = files.paths();
+    let root = root.map(str::to_owned).or_else(|| env("PGSSLROOTCERT"));
+    let system = root.as_deref() == Some("system");
+    let identity = match files.identity()? {
+        Some(identity) => Some(identity),
+        None => match (read("PGSSLCERT", &env)?, read("PGSSLKEY", &env)?) {
+            (Some(certificate), Some(key)) => Some([certificate, key]),
+            (None, None) => None,
+            (Some(_), None) | (None, Some(_)) => {
+                let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
+                return Err(ConnectError::Invalid(text.into()));
+            }
+        },
+    };
+    let if_root = if root.is_some() { Verify::Chain } else { Verify::Nothing };
+    let (mode, verify) = match mode.as_deref() {
+        Some("disable") => (SslMode::Disable, Verify::Nothing),
+        None if system => (SslMode::Require, Verify::ChainAndName),
+        None if root.is_some() || identity.is_some() => (SslMode::Require, if_root),
+        None | Some("prefer" | "allow") => (SslMode::Prefer, if_root),
+        Some("require") => (SslMode::Require, if_root),
+        Some("verify-ca") => (SslMode::Require, Verify::Chain),
+        Some("verify-full") => (SslMode::Require, Verify::ChainAndName),
+        Some(_) => {
+            return Err(ConnectError::Invalid(format!(
+                "{source} is one of disable, allow, prefer, require, verify-ca and verify-full"
+            )));
+        }
+    };
+    let root = if system || verify == Verify::Nothing {
+        None
+    } else if let Some(root) = files.ca()? {
+        Some(root)
+    } else {
+        read("PGSSLROOTCERT", &env)?
+    };
+    Ok((mode, Tls::new(verify, root.as_deref(), identity.as_ref())?))
+}
+
+/// Reads the file that a variable names. The value is not shown: it may be a pasted key.
+fn read(name: &str, env: Environment<'_>) -> Result<Option<Vec<u8>>, ConnectError> {
+    env(name).map(fs::read).transpose().map_err(|error| {
+        ConnectError::Invalid(format!("cannot read the file that {name} names: {error}"))
+    })
+}

@@ -1,0 +1,102 @@
+//! The stores behind PgBouncer.
+
+use futures_util::future::join_all;
+use tenure_core::{Failure, Reply, Waiting};
+use tenure_postgres::{PostgresAdvisoryStore, PostgresStore};
+use tenure_servers::{Server, postgres};
+use tenure_store::{ConnectError, Store as _};
+
+use crate::{
+    advisory::held,
+    asking::*,
+    database::{Database, client},
+};
+
+fn pool(database: &Database, mode: &str) -> Server {
+    let settings = [("pool_mode", mode), ("max_client_conn", "200")];
+    postgres::pool(database.port(), &settings).unwrap()
+}
+
+#[tokio::test]
+async fn concurrent_clients_of_a_transaction_pooler_get_no_advisory_lock() {
+    let database = Database::new().await;
+    let pool = pool(&database, "transaction");
+    let url = database.url_at(pool.port());
+    join_all((0..12).map(async |_| {
+        for _ in 0..10 {
+            let connected = PostgresAdvisoryStore::connect(&url).await;
+            assert!(matches!(connected, Err(ConnectError::Unsafe(_))), "{connected:?}");
+        }
+    }))
+    .await;
+}
+
+#[tokio::test]
+async fn concurrent_clients_of_a_transaction_pooler_use_the_lease_table() {
+    let database = Database::new().await;
+    let pool = pool(&database, "transaction");
+    let url = database.url_at(pool.port());
+    join_all((0..12).map(async |client| {
+        for round in 1..=5 {
+            let store = PostgresStore::connect(&url).await.unwrap();
+            assert_eq!(store.profile().waiting, Waiting::Poll);
+            // Long names make the pooler read a statement in several parts.
+            join_all((0..3).map(async |lock| {
+                let lock = name(&format!("{client} {lock:4000}"));
+                assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, round));
+                assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+            }))
+            .await;
+        }
+    }))
+    .await;
+}
+
+#[tokio::test]
+async fn a_session_pooler_keeps_wake_ups_and_advisory_locks() {
+    let database = Database::new().await;
+    let pool = pool(&database, "session");
+    let url = database.url_at(pool.port());
+    let leases = PostgresStore::connect(&url).await.unwrap();
+    assert_eq!(leases.profile().waiting, Waiting::PollAndWatch);
+    join_all((1..=4).map(async |number| {
+        let (store, lock) = (PostgresAdvisoryStore::connect(&url).await.unwrap(), name("a"));
+        held(number, ask_within(&store, &lock, wait(number), None).await);
+        assert_eq!(ask(&store, &lock, release(number)).await.unwrap(), Reply::Released);
+    }))
+    .await;
+}
+
+#[tokio::test]
+async fn a_reconnection_through_a_transaction_pooler_is_checked() {
+    let database = Database::new().await;
+    let pool = pool(&database, "transaction");
+    let direct = tenure_servers::Proxy::before(database.port()).await.unwrap();
+    let hosts = format!("127.0.0.1:{},127.0.0.1", direct.port());
+    let url = database.url_at(pool.port()).replace("127.0.0.1", &hosts);
+    let advisory = PostgresAdvisoryStore::connect(&url).await.unwrap();
+    let leases = PostgresStore::connect(&url).await.unwrap();
+    direct.refuse(true);
+    direct.cut();
+    let lock = name("a");
+    let refused = async || {
+        ask(&advisory, &lock, acquire(1)).await.unwrap_err().to_string().contains("pooler")
+    };
+    soon(async { while !refused().await {} }).await;
+    soon(async { while ask(&leases, &lock, acquire(1)).await.is_err() {} }).await;
+    let other = client(&database.url_at(pool.port())).await;
+    let prepared = other.query_typed("SELECT FROM pg_prepared_statements", &[]).await.unwrap();
+    assert_eq!(prepared.len(), 0);
+}
+
+#[tokio::test]
+async fn missing_tables_and_refused_options_are_refusals_behind_a_pooler() {
+    let database = Database::bare().await;
+    let pool = pool(&database, "transaction");
+    for (query, cause) in [("", "tenure store init"), ("?options=-cjit%3Doff", "`options`")] {
+        let connected = PostgresStore::connect(&(database.url_at(pool.port()) + query)).await;
+        let Err(ConnectError::Unreachable(error)) = connected else { panic!("{connected:?}") };
+        assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+        assert!(error.to_string().contains(cause), "{error}");
+    }
+}

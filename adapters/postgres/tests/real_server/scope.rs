@@ -1,0 +1,90 @@
+//! Advisory locks belong to a database, and their token counter to a schema.
+
+use tenure_postgres::{PgXactLock, PostgresAdvisoryStore, PostgresStore, init};
+use tenure_store::{ConnectError, Store as _};
+
+use crate::{advisory::held, asking::*, database::Database};
+
+/// Creates the schema `other`, and returns its URL.
+async fn other_schema(database: &Database) -> String {
+    database.client().await.batch_execute("CREATE SCHEMA other").await.unwrap();
+    format!("{}?options=-csearch_path%3Dother", database.url())
+}
+
+async fn refusal(url: &str) -> String {
+    let connected = PostgresAdvisoryStore::connect(url).await;
+    let Err(ConnectError::Unsafe(text)) = connected else { panic!("{connected:?}") };
+    text
+}
+
+#[tokio::test]
+async fn a_second_counter_is_refused_for_advisory_locks_only() {
+    let database = Database::new().await;
+    let (admin, other) = (database.client().await, other_schema(&database).await);
+    init(&other).await.unwrap();
+    let role = format!("stranger_{}", database.name());
+    admin.batch_execute(&format!("CREATE ROLE {role} LOGIN")).await.unwrap();
+    let without_rights = database.url().replace("postgres@", &format!("{role}@"));
+    for url in [&database.url(), &other, &without_rights] {
+        let text = refusal(url).await;
+        assert!(text.contains("DROP SEQUENCE") && text.contains("other, public"), "{text}");
+    }
+    for (url, schema) in [(&database.url(), "schema public"), (&other, "schema other")] {
+        let store = PostgresStore::connect(url).await.unwrap();
+        assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+        let scope = store.scope().unwrap();
+        assert!(
+            scope.starts_with(schema) && scope.contains("advisory locks are refused"),
+            "{scope}"
+        );
+    }
+    admin.batch_execute("DROP SEQUENCE other.tenure_v1_token").await.unwrap();
+    let scope = format!(
+        "database {} at 127.0.0.1:{}, token counter in schema public",
+        database.name(),
+        database.port()
+    );
+    assert_eq!(database.advisory().await.scope(), Some(&*scope));
+}
+
+#[tokio::test]
+async fn init_adds_no_counter_beside_one_that_is_in_use() {
+    let database = Database::new().await;
+    let other = other_schema(&database).await;
+    let refused = init(&other.replace("postgres:", "postgres+advisory:")).await;
+    assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
+    let first = held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+    init(&other).await.unwrap();
+    assert!(held(1, ask(&database.advisory().await, &name("b"), acquire(1)).await) > first);
+    for url in [other.clone(), format!("{other},public")] {
+        assert!(refusal(&url).await.contains("token counter in schema public"));
+    }
+    let leases = PostgresStore::connect(&other).await.unwrap();
+    assert_eq!(ask(&leases, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+}
+
+#[tokio::test]
+async fn a_counter_created_later_is_noticed_by_the_next_session() {
+    let database = Database::new().await;
+    let (store, lock) = (database.advisory().await, name("a"));
+    held(1, ask(&store, &lock, acquire(1)).await);
+    let second = "CREATE SCHEMA other; CREATE SEQUENCE other.tenure_v1_token";
+    database.client().await.batch_execute(second).await.unwrap();
+    let error = ask(&store, &lock, acquire(2)).await.unwrap_err();
+    assert!(error.to_string().contains("more than one schema"), "{error}");
+}
+
+#[tokio::test]
+async fn a_transaction_lock_takes_its_token_from_the_only_counter_of_its_database() {
+    let (database, elsewhere) = (Database::new().await, Database::new().await);
+    init(&other_schema(&database).await).await.unwrap();
+    let mut client = database.client().await;
+    let tx = client.transaction().await.unwrap();
+    let lock = PgXactLock::try_acquire(&tx, &name("a")).await.unwrap().unwrap();
+    for (database, cause) in
+        [(&database, "more than one schema"), (&elsewhere, "different databases")]
+    {
+        let error = lock.token(&database.store().await).await.unwrap_err();
+        assert!(error.to_string().contains(cause), "{error}");
+    }
+}
