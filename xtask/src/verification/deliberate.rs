@@ -4,21 +4,13 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
 
-use super::{
-    has_test,
-    page::Values,
-    table::{grouped, table},
-};
-use crate::{
-    figures::transcript,
-    sabotage::mutant::{self, Mutant},
-};
+use super::{has_test, page::Values, table::grouped};
+use crate::{figures::transcript, sabotage::mutant};
 
 /// Every mistake of the list, with what the recorded run said of it.
 pub(super) struct Sabotage {
     origin: String,
     pub(super) kills: BTreeMap<String, Kill>,
-    mutants: Vec<Mutant>,
 }
 
 /// How a mistake was noticed.
@@ -27,7 +19,6 @@ pub(super) struct Kill {
     pub(super) rules: Vec<String>,
     /// The seed of the simulator that showed it; otherwise a test did.
     pub(super) seed: Option<u64>,
-    how: String,
 }
 
 impl Sabotage {
@@ -49,7 +40,7 @@ impl Sabotage {
             let name = name.rsplit("::").next().unwrap_or(name);
             has_test(&format!("core/tests/{file}.rs"), name)?;
         }
-        Ok(Self { origin: transcript.origin, kills, mutants })
+        Ok(Self { origin: transcript.origin, kills })
     }
 
     pub(super) fn values(&self, values: &mut Values) {
@@ -60,15 +51,6 @@ impl Sabotage {
         values.insert("sabotage.by_simulation", by_simulation.to_string());
         values.insert("sabotage.by_test", (self.kills.len() - by_simulation).to_string());
         values.insert("sabotage.most_seeds", grouped(seeds.max().map_or(0, |seed| seed + 1)));
-        let rows = self.mutants.iter().filter_map(|mutant| {
-            let kill = self.kills.get(&mutant.name)?;
-            let name = format!("`{}`", mutant.name);
-            Some([name, mutant.why.clone(), kill.rules.join(", "), kill.how.clone()])
-        });
-        values.insert(
-            "sabotage.table",
-            table(["mistake", "who makes it, or what it is", "broke", "shown by"], rows),
-        );
     }
 }
 
@@ -81,7 +63,7 @@ fn kill(line: &str) -> Option<(String, Kill)> {
     }
     let rules = rules.split(", ").map(str::to_owned).collect();
     let seed = how.strip_prefix("seed ").and_then(|seed| seed.parse().ok());
-    Some((name.to_owned(), Kill { rules, seed, how: how.to_owned() }))
+    Some((name.to_owned(), Kill { rules, seed }))
 }
 
 #[cfg(test)]

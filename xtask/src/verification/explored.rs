@@ -3,28 +3,36 @@
 use anyhow::{Context as _, Result};
 
 use super::{
-    page::Values,
+    page::{Values, origin},
     table::{grouped, table},
 };
 use crate::figures::{read, transcript};
+
+/// The origin of a deep log without a header. Only the log that this commit added lacks one.
+const FIRST_DEEP_LOG: &str = "at or before 4acf2fe (2026-12-05)";
 
 pub(super) fn values(values: &mut Values) -> Result<()> {
     let ordinary = transcript("model")?;
     let run = ordinary.runs.first().context("nothing was explored")?;
     let (worlds, states) = worlds(&run.text).context("docs/figures/model.txt")?;
-    let broken = worlds.iter().filter(|world| world.ending.contains(" does not hold: ")).count();
+    let count = |ending| worlds.iter().filter(|world| world.ending == ending).count();
+    let (exhaustive, bounded) = (count(Ending::Exhaustive), count(Ending::Bounded));
     values.insert("model.origin", ordinary.origin);
     values.insert("model.states", grouped(states));
     values.insert("model.worlds", worlds.len().to_string());
-    values.insert("model.sound", (worlds.len() - broken).to_string());
-    values.insert("model.broken", broken.to_string());
+    values.insert("model.sound", (exhaustive + bounded).to_string());
+    values.insert("model.exhaustive", exhaustive.to_string());
+    values.insert("model.bounded", bounded.to_string());
+    values.insert("model.broken", (worlds.len() - exhaustive - bounded).to_string());
     values.insert("model.table", of(&worlds));
 
     let deep = read("model-deep")?;
+    values.insert("deep.origin", origin(&deep).unwrap_or(FIRST_DEEP_LOG).to_owned());
     let (deep, states) = self::worlds(&deep).context("docs/figures/model-deep.txt")?;
     values.insert("deep.states", grouped(states));
     values.insert("deep.slices", deep.iter().filter(|world| world.is_slice()).count().to_string());
     values.insert("deep.table", of(&deep));
+    values.insert("model.coverage", coverage(&worlds, &deep));
     Ok(())
 }
 
@@ -32,12 +40,45 @@ struct World<'a> {
     name: &'a str,
     states: u64,
     depth: u64,
-    ending: &'a str,
+    ending: Ending<'a>,
+}
+
+/// How the search of one model ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending<'a> {
+    Exhaustive,
+    /// Stopped at the state limit, without a violation.
+    Bounded,
+    Violation {
+        rule: &'a str,
+        how: &'a str,
+    },
+}
+
+impl<'a> Ending<'a> {
+    /// Returns `None` for unknown wording, so that it is never reported as a success.
+    fn parse(line: &'a str) -> Option<Self> {
+        match line {
+            "that is all; everything holds" => Some(Self::Exhaustive),
+            "there is more; so far everything holds" => Some(Self::Bounded),
+            _ => {
+                line.split_once(" does not hold: ").map(|(rule, how)| Self::Violation { rule, how })
+            }
+        }
+    }
+
+    fn text(self) -> String {
+        match self {
+            Self::Exhaustive => "exhaustive".to_owned(),
+            Self::Bounded => "bounded".to_owned(),
+            Self::Violation { rule, how } => format!("violates {rule}: {how}"),
+        }
+    }
 }
 
 impl World<'_> {
     fn is_slice(&self) -> bool {
-        self.ending.starts_with("there is more")
+        self.ending == Ending::Bounded
     }
 }
 
@@ -53,7 +94,8 @@ fn worlds(text: &str) -> Option<(Vec<World<'_>>, u64)> {
             [states, depth, _, name, ..] => {
                 let (Ok(states), Ok(depth)) = (states.parse(), depth.parse()) else { continue };
                 let name = line.get(line.find(name)?..)?;
-                worlds.push(World { name, states, depth, ending: lines.next()?.trim() });
+                let ending = Ending::parse(lines.next()?.trim())?;
+                worlds.push(World { name, states, depth, ending });
             }
             _ => {}
         }
@@ -65,9 +107,20 @@ fn worlds(text: &str) -> Option<(Vec<World<'_>>, u64)> {
 fn of(worlds: &[World<'_>]) -> String {
     let rows = worlds.iter().map(|world| {
         let (states, depth) = (grouped(world.states), world.depth.to_string());
-        [world.name.to_owned(), states, depth, world.ending.to_owned()]
+        [world.name.to_owned(), states, depth, world.ending.text()]
     });
-    table(["world", "states", "depth", "what came of it"], rows)
+    table(["Model", "States", "Depth", "Result"], rows)
+}
+
+/// Tabulates how far each run explored the models that must hold.
+fn coverage(regular: &[World<'_>], deep: &[World<'_>]) -> String {
+    let sound = regular.iter().filter(|world| !matches!(world.ending, Ending::Violation { .. }));
+    let rows = sound.map(|world| {
+        let deeper = deep.iter().find(|deeper| deeper.name == world.name);
+        let deeper = deeper.map_or_else(|| "not run".to_owned(), |deeper| deeper.ending.text());
+        [world.name.to_owned(), world.ending.text(), deeper]
+    });
+    table(["Model", "Regular run", "Deep run"], rows)
 }
 
 #[cfg(test)]
@@ -76,10 +129,28 @@ mod tests {
 
     #[test]
     fn a_world_has_a_name_of_many_words_and_an_ending() {
-        let text = "      states  depth  seconds  world\n     600000    123     36.0  lease: 1 client, 2 faults\n                              there is more; so far\n                              Lease(Rules { clients: 1 })\n     600000                  in all\n";
+        let text = "      states  depth  seconds  world\n     600000    123     36.0  lease: 1 client, 2 faults\n                              there is more; so far everything holds\n                              Lease(Rules { clients: 1 })\n     600000                  in all\n";
         let (worlds, all) = worlds(text).unwrap();
         assert_eq!((worlds.len(), all), (1, 600_000));
         assert_eq!(worlds[0].name, "lease: 1 client, 2 faults");
         assert!(worlds[0].is_slice());
+    }
+
+    #[test]
+    fn coverage_tells_exhaustive_from_bounded_and_omits_flawed_models() {
+        let (all, more) =
+            ("that is all; everything holds", "there is more; so far everything holds");
+        let regular = format!(
+            "1 1 0.1 a\n{all}\n2 1 0.1 b\n{more}\n3 1 0.1 c\nS1 does not hold: x\n6 in all"
+        );
+        let deep = format!("9 1 0.1 b\n{all}\n9 in all");
+        let table = coverage(&worlds(&regular).unwrap().0, &worlds(&deep).unwrap().0);
+        let rows: Vec<_> = table.lines().skip(2).collect();
+        assert_eq!(rows, ["| a | exhaustive | not run |", "| b | bounded | exhaustive |"]);
+    }
+
+    #[test]
+    fn an_unknown_ending_is_rejected() {
+        assert!(worlds("1 1 0.1 a\ninterrupted\n1 in all").is_none());
     }
 }

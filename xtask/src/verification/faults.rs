@@ -40,10 +40,10 @@ enum FoundBy {
 impl FoundBy {
     const fn name(self) -> &'static str {
         match self {
-            Self::Simulation => "By simulation",
-            Self::Fuzzing => "By fuzzing",
-            Self::ModelChecker => "By the model checker",
-            Self::NotRecorded => "How was not recorded",
+            Self::Simulation => "Found by simulation",
+            Self::Fuzzing => "Found by fuzzing",
+            Self::ModelChecker => "Found by the model checker",
+            Self::NotRecorded => "Other",
         }
     }
 }
@@ -99,21 +99,21 @@ fn section(by: FoundBy, faults: &[Fault], sabotage: &Sabotage) -> String {
         let Fault { machine, what, broke, .. } = fault;
         [machine.clone(), what.clone(), broke.join(", "), shown_by(fault, sabotage)]
     });
-    let table = table(["", "what was wrong", "broke", "would show it again"], rows);
-    format!("### {} ({})\n\n{table}", by.name(), found.len())
+    let table = table(["Component", "Bug", "Rules", "Regression test"], rows);
+    format!("## {} ({})\n\n{table}", by.name(), found.len())
 }
 
 fn shown_by(fault: &Fault, sabotage: &Sabotage) -> String {
     let tests = fault.tests.iter().map(|test| {
         let (path, name) = test.split_once("::").unwrap_or(("", test));
         let file = Path::new(path).file_name().unwrap_or_default().display();
-        format!("[`{file}` `{name}`](../{path})")
+        format!("[`{file}` `{name}`](../../{path})")
     });
-    let inputs = fault.inputs.iter().map(|input| format!("input [`{input}`](../{input})"));
+    let inputs = fault.inputs.iter().map(|input| format!("input [`{input}`](../../{input})"));
     let mutant = fault.mutant.iter().map(|mutant| {
         let seed = sabotage.kills.get(mutant).and_then(|kill| kill.seed);
         let seed = seed.map(|seed| format!(", seed {seed}")).unwrap_or_default();
-        format!("mistake `{mutant}`{seed}")
+        format!("mutant `{mutant}`{seed}")
     });
     tests.chain(inputs).chain(mutant).collect::<Vec<_>>().join("<br>")
 }

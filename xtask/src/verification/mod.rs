@@ -1,7 +1,7 @@
-//! `docs/verification.md`: what is claimed, by which check, at what figure, how to repeat it.
+//! Generates the pages in `docs/verification/`.
 //!
-//! No figure is typed by hand. What runs printed is in docs/figures/; the page is made of that, of the
-//! lists of mutants and of faults, of the table of invariants, and of the words in `page.md`.
+//! Their figures come from the logs in `docs/figures/`, the lists of mutants and faults, and the
+//! tables of invariants. Their prose comes from the Markdown templates beside this file.
 
 mod deliberate;
 mod explored;
@@ -17,7 +17,7 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::{figures, shell::root};
 
-const PAGE: &str = "docs/verification.md";
+const FOLDER: &str = "docs/verification";
 
 /// What is measured for the page, other than what `fuzz`, `model --deep` and `mutants` keep by
 /// themselves.
@@ -60,21 +60,27 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     for part in parts {
         figures::measure(part.name, part.commands, part.keep)?;
     }
-    fs::write(root().join(PAGE), page::text()?)?;
+    fs::create_dir_all(root().join(FOLDER))?;
+    for (name, text) in page::all()? {
+        fs::write(root().join(FOLDER).join(name), text)?;
+    }
     Ok(())
 }
 
-/// The page says what the recorded runs said, of the checks as they are now.
+/// Fails unless every page matches what the logs and templates generate.
 pub(crate) fn page_is_current() -> Result<()> {
-    let page = fs::read_to_string(root().join(PAGE)).context(PAGE)?;
-    let current = page::text()?;
-    if let Some((number, line)) =
-        current.lines().enumerate().find(|(number, line)| page.lines().nth(*number) != Some(line))
-    {
-        bail!("{PAGE}:{}: `cargo xtask verification --page` would write: {line}", number + 1);
-    }
-    if page != current {
-        bail!("{PAGE} goes on where it should end: `cargo xtask verification --page` mends it");
+    for (name, current) in page::all()? {
+        let path = format!("{FOLDER}/{name}");
+        let page = fs::read_to_string(root().join(&path)).with_context(|| path.clone())?;
+        let mut lines = page.lines();
+        if let Some((number, line)) =
+            current.lines().enumerate().find(|(_, line)| lines.next() != Some(line))
+        {
+            bail!("{path}:{}: `cargo xtask verification --page` would write: {line}", number + 1);
+        }
+        if page != current {
+            bail!("{path} has extra text at its end: run `cargo xtask verification --page`");
+        }
     }
     Ok(())
 }

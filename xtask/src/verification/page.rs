@@ -1,4 +1,4 @@
-//! The page: `page.md` with its `{{names}}` replaced.
+//! Fills in the `{{names}}` of the page templates.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -19,8 +19,15 @@ use crate::{
 /// What the names in the page stand for.
 pub(super) type Values = BTreeMap<&'static str, String>;
 
-/// The page, from what is recorded.
-pub(super) fn text() -> Result<String> {
+/// Each page's file name and template.
+const PAGES: [(&str, &str); 3] = [
+    ("README.md", include_str!("summary.md")),
+    ("results.md", include_str!("results.md")),
+    ("regressions.md", include_str!("regressions.md")),
+];
+
+/// Returns each page's file name and text.
+pub(super) fn all() -> Result<Vec<(&'static str, String)>> {
     let mut values = Values::new();
     simulated::values(&mut values)?;
     let sabotage = Sabotage::recorded()?;
@@ -32,11 +39,20 @@ pub(super) fn text() -> Result<String> {
     tested(&mut values)?;
     rules::values(&sabotage, &mut values)?;
     faults::values(&sabotage, &mut values)?;
-    fill(include_str!("page.md"), &values)
+    // Filled as one text, because a value need only be used on one of the pages.
+    let text = fill(&PAGES.map(|(_, template)| template).join("\0"), &values)?;
+    Ok(PAGES.iter().map(|(name, _)| *name).zip(text.split('\0').map(str::to_owned)).collect())
+}
+
+/// Returns the commit and machine in a log's header, if it names them.
+pub(super) fn origin(log: &str) -> Option<&str> {
+    log.lines().filter_map(|line| line.strip_prefix("# ")).find(|line| line.starts_with("at "))
 }
 
 fn fuzzed(values: &mut Values) -> Result<()> {
     let figures = read("fuzz")?;
+    let last = origin(&figures).map(|origin| format!(", last {origin}")).unwrap_or_default();
+    values.insert("fuzz.origin", format!("over several commits{last}"));
     let figures = figures.lines().filter(|line| !line.starts_with('#'));
     let mut rows = Vec::new();
     for line in figures {
@@ -48,7 +64,7 @@ fn fuzzed(values: &mut Values) -> Result<()> {
     let [_, all] = rows.pop().context("docs/figures/fuzz.txt is empty")?;
     values.insert("fuzz.executions", all);
     values.insert("fuzz.targets", rows.len().to_string());
-    values.insert("fuzz.table", table(["target", "executions"], rows));
+    values.insert("fuzz.table", table(["Target", "Executions"], rows));
     values.insert("fuzz.corpus", files("fuzz/corpus")?.to_string());
     values.insert("fuzz.crashes", files("fuzz/crashes")?.to_string());
     Ok(())
@@ -92,7 +108,7 @@ fn tested(values: &mut Values) -> Result<()> {
         .collect();
     values.insert("tests.count", grouped(all));
     values.insert("tests.origin", tests.origin);
-    values.insert("tests.table", table(["", "passed"], rows));
+    values.insert("tests.table", table(["Command", "Passed"], rows));
     Ok(())
 }
 
@@ -111,15 +127,15 @@ fn fill(page: &str, values: &Values) -> Result<String> {
     let mut unused: Vec<&str> = values.keys().copied().collect();
     let mut rest = page;
     while let Some((before, after)) = rest.split_once("{{") {
-        let (name, after) = after.split_once("}}").context("a name in page.md does not end")?;
+        let (name, after) = after.split_once("}}").context("a name in a template does not end")?;
         text.push_str(before);
-        text.push_str(values.get(name).with_context(|| format!("page.md: what is {name}?"))?);
+        text.push_str(values.get(name).with_context(|| format!("template: what is {name}?"))?);
         unused.retain(|unused| *unused != name);
         rest = after;
     }
     text.push_str(rest);
     if !unused.is_empty() {
-        bail!("page.md does not say {}", unused.join(", "));
+        bail!("the template does not say {}", unused.join(", "));
     }
     Ok(text)
 }

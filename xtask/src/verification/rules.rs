@@ -9,11 +9,11 @@ use crate::{invariants, shell::root};
 
 /// What may judge a rule, and where that is.
 const JUDGES: [(&str, &str); 5] = [
-    ("simulator", "`tests/sim/"),
-    ("model", "`tests/model/"),
-    ("fuzzing", "`tests/fuzz-replay/"),
-    ("the core's tests", "`core/tests/"),
-    ("stores and driver", "`adapters/"),
+    ("Simulator", "`tests/sim/"),
+    ("Model checker", "`tests/model/"),
+    ("Fuzzing", "`tests/fuzz-replay/"),
+    ("Core tests", "`core/tests/"),
+    ("Adapter tests", "`adapters/"),
 ];
 
 pub(super) fn values(sabotage: &Sabotage, values: &mut Values) -> Result<()> {
@@ -33,7 +33,7 @@ pub(super) fn values(sabotage: &Sabotage, values: &mut Values) -> Result<()> {
         [number.clone(), what, simulator, model, fuzzing, core, adapters, noticed]
     });
     let [simulator, model, fuzzing, core, adapters] = JUDGES.map(|(judge, _)| judge);
-    let head = ["", "rule", simulator, model, fuzzing, core, adapters, "mistakes it noticed"];
+    let head = ["Rule", "Name", simulator, model, fuzzing, core, adapters, "Mutants detected"];
     values.insert("rules.table", table(head, rows));
     values.insert("rules.count", numbers.len().to_string());
 

@@ -21,10 +21,14 @@ pub(super) const ASSUMPTIONS: &[&str] = &[
 /// What such a world is, and which rules may break in it.
 const WORLDS: &[(&str, &str, &[&str])] = &[
     ("--drift-beyond", "A clock is slower than the bound by one part per million", &["S1", "S2"]),
-    ("--no-install", "Holders read before they raise the fence", &["S18"]),
+    ("--no-install", "A holder reads before it installs its token", &["S18"]),
     ("--gate-forgets", "The resource loses its fence", &["S17", "S18"]),
-    ("--amnesia", "Nodes of a quorum lose their data and vote on", &["S1", "S2", "S13"]),
-    ("--delayed-restart", "They lose their data and stay away for the longest term", &["S13"]),
+    ("--amnesia", "Quorum nodes lose their data and keep voting", &["S1", "S2", "S13"]),
+    (
+        "--delayed-restart",
+        "Quorum nodes lose their data and rejoin after the longest TTL",
+        &["S13"],
+    ),
 ];
 
 pub(super) fn values(values: &mut Values) -> Result<()> {
@@ -42,7 +46,8 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
         bail!("{} worlds were to break a rule, and {} did", WORLDS.len(), rows.len());
     }
     values.insert("worlds.count", rows.len().to_string());
-    values.insert("worlds.table", table(["without it", "broke", "again"], rows));
+    values.insert("worlds.table", table(["Change", "Violation", "Command"], rows));
+    values.insert("worlds.origin", assumptions.origin);
     Ok(())
 }
 
@@ -64,7 +69,7 @@ fn summary(run: &Run, values: &mut Values) -> Result<()> {
     values.insert("scenarios.count", met.len().to_string());
     values.insert("scenarios.rarest", grouped(rarest.times));
     let rows = met.iter().map(|met| [met.what.to_owned(), grouped(met.times)]);
-    values.insert("scenarios.table", table(["scenario", "times"], rows));
+    values.insert("scenarios.table", table(["Scenario", "Occurrences"], rows));
 
     let apart = section(text, "not to be met here:", "what was come by:")?.lines();
     let apart = apart.filter_map(|line| line.trim().split_once(' '));
@@ -83,7 +88,7 @@ fn summary(run: &Run, values: &mut Values) -> Result<()> {
         let [min, median, p99, max] = figures.map(grouped);
         Some([(*name).to_owned(), min, median, p99, max])
     });
-    values.insert("sim.distribution", table(["in one world", "min", "median", "p99", "max"], rows));
+    values.insert("sim.distribution", table(["Per run", "Min", "Median", "p99", "Max"], rows));
     Ok(())
 }
 
