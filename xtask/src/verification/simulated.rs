@@ -71,11 +71,6 @@ fn summary(run: &Run, values: &mut Values) -> Result<()> {
     let rows = met.iter().map(|met| [met.what.to_owned(), grouped(met.times)]);
     values.insert("scenarios.table", table(["Scenario", "Occurrences"], rows));
 
-    let apart = section(text, "not to be met here:", "what was come by:")?.lines();
-    let apart = apart.filter_map(|line| line.trim().split_once(' '));
-    let apart: Vec<_> = apart.map(|(_, why)| format!("- {why}")).collect();
-    values.insert("scenarios.apart", apart.join("\n"));
-
     let rows = text.lines().filter_map(|line| {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (name, figures) = words.split_first()?;
