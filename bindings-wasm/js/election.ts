@@ -24,28 +24,29 @@ export const module = new Module();
 /** In bytes: with the longest name it fits into one command, even where JSON takes six letters for one. */
 const LONGEST_VALUE = 4_096;
 
-/** Who leads, as the others see it. */
+/** The current leader, as observers see it. */
 export interface Leader {
-  /** Names the time in office. Send it with every request to the leader: who was deposed meanwhile has another. */
+  /** The leader's fencing token. Send it with every request to the leader, so that a change of leader is detected. */
   token: Token;
-  /** What it shows. */
+  /** The value that the leader published. */
   value: string;
 }
 
-/** A time in office: a lease with a voice. */
+/** The leader's lease, which can also publish a value. */
 export type Leadership = HeldLease & {
-  /** Shows another value from now on, of at most 4,096 bytes. */
+  /** Publishes a new value of at most 4,096 bytes. */
   proclaim(value: string): void;
 };
 
+/** Options for one campaign. */
 export interface CampaignOptions extends LeaseOptions {
-  /** Gives up the candidacy. Has no effect once elected. */
+  /** Withdraws the candidate. It has no effect once the candidate is elected. */
   signal?: AbortSignal | undefined;
 }
 
 type Callback<T> = (leadership: Leadership) => T | PromiseLike<T>;
 
-/** Whoever has the lock of this name leads, and shows a value (an address, a version) to everybody. */
+/** A leader election. The holder of the lock `name` is the leader and publishes a value, such as its address. */
 export class Election {
   readonly #locks: LockManager;
 
@@ -59,9 +60,8 @@ export class Election {
   }
 
   /**
-   * Waits until elected, shows `value` (of at most 4,096 bytes) to everybody, and runs `callback` while in office; then
-   * resigns. Gives back what that returns. Rejects with `LeaseLostError` as soon as the office is lost; `leadership.signal`
-   * has aborted by then.
+   * Waits to be elected, publishes `value` (at most 4,096 bytes), runs `callback`, resigns and returns the callback's
+   * result. Rejects with `LeaseLostError` as soon as leadership is lost; `leadership.signal` has aborted by then.
    */
   campaign<T>(value: string, callback: Callback<T>): Promise<T>;
   campaign<T>(value: string, options: CampaignOptions, callback: Callback<T>): Promise<T>;
@@ -80,15 +80,15 @@ export class Election {
     });
   }
 
-  /** Who leads now, asked once. */
+  /** Reads the current leader once. Resolves to `null` if there is none. */
   async leader(): Promise<Leader | null> {
     const { leader, value } = await look(this.store, this.name, AbortSignal.timeout(5_000));
     return leader ? { token: leader.token, value } : null;
   }
 
   /**
-   * Each new leader and each new value of one, from now on; `null` when nobody leads any more. Ends only with an error,
-   * such as a `StoreError` when the store refuses to tell.
+   * Yields each new leader and each new value, and `null` when a leader is gone. It ends only by throwing: the reason
+   * of `signal`, or a `StoreError` if the store refuses permanently.
    */
   async *leaders({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
     const changes: (Leader | null)[] = [];

@@ -1,6 +1,6 @@
 import type { DenyReason, Failure, LossReason } from "./vocabulary.js";
 
-/** Why a lease is over. `broken`: a mistake in Tenure itself. */
+/** Why a lease ended. `broken` indicates a bug in Tenure. */
 export type EndReason = LossReason | "released" | "broken";
 
 const endReasons: Record<EndReason, string> = {
@@ -13,7 +13,7 @@ const endReasons: Record<EndReason, string> = {
   broken: "its machine failed",
 };
 
-/** The lease is over, or cannot be kept: stop what it protects. */
+/** The lease has ended or cannot be renewed. Stop the work that it protects. */
 export class LeaseLostError extends Error {
   override readonly name = "LeaseLostError";
 
@@ -36,7 +36,7 @@ const denyReasons: Record<DenyReason["kind"], string> = {
   clockWentBack: "this host's clock went back",
 };
 
-/** The lease was not given, and nothing of the attempt is left behind. `cause` is the store's error, if there was one. */
+/** The lease was not acquired, and the attempt was cleaned up. `cause` is the store's error, if there was one. */
 export class LeaseDeniedError extends Error {
   override readonly name = "LeaseDeniedError";
 
@@ -50,7 +50,7 @@ export class LeaseDeniedError extends Error {
   }
 }
 
-/** A store gave no answer to a request. What counts is whether it may have executed it. */
+/** A request to a store failed. `failure` says whether the store may have executed it. */
 export class StoreError extends Error {
   override readonly name = "StoreError";
 

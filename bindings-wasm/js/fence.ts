@@ -32,7 +32,7 @@ const verdict: Codec<{ state: State; verdict: Verdict }> = struct({
   verdict: union<Verdict>({ ok: {}, refused: { refusal } }),
 });
 
-/** A newer holder was seen: do not apply the write. */
+/** The fence has seen a newer token. Do not apply the write. */
 export class StaleTokenError extends Error {
   override readonly name = "StaleTokenError";
 
@@ -44,7 +44,7 @@ export class StaleTokenError extends Error {
   }
 }
 
-/** The holder itself has written this, or something later, already: do not apply the write. */
+/** The same holder has already made this write or a later one. Do not apply the write. */
 export class OutOfOrderError extends Error {
   override readonly name = "OutOfOrderError";
 
@@ -57,30 +57,30 @@ export class OutOfOrderError extends Error {
 }
 
 /**
- * The check at the resource: no older holder's write after a newer holder was installed. Keep `highest` beside the
- * data, and change both in one transaction.
+ * The check that a resource applies to writes: once a newer holder is installed, it rejects the writes of older
+ * holders. Store `highest` with the data, and update both in one transaction.
  */
 export class Fence {
   #state: State;
 
-  /** `highest`: the highest token seen, as the resource has kept it. */
+  /** Restores a fence from the `highest` token that the resource has stored, if any. */
   constructor(highest?: Token) {
     this.#state = { highest };
   }
 
-  /** The highest token seen: what to store beside the data. */
+  /** The highest token seen. Store it with the data. */
   get highest(): Token | undefined {
     return this.#state.highest;
   }
 
-  /** Raises the bar, before a new holder first reads. Throws `StaleTokenError`. */
+  /** Raises the fence to a new holder's token, before that holder first reads. Throws `StaleTokenError`. */
   install(token: Token): void {
     this.#offer({ kind: "install", token });
   }
 
   /**
-   * Accepts a write. Throws `StaleTokenError`; and with `write`, the number of a holder's write, `OutOfOrderError` for
-   * the holder's own duplicates and reorderings.
+   * Checks the token of a write, and throws `StaleTokenError` for an older holder. If the holder numbers its writes,
+   * pass the number as `write`: a duplicate or reordered one throws `OutOfOrderError`.
    */
   admit(token: Token, write?: bigint): void {
     this.#offer(write === undefined ? { kind: "admit", token } : { kind: "admitInOrder", token, write });
@@ -98,7 +98,7 @@ export class Fence {
   }
 }
 
-/** Many fences, one for each key. A full map refuses a new key: to forget an old one would admit a stale holder. */
+/** One fence per key. A full map rejects new keys, because evicting a fence would admit a stale holder. */
 export class FenceMap<Key> {
   readonly #fences = new Map<Key, Fence>();
 
@@ -112,17 +112,17 @@ export class FenceMap<Key> {
     return this.#fences.get(key)?.highest;
   }
 
-  /** As `Fence.install`, for `key`. */
+  /** Like `Fence.install`, for `key`. */
   install(key: Key, token: Token): void {
     this.#fence(key).install(token);
   }
 
-  /** As `Fence.admit`, for `key`. */
+  /** Like `Fence.admit`, for `key`. */
   admit(key: Key, token: Token, write?: bigint): void {
     this.#fence(key).admit(token, write);
   }
 
-  /** Forgets `key`, and with it the protection against its older holders. */
+  /** Removes the fence of `key`. Do this only when none of its older holders can still write. */
   delete(key: Key): boolean {
     return this.#fences.delete(key);
   }

@@ -2,10 +2,10 @@ import type { Driver, Told } from "./driver.js";
 import { LeaseLostError } from "./errors.js";
 import type { Event, Token } from "./vocabulary.js";
 
-/** The store gave a token that is not above the highest it had given before: it has lost its memory. */
+/** The store granted a token that is not higher than an earlier one, so it has lost data. */
 export type TokenWentBack = Omit<Extract<Event, { kind: "tokenWentBack" }>, "kind">;
 
-/** A lease that is held, until it is released or lost. */
+/** An acquired lease. It is renewed in the background until it is released or lost. */
 export class HeldLease implements AsyncDisposable {
   readonly #aborting = new AbortController();
   readonly #released = deferred<boolean>();
@@ -17,7 +17,9 @@ export class HeldLease implements AsyncDisposable {
     readonly name: string,
     private readonly granted: Token,
     private readonly driver: Driver,
-    /** What the store forgot, if it did: a fence that was raised will refuse this holder, and a person must decide. */
+    /**
+     * Set if the token went backwards. Fences that saw a higher token reject this holder until an operator steps in.
+     */
     readonly tokenWentBack: TokenWentBack | undefined,
   ) {
     // Who does not ask for the loss need not hear of it.
@@ -25,32 +27,34 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /**
-   * The fencing token: it goes with every write, and the resource checks it. Reading it asks the clock, and throws
-   * `LeaseLostError` if the lease is not held at this very moment.
+   * The fencing token. Send it with every write, for the resource to check. Reading it checks the clock, and throws
+   * `LeaseLostError` if the lease is not held.
    */
   get token(): Token {
     this.check();
     return this.granted;
   }
 
-  /** Aborts when the protected work must stop: a grace before the end of a lease that cannot be renewed, or at its loss. */
+  /**
+   * Aborts when the protected work must stop: when the lease is lost, or one grace period before it expires unrenewed.
+   */
   get signal(): AbortSignal {
     this.#look();
     return this.#aborting.signal;
   }
 
-  /** Throws `LeaseLostError` if the lease is not held at this very moment. Ask before every step that nothing fences. */
+  /** Throws `LeaseLostError` if the lease is not held right now. Call it before every step that is not fenced. */
   check(): void {
     this.#look();
     if (this.#over) throw this.#over;
   }
 
-  /** Never resolves; rejects with `LeaseLostError` when the lease is lost. */
+  /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */
   lost(): Promise<never> {
     return this.#lost.promise;
   }
 
-  /** Gives the lease back. Tells whether the store has confirmed it; otherwise it ends there by itself. */
+  /** Releases the lease. Resolves to whether the store confirmed it; if not, the lease is left to expire. */
   release(): Promise<boolean> {
     if (!this.#over) {
       this.#over = new LeaseLostError(this.name, "released");

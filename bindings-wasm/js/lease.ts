@@ -5,9 +5,9 @@ import { type Config, type Input, type Output, input, output } from "./vocabular
 /** The module of everything but `Quorum`. */
 export const module = new Module();
 
-/** One lease at one store, without I/O: `handle` what happens, `poll` what is to be done. */
+/** The sans-IO state machine for one lease at one store. Pass inputs to `handle` and take outputs from `poll`. */
 export class Lease extends Machine<Input, Output> {
-  /** `instance` tells this machine's requests from those of your other machines. */
+  /** Give each of your machines a different `instance`, which identifies its requests. */
   constructor(config: Config = {}, instance = 0) {
     super(module, 0, input, output, config, instance);
   }

@@ -4,22 +4,28 @@ import { HeldLease, type TokenWentBack } from "./held-lease.js";
 import type { Store } from "./store.js";
 import type { Token } from "./vocabulary.js";
 
-/** How long a lease lasts, in milliseconds. */
+/** The timing of a lease, in milliseconds. */
 export interface LeaseOptions {
-  /** A holder that dies is replaced after about this long. Renewed by itself. Default 30 s. */
+  /**
+   * The lease's TTL. It is renewed automatically; a crashed holder is replaced after about this long. Default: 30 s.
+   */
   ttl?: number | undefined;
-  /** How long before its end a lease that cannot be renewed aborts its signal. Default a tenth of `ttl`. */
+  /**
+   * How long before it expires a lease that cannot be renewed aborts its signal. Default: a tenth of `ttl`, limited to
+   * between 100 ms and 5 s.
+   */
   grace?: number | undefined;
 }
 
+/** Options for one lock request. */
 export interface LockOptions extends LeaseOptions {
-  /** Gives up waiting. Has no effect once the lease is held. */
+  /** Cancels the wait. It has no effect once the lease is held. */
   signal?: AbortSignal | undefined;
-  /** Does not wait: `null` if somebody else has it. */
+  /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;
-  /** There is no other: a lease has one holder. */
+  /** Only exclusive locks are supported. */
   mode?: "exclusive" | undefined;
-  /** There is no way to take a lease from its holder. */
+  /** Stealing a lock is not supported. */
   steal?: false | undefined;
   /** In place of the manager's own. @internal */
   store?: Store;
@@ -29,12 +35,13 @@ type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
 type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
 
-/** What one manager holds and waits for. */
+/** The locks that one manager holds and waits for. */
 export interface LockManagerSnapshot {
   held: LockInfo[];
   pending: LockInfo[];
 }
 
+/** One entry of a `LockManagerSnapshot`. */
 export interface LockInfo {
   name: string;
   mode: "exclusive";
@@ -46,7 +53,7 @@ const LONGEST_NAME = 1_024;
 /** Of how many locks the highest token is remembered, to notice a store that lost its memory. */
 const MOST_REMEMBERED = 1_000;
 
-/** Locks between machines, in the manner of the Web Locks API. */
+/** Acquires distributed locks, with an interface modelled on the Web Locks API. */
 export class LockManager {
   readonly #held = new Set<LockInfo>();
   readonly #pending = new Set<LockInfo>();
@@ -58,8 +65,8 @@ export class LockManager {
   ) {}
 
   /**
-   * Runs `callback` while it holds the lease, and gives back what that returns. Rejects with `LeaseLostError` as soon as
-   * the lease is lost; `lease.signal` has aborted by then.
+   * Acquires the lock, runs `callback`, releases the lock and returns the callback's result. Rejects with
+   * `LeaseLostError` as soon as the lease is lost; `lease.signal` has aborted by then.
    */
   request<T>(name: string, callback: Callback<HeldLease, T>): Promise<T>;
   request<T>(name: string, options: IfAvailable, callback: Callback<HeldLease | null, T>): Promise<T>;
@@ -79,7 +86,7 @@ export class LockManager {
     }
   }
 
-  /** Takes the lease until it is released: `await using lease = await locks.acquire(name)`. */
+  /** Acquires the lock and holds it until it is released: `await using lease = await locks.acquire(name)`. */
   acquire(name: string, options: IfAvailable): Promise<HeldLease | null>;
   acquire(name: string, options?: Waiting): Promise<HeldLease>;
   acquire(name: string, options?: LockOptions): Promise<HeldLease | null>;
@@ -97,7 +104,7 @@ export class LockManager {
     }
   }
 
-  /** What this manager holds and waits for; others' locks are not in it. */
+  /** Lists the locks that this manager holds and waits for. Other clients' locks are not included. */
   async query(): Promise<LockManagerSnapshot> {
     return { held: [...this.#held], pending: [...this.#pending] };
   }

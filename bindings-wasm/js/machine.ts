@@ -6,7 +6,7 @@ import { type Config, type Held, type Instant, type Token, held, outcome, settin
 
 const heldOrNot = optional(held);
 
-/** What machines have in common: two verbs, and a question. */
+/** The methods that all state machines share. */
 export abstract class Machine<Input, Output> {
   readonly #module: Module;
   readonly #kind: number;
@@ -38,26 +38,26 @@ export abstract class Machine<Input, Output> {
     this.#keep();
   }
 
-  /** Takes one input at the host's time `now`, which must never go back. Never refuses. */
+  /** Processes one input. `now` is the caller's clock reading, which must never go backwards. */
   handle(now: Instant, input: Input): void {
     const length = this.#module.write([this.#input, input]);
     this.#present().machine_handle(this.#kind, now, length);
     this.#keep();
   }
 
-  /** What the machine has to say next. Call it until it says `wait`, after every `handle`. */
+  /** Returns the next output. After every `handle`, call it until it returns `wait`. */
   poll(): Output {
     const length = this.#present().machine_poll(this.#kind);
     this.#keep();
     return this.#module.read(this.#output, length);
   }
 
-  /** Whether the lease is held at the host's time `now`. Ask before every protected step. */
+  /** Returns the lease if it is held at `now`. Call it before every protected step. */
   held(now: Instant): Held | undefined {
     return this.#module.read(heldOrNot, this.#present().machine_held(this.#kind, now));
   }
 
-  /** Tells of a token that was seen for this lock elsewhere, so that a store that lost its memory is noticed. */
+  /** Records a token seen earlier for this lock, so that the machine can detect a store that lost its data. */
   remember(seen: Token): void {
     const length = this.#module.write([token, seen]);
     this.#present().machine_remember(this.#kind, length);

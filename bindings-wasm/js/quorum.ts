@@ -5,9 +5,9 @@ import { type Config, type QuorumInput, type QuorumOutput, quorumInput, quorumOu
 /** A module of its own: few need it, and it would be a quarter of the other. */
 export const module = new Module();
 
-/** One lease of which a majority of independent stores decides, without I/O. */
+/** The sans-IO state machine for a lease that is held on a majority of independent stores. */
 export class Quorum extends Machine<QuorumInput, QuorumOutput> {
-  /** `instance` tells this machine's requests from those of your other machines. */
+  /** Give each of your machines a different `instance`, which identifies its requests. */
   constructor(nodes: 3 | 5, config: Config = {}, instance = 0) {
     if (nodes !== 3 && nodes !== 5) throw new RangeError(`a quorum has 3 or 5 nodes, not ${nodes}`);
     super(module, nodes === 3 ? 1 : 2, quorumInput, quorumOutput, config, instance);

@@ -18,7 +18,7 @@ export { redis } from "./stores/redis.js";
 export type { RedisOptions } from "./stores/redis.js";
 export type * from "./vocabulary.js";
 
-/** Gives Tenure its module, `tenure/tenure.wasm`, compiled. Call it once, before anything else. */
+/** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */
 export function init(compiled: WebAssembly.Module): void {
   module.provide(() => compiled);
 }

@@ -2,23 +2,26 @@ import type { ElectionInput, ElectionOutput } from "./election-vocabulary.js";
 import type { Machine } from "./machine.js";
 import type { Config, Micros, Reply, Request } from "./vocabulary.js";
 
-/** One request of one lock. */
+/** One request about one lock, as passed to a store. */
 export interface Call {
   lock: string;
   request: Request;
-  /** Aborts when no answer is of use any more; for `watch`, when no hint is. */
+  /** Aborts when the request times out, or for `watch`, when hints are not needed any more. */
   signal: AbortSignal;
-  /** It may be worth asking now: for a store that was asked to `watch`. */
+  /** Reports that the lock may have become free. A store calls it after a `watch` request. */
   hint(): void;
 }
 
-/** What keeps the locks. */
+/** A backend that keeps locks. */
 export interface Store {
-  /** How one waits at it. Default `poll`. */
+  /** How clients wait for a held lock. Default: `poll`. */
   readonly waiting?: "poll" | "pollAndWatch" | "queue";
-  /** Its clock's tick. Default 1 ms. */
+  /** The resolution of the store's clock. Default: 1 ms. */
   readonly quantum?: Micros;
-  /** Asks it. Throw a `StoreError` to say what became of the request; after any other error it may have been executed. */
+  /**
+   * Executes a request. Throw a `StoreError` to report whether a failed request may have been executed. After any other
+   * error, Tenure assumes that it may have been.
+   */
   ask(call: Call): Promise<Reply>;
   /** What runs there, if it is no `Lease`. @internal */
   machine?(config: Config, instance: number): Machine<ElectionInput, ElectionOutput>;
@@ -32,7 +35,7 @@ export interface Leaders {
   exchange(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
 }
 
-/** A store of your own: a function that is asked as a `Store` is, and polled by who waits. */
+/** Creates a custom store from an implementation of `Store.ask`. Waiters poll it. */
 export function fromFunction(ask: Store["ask"]): Store {
   return { ask };
 }

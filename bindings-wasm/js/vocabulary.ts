@@ -2,110 +2,113 @@
 // core's source; the recorded traces notice when that changes.
 import { type Codec, as, flag, optional, struct, text, union, whole, wide, word } from "./codec.js";
 
-/** An instant of the host's clock, in microseconds since an origin of its choice; `Infinity`: never. */
+/** A reading of the caller's clock, in microseconds from any origin. `Infinity` means never. */
 export type Instant = number;
 
-/** A span of time, in microseconds; `Infinity`: longer than any. */
+/** A duration in microseconds. `Infinity` means no limit. */
 export type Micros = number;
 
-/** A fencing token: from 1 to 2^63 − 1, and higher with every grant of the same lock. */
+/** A fencing token, from 1 to 2^63 − 1. It increases with every grant of the same lock. */
 export type Token = bigint;
 
-/** The 128 bits that name one attempt to take a lease. */
+/** The 128-bit identifier of one attempt to acquire a lease. */
 export type Nonce = bigint;
 
-/** The name of one request: hand it back with the answer. */
+/** The identifier of one request. Pass it back with the reply. */
 export interface OpId {
   instance: number;
   generation: number;
   sequence: number;
 }
 
-/** Why a request brought no answer. What counts is whether the store may have executed it. */
+/** Why a request failed, and whether the store may have executed it. */
 export type Failure =
-  /** No: it never left this host. */
+  /** It was not executed, because it never left this host. */
   | { kind: "notSent" }
-  /** Perhaps: it left, and no answer came. */
+  /** It may have been executed: it was sent, but no response arrived. */
   | { kind: "unknown" }
-  /** No: the store said that it did not. `permanent`: asking again cannot help. */
+  /** It was not executed, because the store rejected it. If `permanent`, a retry cannot succeed. */
   | { kind: "refused"; permanent: boolean; retryAfter?: Micros | undefined };
 
-/** How long a grant is good for. */
+/** How long a grant is valid. */
 export type Promised =
-  /** At least this long from when the request was sent. */
+  /** For at least this TTL, counted from when the request was sent. */
   | { kind: "term"; term: Micros }
-  /** As long as the session lives. */
+  /** As long as the session is alive. */
   | { kind: "session" }
-  /** As long as the place in the queue; only in answer to a `claim`. */
+  /** As long as the queue entry is valid. Only in reply to `claim`. */
   | { kind: "place" };
 
-/** A store's answer. */
+/** A store's reply. */
 export type Reply =
-  /** `nonce` has the lease; answers `acquire`, `enqueue` and `claim`. */
+  /** `nonce` holds the lease. A reply to `acquire`, `enqueue` or `claim`. */
   | { kind: "granted"; nonce: Nonce; token: Token; promise: Promised }
-  /** Somebody else has it; answers `acquire`. */
+  /** Another client holds the lease. A reply to `acquire`. */
   | { kind: "busy"; retryAfter?: Micros | undefined; holder?: Token | undefined }
-  /** `nonce` has a place in the queue; answers `enqueue`. `retryAfter` as in `notYet`. */
+  /** `nonce` has an entry in the queue. A reply to `enqueue`; see `notYet` for `retryAfter`. */
   | { kind: "enqueued"; nonce: Nonce; term: Micros; retryAfter?: Micros | undefined }
-  /** It is not its turn; answers `claim`. `retryAfter`: the store hints unasked, and this is time enough to look again. */
+  /**
+   * The queue entry is not first yet. A reply to `claim`. A store that sends hints without a `watch` sets `retryAfter`
+   * to the time until the next poll.
+   */
   | { kind: "notYet"; retryAfter?: Micros | undefined }
-  /** Kept for another `term`; answers `renew`. */
+  /** The lease or queue entry was extended by `term`. A reply to `renew`. */
   | { kind: "renewed"; term: Micros }
-  /** The store knows nothing of this nonce; answers `renew`, `claim` and `release`. */
+  /** The store has no record of the nonce. A reply to `renew`, `claim` or `release`. */
   | { kind: "gone" }
-  /** The lease, or the place, is free; answers `release` and `disconnect`. */
+  /** The lease or queue entry was removed. A reply to `release` or `disconnect`. */
   | { kind: "released" }
-  /** Hints will come; answers `watch`. */
+  /** The watch is established. A reply to `watch`. */
   | { kind: "watching" };
 
-/** What to ask of a store. */
+/** A request for a store. `term` is the requested TTL. */
 export type Request =
-  /** Take the lease, if it is free or already `nonce`'s. */
+  /** Acquire the lease if it is free or already belongs to `nonce`. */
   | { kind: "acquire"; nonce: Nonce; term: Micros; block: boolean }
-  /** Take a place in the queue, or the lease where that was empty. */
+  /** Join the queue, or acquire the lease if the queue is empty. */
   | { kind: "enqueue"; nonce: Nonce; term: Micros }
-  /** Take the lease, if the place is the first. */
+  /** Acquire the lease if this queue entry is first. */
   | { kind: "claim"; nonce: Nonce; term: Micros }
-  /** Keep the lease, or the place. Never creates one. */
+  /** Extend the lease or the queue entry. It must never create one. */
   | { kind: "renew"; nonce: Nonce; term: Micros }
-  /** Undo whatever `nonce` left in the store, and nothing of anybody else's. */
+  /** Remove the lease or queue entry of `nonce`, and never another client's. */
   | { kind: "release"; nonce: Nonce }
   /** Close the connection that `nonce` used. */
   | { kind: "disconnect"; nonce: Nonce }
-  /** Start to give hints for this lock. */
+  /** Start delivering hints for this lock. */
   | { kind: "watch"; nonce: Nonce }
-  /** Hints are not wanted any more. Not answered. */
+  /** Stop delivering hints. There is no reply. */
   | { kind: "unwatch"; nonce: Nonce };
 
-/** How long to go on asking while somebody else has the lease. */
+/** How long to wait while another client holds the lock. */
 export type Wait = { kind: "once" } | { kind: "until"; until: Instant } | { kind: "forever" };
 
-/** What happened to a `Lease`, or what you want of it. */
+/** An input to a `Lease`: a command, a reply or a timer tick. */
 export type Input =
-  /** `entropy`: 128 random bits that no other call was ever given. */
+  /** `entropy` must be 128 fresh random bits. Never reuse them. */
   | { kind: "acquire"; entropy: bigint; wait: Wait }
   | { kind: "release" }
   | { kind: "cancel" }
-  /** `asOf`: when the exchange behind the answer began, if that was before the request was polled. */
+  /** `asOf` is when the exchange that produced the reply began, if that was before the request was polled. */
   | { kind: "reply"; op: OpId; reply: Reply; asOf?: Instant | undefined }
   | { kind: "failed"; op: OpId; failure: Failure }
-  /** It may be worth asking now. */
+  /** The lock may have become free. */
   | { kind: "hint" }
   | { kind: "sessionLost"; nonce: Nonce }
-  /** Only time has passed. */
+  /** Time has passed. */
   | { kind: "tick" };
 
-/** What a lease rests on. */
+/** What keeps a held lease valid. */
 export type Basis =
-  /** Nobody else is given it before `until`. */
+  /** A TTL: no other client can hold the lease before `until`. */
   | { kind: "term"; until: Instant }
-  /** A session, which promises no term. */
+  /** A session, which guarantees no minimum duration. */
   | { kind: "session"; lastOk: Instant };
 
 /** Why a lease was lost. */
 export type LossReason = "expired" | "gone" | "sessionLost" | "sessionUnknown" | "clockWentBack";
 
-/** Why a lease was not given. */
+/** Why a lease was not acquired. */
 export type DenyReason =
   | { kind: "inUse" }
   | { kind: "busy" }
@@ -115,44 +118,44 @@ export type DenyReason =
   | { kind: "sessionLost" }
   | { kind: "clockWentBack" };
 
-/** What an application must know. */
+/** An event for the application. */
 export type Event =
   | { kind: "acquired"; token: Token; basis: Basis }
-  /** A renewal failed. It is tried again, unless the store refuses for good. */
+  /** A renewal failed. It is retried unless the store refused it permanently. */
   | { kind: "atRisk" }
   | { kind: "recovered"; basis: Basis }
-  /** Final: stop the protected work before `until`. */
+  /** The lease is about to end and cannot recover. Stop the protected work before `until`. */
   | { kind: "stopping"; until: Instant }
   | { kind: "lost"; reason: LossReason }
   | { kind: "released"; confirmed: boolean }
   | { kind: "denied"; reason: DenyReason }
-  /** The store lost its memory: a raised fence will refuse the new holder. */
+  /** The store has lost data. A fence that has seen a higher token will reject the new holder. */
   | { kind: "tokenWentBack"; seen: Token; got: Token }
-  /** Nothing is owed to the store any more. */
+  /** All clean-up at the store has finished. */
   | { kind: "closed" };
 
-/** What a `Lease` has to say. */
+/** An output of a `Lease`. */
 export type Output =
   | { kind: "event"; generation: number; event: Event }
-  /** Send this. From `respondBy` on, silence counts as `unknown`. */
+  /** Send this request. Without a reply by `respondBy`, the machine assumes the failure `unknown`. */
   | { kind: "request"; op: OpId; request: Request; respondBy: Instant }
-  /** Nothing more. Call `handle` when something happens, and at `until` at the latest. */
+  /** There are no more outputs. Call `handle` when something happens, and at `until` at the latest. */
   | { kind: "wait"; until?: Instant | undefined };
 
-/** That a lease is held. */
+/** The state of a held lease. */
 export interface Held {
   token: Token;
   basis: Basis;
 }
 
-/** What to ask of one node of a `Quorum`. */
+/** A request for one node of a `Quorum`. */
 export type NodeRequest =
   | { kind: "lock"; nonce: Nonce; term: Micros; guess: Token }
   | { kind: "raise"; nonce: Nonce; token: Token }
   | { kind: "renew"; nonce: Nonce; term: Micros }
   | { kind: "release"; nonce: Nonce };
 
-/** A node's answer. */
+/** The reply of one node of a `Quorum`. */
 export type NodeReply =
   | { kind: "locked"; nonce: Nonce; term: Micros; accepted: boolean; counter?: Token | undefined }
   | { kind: "busy"; retryAfter?: Micros | undefined; counter?: Token | undefined }
@@ -162,40 +165,40 @@ export type NodeReply =
   | { kind: "gone" }
   | { kind: "released" };
 
-/** What happened to a `Quorum`, or what you want of it. */
+/** An input to a `Quorum`. */
 export type QuorumInput =
   | Extract<Input, { kind: "acquire" | "release" | "cancel" | "failed" | "hint" | "tick" }>
   | { kind: "reply"; op: OpId; reply: NodeReply };
 
-/** What a `Quorum` has to say. */
+/** An output of a `Quorum`. */
 export type QuorumOutput =
   | Extract<Output, { kind: "event" | "wait" }>
   | { kind: "request"; node: number; op: OpId; request: NodeRequest; respondBy: Instant };
 
-/** How a machine behaves. What is left out, or `undefined`, has the core's default. */
+/** The configuration of a state machine. Settings that are omitted or `undefined` take their defaults. */
 export type Config = { [Name in keyof Settings]?: Settings[Name] | undefined };
 
-/** The whole of it. */
+/** All settings of a state machine. */
 export interface Settings {
-  /** The term to ask the store for. Default 30 s. */
+  /** The TTL to request. Default: 30 s. */
   term: Micros;
-  /** How long before the deadline `stopping` is told. Default a tenth of the term, from 0.1 s to 5 s. */
+  /** How long before the deadline `stopping` is reported. Default: a tenth of the TTL, between 0.1 s and 5 s. */
   grace?: Micros | undefined;
-  /** How far the rates of two clocks may differ, in parts per million. Default 1,000. */
+  /** The largest difference between the rates of two clocks, in parts per million. Default: 1,000. */
   drift: number;
-  /** The store's clock tick. Default 1 ms. */
+  /** The resolution of the store's clock. Default: 1 ms. */
   quantum: Micros;
-  /** What else to take off every term. Default 1 ms. */
+  /** A safety margin subtracted from every TTL. Default: 1 ms. */
   margin: Micros;
-  /** How long to wait for one answer. Default a sixth of the term, at most 5 s. */
+  /** The timeout for one request. Default: a sixth of the TTL, at most 5 s. */
   attemptTimeout?: Micros | undefined;
-  /** The shortest pause between two polls while waiting. Default 20 ms. */
+  /** The shortest pause between polls while waiting. Default: 20 ms. */
   pollFloor: Micros;
-  /** The longest. Default 1 s. */
+  /** The longest pause between polls while waiting. Default: 1 s. */
   pollCeiling: Micros;
-  /** How one waits at this store. Default `poll`. */
+  /** How clients wait for a held lock. Default: `poll`. */
   waiting: "poll" | "pollAndWatch" | "queue" | "block";
-  /** What this store's grants rest on. Default `term`. */
+  /** Whether the store's leases have a TTL (`term`) or last as long as a session. Default: `term`. */
   assurance: "term" | "session";
 }
 
@@ -367,6 +370,6 @@ export const settings = struct<Settings>({
   assurance: word("term", "session"),
 });
 
-/** Done, or an error in words. */
+/** Success, or an error message. */
 export type Outcome = { kind: "ok" } | { kind: "error"; message: string };
 export const outcome = union<Outcome>({ ok: {}, error: { message: text } });

@@ -17,8 +17,8 @@ const offer: Codec<Offer> = struct({ token, range: optional(struct({ first: whol
 const verdict = union<Verdict>({ ok: {}, stale: { offered: token, highest: token } });
 
 /**
- * The fence of a page blob in Azure Storage, whose sequence number it is: the service itself refuses an older holder's
- * write. The blob's address is given as a container's is to `azureBlob`, and needs the same rights.
+ * Fences writes to a page blob in Azure Storage. The blob's sequence number holds the token, so the service itself
+ * rejects an older holder's write. The blob's URL needs the same permissions as the container's in `azureBlob`.
  */
 export class PageBlobFence {
   constructor(
@@ -29,15 +29,15 @@ export class PageBlobFence {
   }
 
   /**
-   * Raises the bar, before a new holder first reads. No write does it: an older holder's go through until then. Throws
-   * `StaleTokenError`.
+   * Raises the fence to a new holder's token. Call it before the first read: writes do not raise the fence, so an older
+   * holder can write until then. Throws `StaleTokenError`.
    */
   install(token: Token, signal?: AbortSignal): Promise<void> {
     return this.#offer({ token }, signal);
   }
 
   /**
-   * Writes whole pages of 512 bytes, at most 4 MiB at once, from a byte that is a multiple of 512. Throws
+   * Writes whole 512-byte pages, at most 4 MiB per call, at an offset that is a multiple of 512. Throws
    * `StaleTokenError` if a newer holder was installed.
    */
   write(token: Token, start: number, pages: Uint8Array<ArrayBuffer>, signal?: AbortSignal): Promise<void> {
