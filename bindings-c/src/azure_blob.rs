@@ -11,9 +11,10 @@ use crate::{
     tenure_result,
 };
 
-/// As tenure_etcd_next(), for a lock that is a lease on a blob of Azure Storage. Your address is the blob's; `path`
-/// is a query that it gets. `waiting` is TENURE_WAITING_POLL, and a term lasts from 15 to 60 s. Set `quantum` to
-/// 1 s, the tick of this store's clock: with the default two may hold the lock for a moment.
+/// Like tenure_etcd_next(), for a lock that is a lease on a blob in Azure Storage. Your base URL is
+/// the blob's, and `path` is a query to add to it. Use TENURE_WAITING_POLL and a TTL of 15 to 60 s.
+/// Set `quantum` to 1 s, the resolution of this store's clock: with the default, two clients may
+/// briefly hold the lock at once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_azure_blob_next(
     request: *const tenure_request,

@@ -11,60 +11,64 @@ use crate::{
     tenure_result,
 };
 
-/// No limit, or no such instant.
+/// Stands for "no limit" or "no such instant".
 pub const TENURE_NEVER: u64 = u64::MAX;
 
-/// How a lease behaves. tenure_config_init() fills in the defaults; change what you need. Spans are in
-/// microseconds.
+/// The configuration of a lease. Call tenure_config_init() for the defaults, then change what you
+/// need. Durations are in microseconds.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct tenure_config {
-    /// The term to ask the store for: 1 ms to 365 days. A holder that dies is replaced after about this
-    /// long. Default 30 s.
+    /// The TTL to request, from 1 ms to 365 days. A holder that crashes is replaced after about
+    /// this long. Default: 30 s.
     pub term: u64,
-    /// How long before the deadline TENURE_EVENT_STOPPING comes: what your work needs to stop.
-    /// TENURE_NEVER, the default: a tenth of the term, but 100 ms to 5 s.
+    /// How long before the deadline TENURE_EVENT_STOPPING is reported. Set it to the time your work
+    /// needs to stop. The default, TENURE_NEVER, means a tenth of the TTL, limited to between 100
+    /// ms and 5 s.
     pub grace: u64,
-    /// How long to wait for one answer. TENURE_NEVER, the default: a sixth of the term, at most 5 s. A quorum waits half
-    /// as long for one node, so it must be more than twice what the slowest answer takes.
+    /// The timeout for one request. The default, TENURE_NEVER, means a sixth of the TTL, at most 5
+    /// s. A quorum waits half as long for each node, so set it to more than twice the slowest
+    /// response time.
     pub attempt_timeout: u64,
-    /// The shortest and the longest pause between two tries while somebody else has the lease. Default
-    /// 20 ms and 1 s.
+    /// The shortest and the longest pause between attempts while another client holds the lock.
+    /// Defaults: 20 ms and 1 s.
     pub poll_floor: u64,
     pub poll_ceiling: u64,
-    /// The tick of the store's clock. Default 1 ms.
+    /// The resolution of the store's clock. Default: 1 ms.
     pub quantum: u64,
-    /// What else to take off every term: the tick of your own clock, and what you like. Default 1 ms.
+    /// A safety margin subtracted from every TTL. It must cover the resolution of your own clock.
+    /// Default: 1 ms.
     pub margin: u64,
-    /// How far the rates of your clock and the store's may differ, in parts per million. Default 1000.
+    /// The largest difference between the rates of your clock and the store's, in parts per
+    /// million. Default: 1000.
     pub drift: u32,
-    /// A tenure_waiting. Default TENURE_WAITING_POLL.
+    /// A tenure_waiting. Default: TENURE_WAITING_POLL.
     pub waiting: u32,
-    /// A tenure_assurance. Default TENURE_ASSURANCE_TERM.
+    /// A tenure_assurance. Default: TENURE_ASSURANCE_TERM.
     pub assurance: u32,
 }
 
-/// How one waits for a lease at this store.
+/// How a client waits for a lock that is held.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_waiting {
-    /// Ask again and again.
+    /// Retry periodically.
     TENURE_WAITING_POLL = 1,
-    /// The same, and have the store tell when it may be worth asking.
+    /// Retry periodically, and also when the store reports a change.
     TENURE_WAITING_POLL_AND_WATCH = 2,
-    /// Take a place in the store's queue.
+    /// Join the store's queue.
     TENURE_WAITING_QUEUE = 3,
-    /// Ask once; the store answers when the lease is free. Sessions only.
+    /// Send one request, which the store answers when the lock is free. Requires a session.
     TENURE_WAITING_BLOCK = 4,
 }
 
-/// What this store's grants rest on.
+/// What limits the lifetime of this store's leases.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_assurance {
-    /// A term.
+    /// A TTL.
     TENURE_ASSURANCE_TERM = 1,
-    /// A session, which promises no term.
+    /// A session, which guarantees no minimum duration.
     TENURE_ASSURANCE_SESSION = 2,
 }
 
@@ -76,7 +80,7 @@ kinds!(tenure_waiting {
 });
 kinds!(tenure_assurance { TENURE_ASSURANCE_TERM, TENURE_ASSURANCE_SESSION });
 
-/// Fills in the defaults.
+/// Fills `config` with the defaults.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_config_init(config: *mut tenure_config) -> tenure_result {
     call(|| {

@@ -25,9 +25,10 @@ use crate::{
     tenure_result::{self, TENURE_NOT_HELD},
 };
 
-/// One host's side of an election: whoever has the lease leads, and shows a value (an address, a version)
-/// to everybody. It is used as a tenure_lease is, and has a few inputs, requests and an event besides. The
-/// value stays with you: the machine says when to show it, and when to look.
+/// The state machine of one participant in a leader election. The holder of the lease is the leader
+/// and publishes a value, such as its address. Use it like a tenure_lease; it has a few more inputs
+/// and requests and one more event. Your program stores the value, and the machine says when to
+/// publish it and when to read the leader's.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_election {
@@ -40,7 +41,7 @@ impl Opaque for tenure_election {
     const MARK: u64 = u64::from_be_bytes(*b"tnrElect");
 }
 
-/// As tenure_lease_init().
+/// Initialises an idle state machine. See tenure_lease_init().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_init(
     election: *mut tenure_election,
@@ -55,7 +56,8 @@ pub unsafe extern "C" fn tenure_election_init(
     })
 }
 
-/// As tenure_lease_handle(): TENURE_INPUT_ACQUIRE campaigns, and TENURE_INPUT_RELEASE resigns.
+/// Processes one input. TENURE_INPUT_ACQUIRE campaigns and TENURE_INPUT_RELEASE resigns. See
+/// tenure_lease_handle().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_handle(
     election: *mut tenure_election,
@@ -71,7 +73,7 @@ pub unsafe extern "C" fn tenure_election_handle(
     })
 }
 
-/// As tenure_lease_poll().
+/// Writes the next output. See tenure_lease_poll().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_poll(
     election: *mut tenure_election,
@@ -86,7 +88,7 @@ pub unsafe extern "C" fn tenure_election_poll(
     })
 }
 
-/// Whether this host leads; as tenure_lease_held().
+/// Checks whether this participant is the leader. See tenure_lease_held().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_held(
     election: *const tenure_election,
@@ -103,8 +105,8 @@ pub unsafe extern "C" fn tenure_election_held(
     })
 }
 
-/// Whom an observer takes for the leader at `now`: its token, which belongs to whatever you send to it.
-/// TENURE_NOT_HELD: nobody that it knows of.
+/// Writes the token of the leader that this observer knows of at `now`. Send that token with every
+/// request to the leader. Returns TENURE_NOT_HELD if no leader is known.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_leader(
     election: *const tenure_election,
@@ -121,7 +123,7 @@ pub unsafe extern "C" fn tenure_election_leader(
     })
 }
 
-/// As tenure_lease_remember().
+/// Records a token seen earlier. See tenure_lease_remember().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_election_remember(
     election: *mut tenure_election,

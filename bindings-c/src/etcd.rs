@@ -11,16 +11,19 @@ use crate::{
     tenure_result,
 };
 
-/// Says what is next for a request about `lock` to the JSON gateway of etcd 3.4 or later, told every answer that
-/// it has had so far, the first one first. TENURE_AGAIN: send `next`, and call again with its answer too.
-/// TENURE_OK: hand `input` to the machine, whose `waiting` is TENURE_WAITING_QUEUE.
+/// Computes the next step of a request about `lock` for the JSON gateway of etcd 3.4 or later. Pass
+/// all responses received for this request so far, oldest first. On TENURE_AGAIN, send `next`,
+/// append its response and call again. On TENURE_OK, pass `input` to the state machine, whose
+/// `waiting` must be TENURE_WAITING_QUEUE.
 ///
-/// If an answer does not come, say TENURE_FAILURE_UNKNOWN, or TENURE_FAILURE_NOT_SENT if not even the first one's
-/// request left. With TENURE_ERROR_BUFFER_TOO_SMALL, `next.length` is what it takes.
+/// If a response does not arrive, report TENURE_FAILURE_UNKNOWN, or TENURE_FAILURE_NOT_SENT if not
+/// even the first HTTP request was sent. With TENURE_ERROR_BUFFER_TOO_SMALL, `next.length` is the
+/// required size.
 ///
-/// etcd answers a TENURE_REQUEST_WATCH with a stream that does not end. Say TENURE_FAILURE_NOT_SENT to it without
-/// calling this, and the machine polls. Or keep the stream open: its first line is the answer, and each later one a
-/// TENURE_INPUT_HINT. No other request takes more than 8 answers.
+/// etcd answers TENURE_REQUEST_WATCH with an endless stream. Either report TENURE_FAILURE_NOT_SENT
+/// without calling this function, so that the machine polls, or keep the stream open: its first
+/// line is the response, and each later line is a TENURE_INPUT_HINT. No other request needs more
+/// than 8 responses.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_etcd_next(
     request: *const tenure_request,

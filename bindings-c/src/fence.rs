@@ -7,8 +7,9 @@ use crate::{
     tenure_result::{self, TENURE_OUT_OF_ORDER, TENURE_STALE},
 };
 
-/// The check at the resource: no older holder's write after a newer holder was installed. Keep the highest
-/// token beside the data, and change both in one transaction.
+/// The check that a resource applies to writes: once a newer holder is installed, it rejects the
+/// writes of older holders. Store the highest token with the data, and update both in one
+/// transaction.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_fence {
@@ -21,7 +22,7 @@ impl Opaque for tenure_fence {
     const MARK: u64 = u64::from_be_bytes(*b"tnrFence");
 }
 
-/// Makes a fence that has seen `highest`, as read from where you keep it; 0: none yet.
+/// Initialises a fence from the `highest` token that you stored, or 0 if there is none.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_init(
     fence: *mut tenure_fence,
@@ -34,8 +35,9 @@ pub unsafe extern "C" fn tenure_fence_init(
     })
 }
 
-/// Raises the bar to the token of a new holder, before it first reads. Whoever may call this can lock
-/// everybody else out. TENURE_STALE: there is a newer holder.
+/// Raises the fence to a new holder's token. Call it before that holder first reads the data.
+/// Returns TENURE_STALE if there is a newer holder. Restrict access to it: a caller that installs a
+/// high token locks out all other clients.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_install(
     fence: *mut tenure_fence,
@@ -47,7 +49,8 @@ pub unsafe extern "C" fn tenure_fence_install(
     })
 }
 
-/// Asks for a write under a token. TENURE_STALE: do not apply it.
+/// Checks the token of a write. Do not apply the write unless the result is TENURE_OK; an older
+/// holder gets TENURE_STALE.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_admit(
     fence: *mut tenure_fence,
@@ -59,7 +62,8 @@ pub unsafe extern "C" fn tenure_fence_admit(
     })
 }
 
-/// The same for a holder that numbers its writes upwards. TENURE_STALE, TENURE_OUT_OF_ORDER: do not apply it.
+/// Like tenure_fence_admit(), for a holder that gives its writes increasing numbers. A duplicate or
+/// reordered write gets TENURE_OUT_OF_ORDER.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_admit_in_order(
     fence: *mut tenure_fence,
@@ -72,7 +76,7 @@ pub unsafe extern "C" fn tenure_fence_admit_in_order(
     })
 }
 
-/// The highest token seen, to be kept beside the data; 0: none yet.
+/// Writes the highest token seen, or 0 if there is none. Store it with the data.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_highest(
     fence: *const tenure_fence,

@@ -10,12 +10,12 @@ use crate::{
     tenure_result::{self, TENURE_FULL, TENURE_STALE},
 };
 
-/// How many resources a tenure_fence_map has room for.
+/// The number of resources that a tenure_fence_map can hold.
 pub const TENURE_FENCES: usize = 256;
 
-/// A fence for each of many resources, found by name. A full one refuses a new name and never forgets an old
-/// one by itself, since a forgotten fence would admit a stale holder. For more, keep a tenure_fence beside each
-/// resource, in whatever map your program has.
+/// A set of fences, looked up by resource name. A full map rejects new names and never evicts one,
+/// because a forgotten fence would admit a stale holder. For more resources, store a tenure_fence
+/// with each one in a map of your own.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_fence_map {
@@ -29,15 +29,15 @@ impl Opaque for tenure_fence_map {
     const MARK: u64 = u64::from_be_bytes(*b"tnFences");
 }
 
-/// Makes an empty map.
+/// Initialises an empty map.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_init(fences: *mut tenure_fence_map) -> tenure_result {
     // SAFETY: as the header says.
     call(|| unsafe { init(fences, FenceMap::new()) })
 }
 
-/// As tenure_fence_install(), for the resource of this name; TENURE_FULL: there is no room for a new one. Call it
-/// for each resource with the highest token that you kept, after tenure_fence_map_init().
+/// Like tenure_fence_install(), for the named resource. Returns TENURE_FULL if there is no room for
+/// a new name. After tenure_fence_map_init(), call it with the stored token of each resource.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_install(
     fences: *mut tenure_fence_map,
@@ -52,7 +52,8 @@ pub unsafe extern "C" fn tenure_fence_map_install(
     })
 }
 
-/// As tenure_fence_admit(), for the resource of this name; TENURE_FULL: there is no room for a new one.
+/// Like tenure_fence_admit(), for the named resource. Returns TENURE_FULL if there is no room for a
+/// new name.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_admit(
     fences: *mut tenure_fence_map,
@@ -67,7 +68,7 @@ pub unsafe extern "C" fn tenure_fence_map_admit(
     })
 }
 
-/// As tenure_fence_highest(), for the resource of this name; 0 also if it is not known.
+/// Like tenure_fence_highest(), for the named resource. Writes 0 for an unknown name.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_highest(
     fences: *const tenure_fence_map,
@@ -86,8 +87,7 @@ pub unsafe extern "C" fn tenure_fence_map_highest(
     })
 }
 
-/// Forgets a resource, and with it the protection against its older holders: only when none of them can write any
-/// more.
+/// Removes a resource's fence. Do this only when none of its older holders can still write.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_remove(
     fences: *mut tenure_fence_map,

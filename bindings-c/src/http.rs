@@ -8,26 +8,26 @@ use crate::{
     tenure_result::{self, *},
 };
 
-/// What to send to a store that speaks HTTP. All texts are ended by 0, and live in the buffer that you gave.
+/// An HTTP request for a store. The strings are NUL-terminated and point into your buffer.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_http_request {
     pub method: *const c_char,
-    /// What follows your address: a path, or a query without a question mark.
+    /// What to append to your base URL: a path, or a query without its question mark.
     pub path: *const c_char,
-    /// As HTTP has them, each with its line's end. Add those that let you in, and the body's length.
+    /// Header lines, each ending in CRLF. Add your authentication headers and Content-Length.
     pub headers: *const c_char,
     pub body: *const c_char,
-    /// How much of the buffer it takes.
+    /// The number of bytes used in the buffer.
     pub length: usize,
 }
 
-/// What the store said to a request.
+/// A store's HTTP response.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_http_answer {
     pub status: u32,
-    /// One a line.
+    /// The response headers, one per line.
     pub headers: *const c_char,
     pub headers_length: usize,
     pub body: *const c_char,

@@ -14,21 +14,22 @@ use crate::{
     tenure_result::{self, TENURE_ERROR_TOKEN, TENURE_ERROR_UNSUPPORTED},
 };
 
-/// What happened, or what you want. `kind` tells which fields are read; set the others to zero.
+/// An input to a state machine. `kind` selects the fields that are read; set the others to zero.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_input {
     /// A tenure_input_kind.
     pub kind: u32,
-    /// REPLY, FAILED: that of the request.
+    /// REPLY, FAILED: the `op` of the request.
     pub op: tenure_op,
-    /// ACQUIRE: 16 random bytes that no other call on any host was ever given.
+    /// ACQUIRE: 16 fresh random bytes. Never reuse them, on any host.
     pub entropy: [u8; 16],
-    /// ACQUIRE: until when to wait while somebody else has the lease; 0 for one answer, or TENURE_NEVER.
+    /// ACQUIRE: the instant at which to stop waiting for another holder. Use 0 to not wait, or
+    /// TENURE_NEVER to wait indefinitely.
     pub until: u64,
-    /// REPLY: the store's answer.
+    /// REPLY: the store's reply.
     pub reply: tenure_reply,
-    /// FAILED: why there is none.
+    /// FAILED: why there is no reply.
     pub failure: tenure_failure,
     /// SESSION_LOST: the attempt whose session ended.
     pub nonce: [u8; 16],
@@ -37,27 +38,28 @@ pub struct tenure_input {
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_input_kind {
-    /// You want the lease.
+    /// Acquire the lease.
     TENURE_INPUT_ACQUIRE = 1,
-    /// You give it up, or stop waiting for it.
+    /// Release the lease, or stop waiting for it.
     TENURE_INPUT_RELEASE = 2,
-    /// The store answered. A dialect (tenure_redis_decode() and its like) writes this input.
+    /// The store replied. A dialect function such as tenure_redis_decode() writes this input.
     TENURE_INPUT_REPLY = 3,
-    /// A request brought no answer.
+    /// A request failed.
     TENURE_INPUT_FAILED = 4,
-    /// It may be worth asking now. May be lost, repeated or late.
+    /// The lock may have become free. Hints may be lost, repeated or late.
     TENURE_INPUT_HINT = 5,
     /// The session of a nonce has ended.
     TENURE_INPUT_SESSION_LOST = 6,
-    /// Only time has passed.
+    /// Time has passed.
     TENURE_INPUT_TICK = 7,
-    /// An election: you have a new value. It is shown at once, or when you are elected.
+    /// Elections: you have a new value. It is published at once if you lead, and otherwise when you
+    /// are elected.
     TENURE_INPUT_PROCLAIM = 8,
-    /// An election: you want to know who leads, from now on. Whoever observes need not be a candidate.
+    /// Elections: start reporting leader changes. An observer does not have to be a candidate.
     TENURE_INPUT_OBSERVE = 9,
 }
 
-/// A store's answer.
+/// A store's reply. Each field lists the kinds for which it is read.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct tenure_reply {
@@ -65,81 +67,90 @@ pub struct tenure_reply {
     pub kind: u32,
     /// GRANTED: a tenure_promise.
     pub promise: u32,
-    /// GRANTED, ENQUEUED, LOCKED, SEEN: the attempt that has it.
+    /// GRANTED, ENQUEUED, LOCKED, SEEN: the attempt that owns the lease or queue entry.
     pub nonce: [u8; 16],
-    /// GRANTED: the fencing token. BUSY: the holder's, or 0. SEEN: the leader's, or 0 if nobody leads. Of a node
-    /// of a quorum: its counter, or 0.
+    /// GRANTED: the fencing token. BUSY: the holder's token, or 0. SEEN: the leader's token, or 0
+    /// if there is no leader. From a quorum node: its counter, or 0.
     pub token: u64,
-    /// GRANTED with TENURE_PROMISE_TERM, ENQUEUED, RENEWED, LOCKED: the term granted, in microseconds.
+    /// GRANTED with TENURE_PROMISE_TERM, ENQUEUED, RENEWED, LOCKED: the granted TTL, in
+    /// microseconds.
     pub term: u64,
-    /// BUSY, SEEN: how much of the holder's term is left, or TENURE_NEVER where the store does not tell.
+    /// BUSY, SEEN: the holder's remaining TTL, or TENURE_NEVER if the store does not report it.
     pub retry_after: u64,
-    /// When the exchange behind this answer began, if that was before the request was polled; else
-    /// TENURE_NEVER. It only ever makes a deadline earlier.
+    /// When the exchange that produced this reply began, if that was before the request was polled;
+    /// otherwise TENURE_NEVER. It can only make a deadline earlier.
     pub as_of: u64,
-    /// LOCKED: 1 if the token was above the node's counter, which is now that token.
+    /// LOCKED: 1 if the token was higher than the node's counter, which was raised to it.
     pub accepted: u32,
-    /// SEEN: which of the leader's values it is.
+    /// SEEN: the version of the leader's value.
     pub edition: u32,
 }
 
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_reply_kind {
+    /// The nonce holds the lease.
     TENURE_REPLY_GRANTED = 1,
+    /// Another client holds the lease.
     TENURE_REPLY_BUSY = 2,
+    /// The nonce has an entry in the queue.
     TENURE_REPLY_ENQUEUED = 3,
+    /// The queue entry is not first yet.
     TENURE_REPLY_NOT_YET = 4,
+    /// The lease or queue entry was extended.
     TENURE_REPLY_RENEWED = 5,
+    /// The store has no record of the nonce.
     TENURE_REPLY_GONE = 6,
+    /// The lease or queue entry was removed.
     TENURE_REPLY_RELEASED = 7,
+    /// The watch is established.
     TENURE_REPLY_WATCHING = 8,
-    /// A node of a quorum: the nonce is the owner.
+    /// Quorum nodes: the nonce is the owner.
     TENURE_REPLY_LOCKED = 9,
-    /// A node of a quorum: the counter is the token.
+    /// Quorum nodes: the counter was raised to the token.
     TENURE_REPLY_RAISED = 10,
-    /// A node of a quorum: the counter is not below the token.
+    /// Quorum nodes: the counter was already at or above the token.
     TENURE_REPLY_HIGHER = 11,
-    /// An election: the value is shown.
+    /// Elections: the value was published.
     TENURE_REPLY_PROCLAIMED = 12,
-    /// An election: who leads.
+    /// Elections: the current leader, if there is one.
     TENURE_REPLY_SEEN = 13,
 }
 
-/// How long a grant is good for.
+/// How long a grant is valid.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_promise {
-    /// The reply's term.
+    /// For the reply's `term`.
     TENURE_PROMISE_TERM = 1,
-    /// As long as the session lives.
+    /// As long as the session is alive.
     TENURE_PROMISE_SESSION = 2,
-    /// As long as the place in the queue.
+    /// As long as the queue entry is valid.
     TENURE_PROMISE_PLACE = 3,
 }
 
-/// Why a request brought no answer.
+/// Why a request failed.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_failure {
     /// A tenure_failure_kind.
     pub kind: u32,
-    /// REFUSED: 1 if asking again cannot help.
+    /// REFUSED: 1 if a retry cannot succeed.
     pub permanent: u32,
-    /// REFUSED: when asking again may help, in microseconds from now, or TENURE_NEVER where the store does
-    /// not tell.
+    /// REFUSED: how long to wait before a retry, in microseconds, or TENURE_NEVER if the store does
+    /// not say.
     pub retry_after: u64,
 }
 
-/// May the store have executed the request?
+/// Whether the store may have executed a failed request.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_failure_kind {
-    /// No: it never left this host.
+    /// It was not executed, because it never left this host.
     TENURE_FAILURE_NOT_SENT = 1,
-    /// Perhaps: it left, and no answer came.
+    /// It may have been executed: it was sent, but no response arrived.
     TENURE_FAILURE_UNKNOWN = 2,
-    /// No: the store said that it did not.
+    /// It was not executed, because the store rejected it.
     TENURE_FAILURE_REFUSED = 3,
 }
 

@@ -9,8 +9,8 @@ use crate::{
     tenure_result::{self, TENURE_NOT_HELD},
 };
 
-/// One holder's side of one lock. Where it lives is yours to choose; what is in it is not for you. It
-/// holds no pointers and needs no clean-up: forget it when it is closed.
+/// The state machine of one client for one lock. You allocate it; its contents are private. It
+/// holds no pointers and needs no destructor, so it can be discarded after TENURE_EVENT_CLOSED.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_lease {
@@ -23,8 +23,8 @@ impl Opaque for tenure_lease {
     const MARK: u64 = u64::from_be_bytes(*b"tnrLease");
 }
 
-/// Makes a closed machine. `instance` tells its requests from those of your other machines: give each a
-/// number of its own.
+/// Initialises an idle state machine. Give each of your machines a different `instance`, which
+/// identifies its requests.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_lease_init(
     lease: *mut tenure_lease,
@@ -39,7 +39,8 @@ pub unsafe extern "C" fn tenure_lease_init(
     })
 }
 
-/// Takes one input at `now`, a reading of your clock. Drain tenure_lease_poll() after it.
+/// Processes one input. `now` is the current reading of your clock. Afterwards, call
+/// tenure_lease_poll() until it reports TENURE_OUTPUT_WAIT.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_lease_handle(
     lease: *mut tenure_lease,
@@ -55,7 +56,7 @@ pub unsafe extern "C" fn tenure_lease_handle(
     })
 }
 
-/// What the machine has to say next. Call it until it says TENURE_OUTPUT_WAIT.
+/// Writes the next output. Call it until the output is TENURE_OUTPUT_WAIT.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_lease_poll(
     lease: *mut tenure_lease,
@@ -70,8 +71,8 @@ pub unsafe extern "C" fn tenure_lease_poll(
     })
 }
 
-/// Whether the lease is held at `now`: ask before every protected step. TENURE_OK: yes, and `held` says
-/// how; TENURE_NOT_HELD: no.
+/// Checks whether the lease is held at `now`. Call it before every protected step. Returns
+/// TENURE_OK and fills `held`, or returns TENURE_NOT_HELD.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_lease_held(
     lease: *const tenure_lease,
@@ -88,8 +89,8 @@ pub unsafe extern "C" fn tenure_lease_held(
     })
 }
 
-/// Tells the machine of a token that was seen for this lock before (in an earlier run of your program),
-/// so that it notices a store that lost its memory.
+/// Records a token seen earlier for this lock, for example in a previous run of your program, so
+/// that the machine can detect a store that lost its data.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_lease_remember(
     lease: *mut tenure_lease,

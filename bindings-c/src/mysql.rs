@@ -16,22 +16,23 @@ use crate::{
 
 texts!(text = lease::STATEMENTS, 0, 1, 2, 3);
 
-/// The SQL that creates what Tenure keeps in a database of MariaDB or MySQL: several statements. Safe to run
-/// again, and by many at once.
+/// Returns the SQL statements that create Tenure's tables in a MySQL or MariaDB database. They are
+/// safe to run repeatedly and concurrently.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_mysql_schema() -> *const c_char {
     static ENDED: [u8; SCHEMA.len() + 1] = ended(SCHEMA);
     ENDED.as_ptr().cast()
 }
 
-/// What to tell a connection first: several statements. The server ends it when it was silent for 30 s.
+/// Returns the SQL statements to run first on every connection. They also make the server close the
+/// connection after 30 s of inactivity.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_mysql_session() -> *const c_char {
     static ENDED: [u8; SESSION.len() + 1] = ended(SESSION);
     ENDED.as_ptr().cast()
 }
 
-/// Writes what to send to MariaDB or MySQL for a request about `lock`.
+/// Encodes a request about `lock` as a MySQL or MariaDB statement.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_mysql_encode(
     request: *const tenure_request,
@@ -48,8 +49,9 @@ pub unsafe extern "C" fn tenure_mysql_encode(
     })
 }
 
-/// Reads its answer to a request. TENURE_OK: hand `input` to the machine. TENURE_AGAIN: encode the request again and
-/// send that (somebody has the lease, and the server is asked for how long).
+/// Decodes the server's response to a request. On TENURE_OK, pass `input` to the state machine. On
+/// TENURE_AGAIN, encode the request again and send it: the lock is held, and a second statement
+/// reads its remaining TTL.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_mysql_decode(
     request: *mut tenure_request,

@@ -17,15 +17,15 @@ use crate::{
     tenure_result::{self, TENURE_ERROR_UNSUPPORTED},
 };
 
-/// What a machine has to say. `kind` tells which part is of use; the others are zero.
+/// An output of a state machine. `kind` selects the valid field; the others are zero.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_output {
     /// A tenure_output_kind.
     pub kind: u32,
-    /// TENURE_OUTPUT_EVENT: tell your program.
+    /// TENURE_OUTPUT_EVENT: the event for your application.
     pub event: tenure_event,
-    /// TENURE_OUTPUT_REQUEST: send this to the store.
+    /// TENURE_OUTPUT_REQUEST: the request to send to the store.
     pub request: tenure_request,
     /// TENURE_OUTPUT_WAIT: call `handle` when something happens, and at this instant at the latest.
     pub until: u64,
@@ -34,22 +34,23 @@ pub struct tenure_output {
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_output_kind {
-    /// There is nothing more to say.
+    /// There are no more outputs.
     TENURE_OUTPUT_WAIT = 1,
     TENURE_OUTPUT_EVENT = 2,
     TENURE_OUTPUT_REQUEST = 3,
 }
 
-/// What your program must know.
+/// An event for your application. Each field lists the kinds for which it is set.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_event {
     /// A tenure_event_kind.
     pub kind: u32,
-    /// Counts the machine's leases, from 1.
+    /// Numbers this machine's leases, starting at 1.
     pub generation: u32,
-    /// ACQUIRED: the fencing token, to pass to every resource. TOKEN_WENT_BACK: the one granted.
-    /// LEADER_CHANGED: the leader's, to pass to it with every request; 0 if nobody is known to lead.
+    /// ACQUIRED: the fencing token, to pass with every write. TOKEN_WENT_BACK: the token that was
+    /// granted. LEADER_CHANGED: the leader's token, to send with every request to it, or 0 if no
+    /// leader is known.
     pub token: u64,
     /// TOKEN_WENT_BACK: the highest token seen before.
     pub seen: u64,
@@ -57,13 +58,13 @@ pub struct tenure_event {
     pub basis: u32,
     /// LOST: a tenure_loss_reason. DENIED: a tenure_deny_reason.
     pub reason: u32,
-    /// ACQUIRED, RECOVERED, STOPPING: the deadline. 0 where the lease rests on a session.
+    /// ACQUIRED, RECOVERED, STOPPING: the deadline, or 0 for a session lease.
     pub until: u64,
-    /// ACQUIRED, RECOVERED, where the lease rests on a session: when it was last known to live.
+    /// ACQUIRED, RECOVERED, for a session lease: when the session was last known to be alive.
     pub last_ok: u64,
-    /// DENIED because of TENURE_DENY_FAILED: what failed.
+    /// DENIED with TENURE_DENY_FAILED: the failure.
     pub failure: tenure_failure,
-    /// RELEASED: 1 if the store acknowledged it; 0: the lease lapses by itself.
+    /// RELEASED: 1 if the store confirmed the release, or 0 if the lease is left to expire.
     pub confirmed: u32,
 }
 
@@ -72,130 +73,135 @@ pub struct tenure_event {
 pub enum tenure_event_kind {
     /// The lease is held.
     TENURE_EVENT_ACQUIRED = 1,
-    /// A renewal failed. It is tried again, unless the store refuses for good.
+    /// A renewal failed. It is retried unless the store refused it permanently.
     TENURE_EVENT_AT_RISK = 2,
     /// A renewal succeeded after AT_RISK.
     TENURE_EVENT_RECOVERED = 3,
-    /// Final: stop the protected work before `until`.
+    /// The lease is about to end and cannot recover. Stop the protected work before `until`.
     TENURE_EVENT_STOPPING = 4,
-    /// The lease is not held any more.
+    /// The lease was lost.
     TENURE_EVENT_LOST = 5,
-    /// The release that you asked for is over.
+    /// The release that you requested has finished.
     TENURE_EVENT_RELEASED = 6,
-    /// You do not get the lease.
+    /// The lease was not acquired.
     TENURE_EVENT_DENIED = 7,
-    /// The store lost its memory: it gave a token that is not above the last one. A fence will refuse it.
+    /// The store granted a token that is not higher than an earlier one, so it has lost data. A
+    /// fence that has seen a higher token will reject this one.
     TENURE_EVENT_TOKEN_WENT_BACK = 8,
-    /// Nothing is owed to the store any more: the machine may be forgotten, or used again.
+    /// All clean-up at the store has finished. The machine can be discarded or reused.
     TENURE_EVENT_CLOSED = 9,
-    /// An election: another leads, or shows another value, which is that of your last TENURE_REPLY_SEEN.
+    /// Elections: the leader or its value changed. The value is the one that came with your last
+    /// TENURE_REPLY_SEEN.
     TENURE_EVENT_LEADER_CHANGED = 10,
 }
 
-/// What a lease rests on.
+/// What keeps a held lease valid.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_basis {
-    /// The store's term: nobody else has the lease before `until`.
+    /// A TTL: no other client can hold the lease before `until`.
     TENURE_BASIS_TERM = 1,
-    /// A session. It may have ended already, unknown to us.
+    /// A session, which may have ended without the client knowing yet.
     TENURE_BASIS_SESSION = 2,
 }
 
+/// Why a lease was lost.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_loss_reason {
     /// The deadline passed without a renewal.
     TENURE_LOSS_EXPIRED = 1,
-    /// The store does not know the lease any more.
+    /// The store has no record of the lease.
     TENURE_LOSS_GONE = 2,
     /// The session has ended.
     TENURE_LOSS_SESSION_LOST = 3,
-    /// The session gave no answer.
+    /// The session stopped responding.
     TENURE_LOSS_SESSION_UNKNOWN = 4,
-    /// Your clock went back.
+    /// Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
 }
 
+/// Why a lease was not acquired.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_deny_reason {
-    /// This machine is in use already. Ends nothing.
+    /// This machine is already acquiring or holding a lease, which is not affected.
     TENURE_DENY_IN_USE = 1,
-    /// Somebody else has it, for as long as you would wait.
+    /// Another client held the lock for the whole wait.
     TENURE_DENY_BUSY = 2,
-    /// The store did not answer, or would not: see `failure`.
+    /// The store did not respond or refused the request. See `failure`.
     TENURE_DENY_FAILED = 3,
-    /// The store granted it, but too little of the term was left.
+    /// The grant arrived with too little of its TTL left.
     TENURE_DENY_TOO_LATE = 4,
-    /// You stopped waiting.
+    /// The caller cancelled the wait.
     TENURE_DENY_CANCELLED = 5,
     /// The session was lost before the grant.
     TENURE_DENY_SESSION_LOST = 6,
-    /// Your clock went back.
+    /// Your clock went backwards.
     TENURE_DENY_CLOCK_WENT_BACK = 7,
 }
 
-/// What to ask of the store. A dialect (tenure_redis_encode() and its like) turns it into what to send.
+/// A request for the store. A dialect function such as tenure_redis_encode() converts it to the
+/// store's protocol.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_request {
-    /// Hand it back with the answer.
+    /// Identifies the request. Pass it back with the reply.
     pub op: tenure_op,
     /// A tenure_request_kind.
     pub kind: u32,
-    /// From here on the machine takes silence for TENURE_FAILURE_UNKNOWN, told or not.
+    /// The response deadline. After it, the machine assumes TENURE_FAILURE_UNKNOWN.
     pub respond_by: u64,
-    /// The attempt that it is about: what the store knows the holder by.
+    /// Identifies the acquisition attempt, and so the holder, at the store.
     pub nonce: [u8; 16],
-    /// ACQUIRE, ENQUEUE, RENEW: the term wanted, in microseconds.
+    /// ACQUIRE, ENQUEUE, CLAIM, RENEW, LOCK: the requested TTL, in microseconds.
     pub term: u64,
-    /// ACQUIRE: 1 if the store may hold its answer back until the lease is free.
+    /// ACQUIRE: 1 if the store may delay its response until the lock is free.
     pub block: u32,
-    /// How many answers a dialect has had to it. Leave it alone.
+    /// The number of responses that the dialect has processed. Do not change it.
     pub round: u32,
-    /// Of a tenure_quorum: which node to ask, from 0.
+    /// Quorums: the index of the node to send it to, starting at 0.
     pub node: u32,
-    /// PROCLAIM: which of your values it is.
+    /// PROCLAIM: the version of your value.
     pub edition: u32,
-    /// LOCK, RAISE: the token that the lease will have if a majority of nodes accepts it. PROCLAIM: the
-    /// leader's.
+    /// LOCK, RAISE: the token that the lease gets if a majority of nodes accepts it. PROCLAIM: the
+    /// leader's token.
     pub token: u64,
 }
 
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_request_kind {
-    /// Take the lease, if it is free or already this nonce's. Answered GRANTED or BUSY.
+    /// Acquire the lease if it is free or already belongs to this nonce. Reply: GRANTED or BUSY.
     TENURE_REQUEST_ACQUIRE = 1,
-    /// Take a place in the queue. Answered ENQUEUED, or GRANTED where it was empty.
+    /// Join the queue. Reply: ENQUEUED, or GRANTED if the queue was empty.
     TENURE_REQUEST_ENQUEUE = 2,
-    /// Take the lease, if the place is the first. Answered GRANTED, NOT_YET or GONE.
+    /// Acquire the lease if this queue entry is first. Reply: GRANTED, NOT_YET or GONE.
     TENURE_REQUEST_CLAIM = 3,
-    /// Keep the lease, or the place. Answered RENEWED or GONE.
+    /// Extend the lease or the queue entry. Reply: RENEWED or GONE.
     TENURE_REQUEST_RENEW = 4,
-    /// Undo whatever the nonce left in the store. Answered RELEASED or GONE.
+    /// Remove the lease or queue entry of this nonce. Reply: RELEASED or GONE.
     TENURE_REQUEST_RELEASE = 5,
-    /// Close the connection that the nonce used. Answered RELEASED.
+    /// Close the connection that this nonce used. Reply: RELEASED.
     TENURE_REQUEST_DISCONNECT = 6,
-    /// Start to give TENURE_INPUT_HINT for this lock. Answered WATCHING.
+    /// Start delivering TENURE_INPUT_HINT for this lock. Reply: WATCHING.
     TENURE_REQUEST_WATCH = 7,
-    /// Hints are not wanted any more. Not answered.
+    /// Stop delivering hints. There is no reply.
     TENURE_REQUEST_UNWATCH = 8,
-    /// A node of a quorum: make the nonce the owner, if there is none or it is already; and if `token` is above
-    /// the node's counter, raise the counter to it. Answered LOCKED or BUSY.
+    /// Quorum nodes: make the nonce the owner unless another nonce is, and raise the node's counter
+    /// to `token` if that is higher. Reply: LOCKED or BUSY.
     TENURE_REQUEST_LOCK = 9,
-    /// A node of a quorum: if the nonce is the owner and `token` is above the counter, raise the counter to it.
-    /// Answered RAISED, HIGHER or GONE.
+    /// Quorum nodes: raise the counter to `token` if the nonce is the owner and `token` is higher.
+    /// Reply: RAISED, HIGHER or GONE.
     TENURE_REQUEST_RAISE = 10,
-    /// An election: show your value to everybody. Answered PROCLAIMED, or refused if the nonce does not have the
-    /// lease, or has shown a later edition.
+    /// Elections: publish your value. Reply: PROCLAIMED. The store refuses if the nonce does not
+    /// hold the lease or has published a later edition.
     TENURE_REQUEST_PROCLAIM = 11,
-    /// An election: ask who has the lease, and for the value that it shows. Answered SEEN.
+    /// Elections: read the current leader and its value. Reply: SEEN.
     TENURE_REQUEST_LOOK = 12,
 }
 
-/// The name of one request.
+/// The identifier of one request.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_op {
@@ -204,15 +210,15 @@ pub struct tenure_op {
     pub sequence: u32,
 }
 
-/// A lease that is held.
+/// The state of a held lease.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct tenure_held {
-    /// The fencing token, to pass to every resource.
+    /// The fencing token, to pass with every write.
     pub token: u64,
-    /// The deadline. 0 where the lease rests on a session.
+    /// The deadline, or 0 for a session lease.
     pub until: u64,
-    /// Where the lease rests on a session: when it was last known to live.
+    /// For a session lease: when the session was last known to be alive.
     pub last_ok: u64,
     /// A tenure_basis.
     pub basis: u32,

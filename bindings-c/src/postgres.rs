@@ -16,16 +16,18 @@ use crate::{
 
 texts!(text = lease::STATEMENTS, 0, 1, 2);
 
-/// The SQL that creates what Tenure keeps in a PostgreSQL database. Safe to run again, and by many at once.
-/// It has the fence too: SELECT tenure_admit('orders', token) in the transaction of a write.
+/// Returns the SQL that creates Tenure's tables and functions in a PostgreSQL database. It is safe
+/// to run repeatedly and concurrently. It includes the fence: run SELECT tenure_admit('orders',
+/// token) in the transaction of each write.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_postgres_schema() -> *const c_char {
     static ENDED: [u8; SCHEMA.len() + 1] = ended(SCHEMA);
     ENDED.as_ptr().cast()
 }
 
-/// Writes what to send to PostgreSQL for a request about `lock`. The server waits at most `patience`
-/// microseconds for another client that is in the middle of a change: less than you wait for the answer.
+/// Encodes a request about `lock` as a PostgreSQL statement. `patience` is how long, in
+/// microseconds, the server may wait for another client's concurrent update. Keep it below your
+/// response timeout.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_postgres_encode(
     request: *const tenure_request,
@@ -44,7 +46,7 @@ pub unsafe extern "C" fn tenure_postgres_encode(
     })
 }
 
-/// Reads PostgreSQL's answer to a request. Hand `input` to the machine.
+/// Decodes PostgreSQL's response to a request. Pass `input` to the state machine.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_postgres_decode(
     request: *const tenure_request,

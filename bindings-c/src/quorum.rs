@@ -9,8 +9,8 @@ use crate::{
     tenure_result::{self, TENURE_ERROR_NODES, TENURE_NOT_HELD},
 };
 
-/// One holder's side of one lock that 3, 5, 7 or 9 independent stores keep by majority. It is used as a
-/// tenure_lease is, but each request goes to one node.
+/// The state machine of one client for a lock that is held on a majority of 3, 5, 7 or 9
+/// independent stores. Use it like a tenure_lease, but send each request to the node that it names.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_quorum {
@@ -71,7 +71,8 @@ impl AnyQuorum {
     }
 }
 
-/// As tenure_lease_init(), for so many nodes. Nodes are polled, and promise a term, whatever `config` says.
+/// Like tenure_lease_init(), for `nodes` stores. A quorum always polls and uses a TTL, regardless
+/// of `waiting` and `assurance` in `config`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_quorum_init(
     quorum: *mut tenure_quorum,
@@ -87,7 +88,7 @@ pub unsafe extern "C" fn tenure_quorum_init(
     })
 }
 
-/// As tenure_lease_handle().
+/// Processes one input. See tenure_lease_handle().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_quorum_handle(
     quorum: *mut tenure_quorum,
@@ -103,7 +104,7 @@ pub unsafe extern "C" fn tenure_quorum_handle(
     })
 }
 
-/// As tenure_lease_poll().
+/// Writes the next output. See tenure_lease_poll().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_quorum_poll(
     quorum: *mut tenure_quorum,
@@ -118,7 +119,7 @@ pub unsafe extern "C" fn tenure_quorum_poll(
     })
 }
 
-/// As tenure_lease_held().
+/// Checks whether the lease is held. See tenure_lease_held().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_quorum_held(
     quorum: *const tenure_quorum,
@@ -135,7 +136,7 @@ pub unsafe extern "C" fn tenure_quorum_held(
     })
 }
 
-/// As tenure_lease_remember().
+/// Records a token seen earlier. See tenure_lease_remember().
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_quorum_remember(
     quorum: *mut tenure_quorum,

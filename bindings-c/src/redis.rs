@@ -18,10 +18,12 @@ use crate::{
     tenure_result::{self, *},
 };
 
-/// Writes what to send to Redis for a request about `lock`, which is the name of a key. It must be one
-/// server, not a cluster. No request takes more than 2000 bytes and twice the name; with
-/// TENURE_ERROR_BUFFER_TOO_SMALL, `length` is what this one takes. A length of 0: there is nothing to
-/// send, and no answer will come.
+/// Encodes a request as a Redis command. `lock` is the name of a key. The server must be
+/// standalone; Redis Cluster is not supported.
+///
+/// A command takes at most 2000 bytes plus twice the length of the name. With
+/// TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. A `length` of 0 means that there
+/// is nothing to send and no reply to wait for.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_encode(
     request: *const tenure_request,
@@ -40,8 +42,8 @@ pub unsafe extern "C" fn tenure_redis_encode(
     })
 }
 
-/// As tenure_redis_encode(), for a request of a tenure_quorum to one of its servers. `node` is what
-/// TENURE_REDIS_CENSUS told of that server: 16 bytes, which it had as 32 hexadecimal digits.
+/// Like tenure_redis_encode(), for a request from a tenure_quorum to one of its servers. `node`
+/// points to the server's 16-byte ID, which TENURE_REDIS_CENSUS returns as 32 hexadecimal digits.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_encode_for_node(
     request: *const tenure_request,
@@ -63,9 +65,11 @@ pub unsafe extern "C" fn tenure_redis_encode_for_node(
     })
 }
 
-/// Reads the answer to a request from what was received since it was sent. TENURE_OK: hand `input` to the
-/// machine. TENURE_INCOMPLETE: receive more. TENURE_AGAIN: encode the request again and send that (the
-/// server did not have the script). The answer was the first `used` bytes.
+/// Decodes the reply to a request from the bytes received since it was sent.
+///
+/// On TENURE_OK, pass `input` to the state machine. On TENURE_INCOMPLETE, receive more bytes. On
+/// TENURE_AGAIN, the server did not have the script cached: encode the request again and send it.
+/// With TENURE_OK and TENURE_AGAIN, `used` is the length of the reply.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_decode(
     request: *mut tenure_request,
@@ -101,7 +105,8 @@ pub unsafe extern "C" fn tenure_redis_decode(
     })
 }
 
-/// The text of a script for EVAL, ended by 0; NULL if there is no such one.
+/// Returns the NUL-terminated source of a script for EVAL, or NULL if `script` is not a
+/// tenure_redis_script_kind.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_redis_script(script: u32) -> *const c_char {
     macro_rules! text {
@@ -118,28 +123,29 @@ pub extern "C" fn tenure_redis_script(script: u32) -> *const c_char {
     }
 }
 
-/// Scripts that no machine asks for.
+/// Scripts that your program runs itself, outside any state machine.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_redis_script_kind {
-    /// A new holder raises the fence of data in Redis, before it first reads. One key, in which the fence lives;
-    /// one argument, the token. Answers "installed", or "stale" and the highest token.
+    /// Raises the fence of data kept in Redis. A new holder runs it before its first read. Key: the
+    /// fence. Argument: the token. Returns "installed", or "stale" and the highest token.
     TENURE_REDIS_INSTALL = 1,
-    /// Sets a key under that fence. Two keys, the fence and what to set; two arguments, the token and the value.
-    /// Answers "written", or "stale" and the highest token. Its lines up to the second SET are what a script of
-    /// your own needs before its writes.
+    /// Sets a key if the fence admits the token. Keys: the fence and the key to set. Arguments: the
+    /// token and the value. Returns "written", or "stale" and the highest token. To fence a script
+    /// of your own, start it with the lines before the second SET.
     TENURE_REDIS_WRITE = 2,
-    /// Which node of a quorum a server is. One key, "__tenure:1:quorum". Answers "seated", the node, the quorum,
-    /// and how many nodes that has; or something else if the server does not vote. All must tell the same quorum,
-    /// and its whole number. A client in Rust forms a quorum when it first connects.
+    /// Reports a server's membership in a quorum. Key: "__tenure:1:quorum". Returns "seated", the
+    /// node ID, the quorum ID and the number of nodes; any other reply means that the server does
+    /// not vote. All servers must report the same quorum and its full size. A Rust client forms the
+    /// quorum when it first connects.
     TENURE_REDIS_CENSUS = 3,
 }
 use tenure_redis_script_kind::*;
 
 kinds!(tenure_redis_script_kind { TENURE_REDIS_INSTALL, TENURE_REDIS_WRITE, TENURE_REDIS_CENSUS });
 
-/// Says in words what an error means that Redis answered with, and what to do. `text` gets at most
-/// `capacity` bytes, the last one 0; it is empty if what was received is no error.
+/// Describes an error reply from Redis and how to fix it. Writes at most `capacity` bytes to
+/// `text`, including the terminating NUL. The text is empty if the reply is not an error.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_explain(
     received: *const u8,

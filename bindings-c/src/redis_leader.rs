@@ -26,8 +26,8 @@ use crate::{
 /// In bytes, of a lock that elections are held with.
 const LONGEST_NAME: usize = 512;
 
-/// As tenure_redis_encode(), for what only a tenure_election requests: to PROCLAIM `value`, and to LOOK,
-/// which needs none. The lock's name has at most 512 bytes.
+/// Like tenure_redis_encode(), for the two requests that only a tenure_election makes: PROCLAIM,
+/// which publishes `value`, and LOOK, which ignores it. The lock name may have at most 512 bytes.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_encode_leader(
     request: *const tenure_request,
@@ -62,8 +62,8 @@ pub unsafe extern "C" fn tenure_redis_encode_leader(
     })
 }
 
-/// As tenure_redis_decode(), for the same requests. After a LOOK `value` is the leader's, of `value_length`
-/// bytes within what was received; NULL if there is none.
+/// Like tenure_redis_decode(), for PROCLAIM and LOOK. After a LOOK, `value` points to the leader's
+/// value inside `received`, or is NULL if there is none.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_decode_leader(
     request: *mut tenure_request,

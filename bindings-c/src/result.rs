@@ -3,67 +3,68 @@ use core::ffi::{CStr, c_char};
 use tenure_core::ConfigError;
 use tenure_result::*;
 
-/// What a function returns. The numbers never change; new ones are added at the end of their group.
+/// The return value of a function. The numbers never change; new ones are added at the end of their
+/// group.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_result {
-    /// Done.
+    /// Success.
     TENURE_OK = 0,
 
-    /// The answer has not come whole: receive more, and decode again from its beginning.
+    /// The response is incomplete. Receive more bytes, then decode again from its start.
     TENURE_INCOMPLETE = 1,
-    /// The store wants to be asked once more: encode the same request again, and send that.
+    /// Another round trip is needed. Encode the same request again and send it.
     TENURE_AGAIN = 2,
     /// The lease is not held.
     TENURE_NOT_HELD = 3,
-    /// A newer holder was here: do not apply the write.
+    /// The fence has seen a newer token. Do not apply the write.
     TENURE_STALE = 4,
-    /// The holder itself has written this, or something later, already: do not apply the write.
+    /// The same holder has already made this write or a later one. Do not apply the write.
     TENURE_OUT_OF_ORDER = 5,
-    /// Every place of the map is taken.
+    /// The fence map is full.
     TENURE_FULL = 6,
 
     /// A pointer is NULL.
     TENURE_ERROR_NULL = 16,
-    /// A pointer is not aligned as its type must be.
+    /// A pointer is not aligned for its type.
     TENURE_ERROR_MISALIGNED = 17,
-    /// The object was never initialised, is of another type, or was freed.
+    /// The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
-    /// A `kind`, or another field with a few possible values, has none of them.
+    /// A `kind`, or another field that holds an enum, has an invalid value.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     /// A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
-    /// A length is more than an address space holds.
+    /// A length or count is out of range.
     TENURE_ERROR_LENGTH = 21,
-    /// The buffer is too small; the length that is needed was written.
+    /// The buffer is too small. The required length was written.
     TENURE_ERROR_BUFFER_TOO_SMALL = 22,
-    /// A defect of this library. The object is of no use any more.
+    /// A bug in this library. Do not use the object again.
     TENURE_ERROR_PANIC = 23,
 
-    /// The term is under 1 ms, or above 365 days.
+    /// The TTL (`term`) is below 1 ms or above 365 days.
     TENURE_ERROR_TERM = 32,
-    /// The drift bound leaves no term to use.
+    /// The drift bound leaves no usable TTL.
     TENURE_ERROR_DRIFT = 33,
-    /// The attempt timeout leaves no time to answer.
+    /// The attempt timeout is zero.
     TENURE_ERROR_ATTEMPT_TIMEOUT = 34,
-    /// The poll pause is no range from 1 ms up.
+    /// `poll_floor` is below 1 ms or above `poll_ceiling`.
     TENURE_ERROR_POLL_PAUSE = 35,
-    /// Blocking in the store uses up the term that it grants.
+    /// TENURE_WAITING_BLOCK requires a session, because the wait would use up a TTL.
     TENURE_ERROR_BLOCKING_NEEDS_SESSION = 36,
-    /// Two renewal attempts and the grace do not fit into the term.
+    /// Two renewal attempts and the grace period do not fit into the TTL.
     TENURE_ERROR_NO_ROOM_TO_RENEW = 37,
 
-    /// The store cannot have a lock of this name.
+    /// The store does not accept this lock name.
     TENURE_ERROR_NAME = 48,
-    /// The store, or the machine, does not know this.
+    /// The store or the state machine does not support this request or input.
     TENURE_ERROR_UNSUPPORTED = 49,
-    /// What was received is not of the store's protocol: close the connection.
+    /// The received bytes are not valid in the store's protocol. Close the connection.
     TENURE_ERROR_MALFORMED = 50,
-    /// A quorum has 3, 5, 7 or 9 nodes.
+    /// A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
 }
 
-/// What a result means and what to do, in words. Never NULL; static.
+/// Returns a static description of a result. Never returns NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_result_text(result: u32) -> *const c_char {
     text(result).as_ptr()

@@ -11,24 +11,24 @@ use crate::{
     tenure_result::{self, *},
 };
 
-/// The most parameters of a statement.
+/// The maximum number of parameters of a statement.
 pub const TENURE_VALUES: usize = 8;
 
-/// What to send to a SQL store. It is one statement, sent alone and outside of a transaction, and once only.
-/// Do not move it: some of its values are in it. Others are your lock's name.
+/// A statement for a SQL store. Send it on its own, outside any transaction, and only once. Do not
+/// move or copy the struct: its values point into it, or to your lock name.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_statement {
-    /// One of a few texts that never change, ended by 0, so that it can be prepared once. NULL: there is
-    /// nothing to send, and no answer will come.
+    /// The NUL-terminated SQL. It is one of a few static strings, so it can be prepared once. NULL
+    /// means that there is nothing to send and no reply to wait for.
     pub text: *const c_char,
-    /// Its parameters.
+    /// The parameters, of which the first `count` are set.
     pub values: [tenure_value; TENURE_VALUES],
     pub count: usize,
     pub storage: [u8; 80],
 }
 
-/// A parameter, or a cell of an answer.
+/// A parameter of a statement, or a column of a result row.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_value {
@@ -47,37 +47,38 @@ pub enum tenure_value_kind {
     TENURE_VALUE_NULL = 1,
     /// bigint.
     TENURE_VALUE_INTEGER = 2,
-    /// bytea, VARBINARY. Not ended by 0.
+    /// bytea or VARBINARY. Not NUL-terminated.
     TENURE_VALUE_BYTES = 3,
-    /// text, VARCHAR. Not ended by 0. In an answer: whatever came as text, numbers too.
+    /// text or VARCHAR. Not NUL-terminated. In a result, use it for every column that arrived as
+    /// text, including numbers.
     TENURE_VALUE_TEXT = 4,
 }
 
-/// What a SQL store said to a statement.
+/// A SQL store's response to a statement.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_answer {
     /// A tenure_answer_kind.
     pub kind: u32,
-    /// ROW: the cells of the first row.
+    /// ROW: the columns of the first row.
     pub cells: *const tenure_value,
     pub count: usize,
-    /// ERROR: the SQLSTATE, five letters and digits.
+    /// ERROR: the five characters of the SQLSTATE.
     pub state: [c_char; 5],
-    /// ERROR: the number that MySQL gives it.
+    /// ERROR: the MySQL error number.
     pub number: u32,
-    /// NO_ROW: MySQL's last insert id.
+    /// NO_ROW: MySQL's last insert ID.
     pub last_id: u64,
 }
 
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum tenure_answer_kind {
-    /// At least one row came back.
+    /// The statement returned at least one row.
     TENURE_ANSWER_ROW = 1,
-    /// No row came back.
+    /// The statement returned no rows.
     TENURE_ANSWER_NO_ROW = 2,
-    /// An error.
+    /// The statement failed.
     TENURE_ANSWER_ERROR = 3,
 }
 
