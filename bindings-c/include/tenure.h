@@ -1,22 +1,25 @@
-// Tenure: a lock between machines that says how long it is still true. https://github.com/tenure-rs/tenure
+// Tenure: distributed locks with leases and fencing tokens.
 //
-// The library does no I/O, reads no clock, starts no thread and allocates nothing. Your program does, in
-// this cycle:
+// The library does no I/O, reads no clock, starts no thread and allocates no memory. Your program
+// drives a state machine in this loop:
 //
-//     tenure_lease_handle(&lease, now, &input);    something happened, or you want something
-//     tenure_lease_poll(&lease, &output);          again and again, until it says TENURE_OUTPUT_WAIT
+//     tenure_lease_handle(&lease, now, &input);    pass in a command, a reply or a timer tick
+//     tenure_lease_poll(&lease, &output);          repeat until the output is TENURE_OUTPUT_WAIT
 //
-// An output is an event for your program, a request for the store, or how long to wait. A dialect says what
-// to send for a request and reads the answer, which is the next input. Before each protected step ask
-// tenure_lease_held(), and pass its token to whatever you write to: a fence there refuses older holders.
+// An output is an event for your application, a request for the store, or a time to wait until.
+// The functions for each store (its dialect) encode requests and decode replies into inputs.
+// Before each protected step, call tenure_lease_held() and pass its token to the resource that you
+// write to, where a fence rejects older holders.
 //
-// Whatever is an instant is a reading of your clock in microseconds, from an origin of your choice. The clock
-// must not go back, and must count while the machine sleeps (CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC
-// elsewhere). TENURE_NEVER is no instant. Whatever is a span is in microseconds too.
+// Instants are readings of your clock in microseconds, from any origin. The clock must never go
+// backwards and must keep counting while the host is suspended (CLOCK_BOOTTIME on Linux,
+// CLOCK_MONOTONIC elsewhere). TENURE_NEVER is not a valid reading. Durations are in microseconds
+// too. A `term` is the TTL of a lease.
 //
-// Every function may be called from any thread, but for one object from one at a time; read the clock under
-// the same mutex. No function keeps a pointer. Results are written only with TENURE_OK, unless it is said. A
-// pointer that is NULL or misaligned, and an object that was never initialised, are errors and not crashes.
+// Any thread may call any function, but only one at a time may use a given object; read the clock
+// under the same mutex. No function keeps a pointer. Results are written only with TENURE_OK,
+// unless stated otherwise. A NULL or misaligned pointer, or an uninitialised object, gives an error
+// code instead of a crash.
 
 #ifndef TENURE_H
 #define TENURE_H
@@ -24,101 +27,102 @@
 #include <stddef.h>
 #include <stdint.h>
 
-// The version that this header was written for.
+// The library version that this header belongs to.
 #define TENURE_VERSION_MAJOR 0
 
 #define TENURE_VERSION_MINOR 1
 
 #define TENURE_VERSION_PATCH 0
 
-// Rises whenever a program must be compiled anew: a size, a value or a function changed.
+// Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_ABI_VERSION 1
 
-// No limit, or no such instant.
+// Stands for "no limit" or "no such instant".
 #define TENURE_NEVER UINT64_MAX
 
-// How many resources a tenure_fence_map has room for.
+// The number of resources that a tenure_fence_map can hold.
 #define TENURE_FENCES 256
 
-// The most parameters of a statement.
+// The maximum number of parameters of a statement.
 #define TENURE_VALUES 8
 
-// What a function returns. The numbers never change; new ones are added at the end of their group.
+// The return value of a function. The numbers never change; new ones are added at the end of their
+// group.
 typedef enum {
-    // Done.
+    // Success.
     TENURE_OK = 0,
-    // The answer has not come whole: receive more, and decode again from its beginning.
+    // The response is incomplete. Receive more bytes, then decode again from its start.
     TENURE_INCOMPLETE = 1,
-    // The store wants to be asked once more: encode the same request again, and send that.
+    // Another round trip is needed. Encode the same request again and send it.
     TENURE_AGAIN = 2,
     // The lease is not held.
     TENURE_NOT_HELD = 3,
-    // A newer holder was here: do not apply the write.
+    // The fence has seen a newer token. Do not apply the write.
     TENURE_STALE = 4,
-    // The holder itself has written this, or something later, already: do not apply the write.
+    // The same holder has already made this write or a later one. Do not apply the write.
     TENURE_OUT_OF_ORDER = 5,
-    // Every place of the map is taken.
+    // The fence map is full.
     TENURE_FULL = 6,
     // A pointer is NULL.
     TENURE_ERROR_NULL = 16,
-    // A pointer is not aligned as its type must be.
+    // A pointer is not aligned for its type.
     TENURE_ERROR_MISALIGNED = 17,
-    // The object was never initialised, is of another type, or was freed.
+    // The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
-    // A `kind`, or another field with a few possible values, has none of them.
+    // A `kind`, or another field that holds an enum, has an invalid value.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     // A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
-    // A length is more than an address space holds.
+    // A length or count is out of range.
     TENURE_ERROR_LENGTH = 21,
-    // The buffer is too small; the length that is needed was written.
+    // The buffer is too small. The required length was written.
     TENURE_ERROR_BUFFER_TOO_SMALL = 22,
-    // A defect of this library. The object is of no use any more.
+    // A bug in this library. Do not use the object again.
     TENURE_ERROR_PANIC = 23,
-    // The term is under 1 ms, or above 365 days.
+    // The TTL (`term`) is below 1 ms or above 365 days.
     TENURE_ERROR_TERM = 32,
-    // The drift bound leaves no term to use.
+    // The drift bound leaves no usable TTL.
     TENURE_ERROR_DRIFT = 33,
-    // The attempt timeout leaves no time to answer.
+    // The attempt timeout is zero.
     TENURE_ERROR_ATTEMPT_TIMEOUT = 34,
-    // The poll pause is no range from 1 ms up.
+    // `poll_floor` is below 1 ms or above `poll_ceiling`.
     TENURE_ERROR_POLL_PAUSE = 35,
-    // Blocking in the store uses up the term that it grants.
+    // TENURE_WAITING_BLOCK requires a session, because the wait would use up a TTL.
     TENURE_ERROR_BLOCKING_NEEDS_SESSION = 36,
-    // Two renewal attempts and the grace do not fit into the term.
+    // Two renewal attempts and the grace period do not fit into the TTL.
     TENURE_ERROR_NO_ROOM_TO_RENEW = 37,
-    // The store cannot have a lock of this name.
+    // The store does not accept this lock name.
     TENURE_ERROR_NAME = 48,
-    // The store, or the machine, does not know this.
+    // The store or the state machine does not support this request or input.
     TENURE_ERROR_UNSUPPORTED = 49,
-    // What was received is not of the store's protocol: close the connection.
+    // The received bytes are not valid in the store's protocol. Close the connection.
     TENURE_ERROR_MALFORMED = 50,
-    // A quorum has 3, 5, 7 or 9 nodes.
+    // A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
 } tenure_result;
 
-// How one waits for a lease at this store.
+// How a client waits for a lock that is held.
 typedef enum {
-    // Ask again and again.
+    // Retry periodically.
     TENURE_WAITING_POLL = 1,
-    // The same, and have the store tell when it may be worth asking.
+    // Retry periodically, and also when the store reports a change.
     TENURE_WAITING_POLL_AND_WATCH = 2,
-    // Take a place in the store's queue.
+    // Join the store's queue.
     TENURE_WAITING_QUEUE = 3,
-    // Ask once; the store answers when the lease is free. Sessions only.
+    // Send one request, which the store answers when the lock is free. Requires a session.
     TENURE_WAITING_BLOCK = 4,
 } tenure_waiting;
 
-// What this store's grants rest on.
+// What limits the lifetime of this store's leases.
 typedef enum {
-    // A term.
+    // A TTL.
     TENURE_ASSURANCE_TERM = 1,
-    // A session, which promises no term.
+    // A session, which guarantees no minimum duration.
     TENURE_ASSURANCE_SESSION = 2,
 } tenure_assurance;
 
 typedef enum {
-    // There is nothing more to say.
+    // There are no more outputs.
     TENURE_OUTPUT_WAIT = 1,
     TENURE_OUTPUT_EVENT = 2,
     TENURE_OUTPUT_REQUEST = 3,
@@ -127,153 +131,166 @@ typedef enum {
 typedef enum {
     // The lease is held.
     TENURE_EVENT_ACQUIRED = 1,
-    // A renewal failed. It is tried again, unless the store refuses for good.
+    // A renewal failed. It is retried unless the store refused it permanently.
     TENURE_EVENT_AT_RISK = 2,
     // A renewal succeeded after AT_RISK.
     TENURE_EVENT_RECOVERED = 3,
-    // Final: stop the protected work before `until`.
+    // The lease is about to end and cannot recover. Stop the protected work before `until`.
     TENURE_EVENT_STOPPING = 4,
-    // The lease is not held any more.
+    // The lease was lost.
     TENURE_EVENT_LOST = 5,
-    // The release that you asked for is over.
+    // The release that you requested has finished.
     TENURE_EVENT_RELEASED = 6,
-    // You do not get the lease.
+    // The lease was not acquired.
     TENURE_EVENT_DENIED = 7,
-    // The store lost its memory: it gave a token that is not above the last one. A fence will refuse it.
+    // The store granted a token that is not higher than an earlier one, so it has lost data. A
+    // fence that has seen a higher token will reject this one.
     TENURE_EVENT_TOKEN_WENT_BACK = 8,
-    // Nothing is owed to the store any more: the machine may be forgotten, or used again.
+    // All clean-up at the store has finished. The machine can be discarded or reused.
     TENURE_EVENT_CLOSED = 9,
-    // An election: another leads, or shows another value, which is that of your last TENURE_REPLY_SEEN.
+    // Elections: the leader or its value changed. The value is the one that came with your last
+    // TENURE_REPLY_SEEN.
     TENURE_EVENT_LEADER_CHANGED = 10,
 } tenure_event_kind;
 
-// What a lease rests on.
+// What keeps a held lease valid.
 typedef enum {
-    // The store's term: nobody else has the lease before `until`.
+    // A TTL: no other client can hold the lease before `until`.
     TENURE_BASIS_TERM = 1,
-    // A session. It may have ended already, unknown to us.
+    // A session, which may have ended without the client knowing yet.
     TENURE_BASIS_SESSION = 2,
 } tenure_basis;
 
+// Why a lease was lost.
 typedef enum {
     // The deadline passed without a renewal.
     TENURE_LOSS_EXPIRED = 1,
-    // The store does not know the lease any more.
+    // The store has no record of the lease.
     TENURE_LOSS_GONE = 2,
     // The session has ended.
     TENURE_LOSS_SESSION_LOST = 3,
-    // The session gave no answer.
+    // The session stopped responding.
     TENURE_LOSS_SESSION_UNKNOWN = 4,
-    // Your clock went back.
+    // Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
 } tenure_loss_reason;
 
+// Why a lease was not acquired.
 typedef enum {
-    // This machine is in use already. Ends nothing.
+    // This machine is already acquiring or holding a lease, which is not affected.
     TENURE_DENY_IN_USE = 1,
-    // Somebody else has it, for as long as you would wait.
+    // Another client held the lock for the whole wait.
     TENURE_DENY_BUSY = 2,
-    // The store did not answer, or would not: see `failure`.
+    // The store did not respond or refused the request. See `failure`.
     TENURE_DENY_FAILED = 3,
-    // The store granted it, but too little of the term was left.
+    // The grant arrived with too little of its TTL left.
     TENURE_DENY_TOO_LATE = 4,
-    // You stopped waiting.
+    // The caller cancelled the wait.
     TENURE_DENY_CANCELLED = 5,
     // The session was lost before the grant.
     TENURE_DENY_SESSION_LOST = 6,
-    // Your clock went back.
+    // Your clock went backwards.
     TENURE_DENY_CLOCK_WENT_BACK = 7,
 } tenure_deny_reason;
 
 typedef enum {
-    // Take the lease, if it is free or already this nonce's. Answered GRANTED or BUSY.
+    // Acquire the lease if it is free or already belongs to this nonce. Reply: GRANTED or BUSY.
     TENURE_REQUEST_ACQUIRE = 1,
-    // Take a place in the queue. Answered ENQUEUED, or GRANTED where it was empty.
+    // Join the queue. Reply: ENQUEUED, or GRANTED if the queue was empty.
     TENURE_REQUEST_ENQUEUE = 2,
-    // Take the lease, if the place is the first. Answered GRANTED, NOT_YET or GONE.
+    // Acquire the lease if this queue entry is first. Reply: GRANTED, NOT_YET or GONE.
     TENURE_REQUEST_CLAIM = 3,
-    // Keep the lease, or the place. Answered RENEWED or GONE.
+    // Extend the lease or the queue entry. Reply: RENEWED or GONE.
     TENURE_REQUEST_RENEW = 4,
-    // Undo whatever the nonce left in the store. Answered RELEASED or GONE.
+    // Remove the lease or queue entry of this nonce. Reply: RELEASED or GONE.
     TENURE_REQUEST_RELEASE = 5,
-    // Close the connection that the nonce used. Answered RELEASED.
+    // Close the connection that this nonce used. Reply: RELEASED.
     TENURE_REQUEST_DISCONNECT = 6,
-    // Start to give TENURE_INPUT_HINT for this lock. Answered WATCHING.
+    // Start delivering TENURE_INPUT_HINT for this lock. Reply: WATCHING.
     TENURE_REQUEST_WATCH = 7,
-    // Hints are not wanted any more. Not answered.
+    // Stop delivering hints. There is no reply.
     TENURE_REQUEST_UNWATCH = 8,
-    // A node of a quorum: make the nonce the owner, if there is none or it is already; and if `token` is above
-    // the node's counter, raise the counter to it. Answered LOCKED or BUSY.
+    // Quorum nodes: make the nonce the owner unless another nonce is, and raise the node's counter
+    // to `token` if that is higher. Reply: LOCKED or BUSY.
     TENURE_REQUEST_LOCK = 9,
-    // A node of a quorum: if the nonce is the owner and `token` is above the counter, raise the counter to it.
-    // Answered RAISED, HIGHER or GONE.
+    // Quorum nodes: raise the counter to `token` if the nonce is the owner and `token` is higher.
+    // Reply: RAISED, HIGHER or GONE.
     TENURE_REQUEST_RAISE = 10,
-    // An election: show your value to everybody. Answered PROCLAIMED, or refused if the nonce does not have the
-    // lease, or has shown a later edition.
+    // Elections: publish your value. Reply: PROCLAIMED. The store refuses if the nonce does not
+    // hold the lease or has published a later edition.
     TENURE_REQUEST_PROCLAIM = 11,
-    // An election: ask who has the lease, and for the value that it shows. Answered SEEN.
+    // Elections: read the current leader and its value. Reply: SEEN.
     TENURE_REQUEST_LOOK = 12,
 } tenure_request_kind;
 
 typedef enum {
-    // You want the lease.
+    // Acquire the lease.
     TENURE_INPUT_ACQUIRE = 1,
-    // You give it up, or stop waiting for it.
+    // Release the lease, or stop waiting for it.
     TENURE_INPUT_RELEASE = 2,
-    // The store answered. A dialect (tenure_redis_decode() and its like) writes this input.
+    // The store replied. A dialect function such as tenure_redis_decode() writes this input.
     TENURE_INPUT_REPLY = 3,
-    // A request brought no answer.
+    // A request failed.
     TENURE_INPUT_FAILED = 4,
-    // It may be worth asking now. May be lost, repeated or late.
+    // The lock may have become free. Hints may be lost, repeated or late.
     TENURE_INPUT_HINT = 5,
     // The session of a nonce has ended.
     TENURE_INPUT_SESSION_LOST = 6,
-    // Only time has passed.
+    // Time has passed.
     TENURE_INPUT_TICK = 7,
-    // An election: you have a new value. It is shown at once, or when you are elected.
+    // Elections: you have a new value. It is published at once if you lead, and otherwise when you
+    // are elected.
     TENURE_INPUT_PROCLAIM = 8,
-    // An election: you want to know who leads, from now on. Whoever observes need not be a candidate.
+    // Elections: start reporting leader changes. An observer does not have to be a candidate.
     TENURE_INPUT_OBSERVE = 9,
 } tenure_input_kind;
 
 typedef enum {
+    // The nonce holds the lease.
     TENURE_REPLY_GRANTED = 1,
+    // Another client holds the lease.
     TENURE_REPLY_BUSY = 2,
+    // The nonce has an entry in the queue.
     TENURE_REPLY_ENQUEUED = 3,
+    // The queue entry is not first yet.
     TENURE_REPLY_NOT_YET = 4,
+    // The lease or queue entry was extended.
     TENURE_REPLY_RENEWED = 5,
+    // The store has no record of the nonce.
     TENURE_REPLY_GONE = 6,
+    // The lease or queue entry was removed.
     TENURE_REPLY_RELEASED = 7,
+    // The watch is established.
     TENURE_REPLY_WATCHING = 8,
-    // A node of a quorum: the nonce is the owner.
+    // Quorum nodes: the nonce is the owner.
     TENURE_REPLY_LOCKED = 9,
-    // A node of a quorum: the counter is the token.
+    // Quorum nodes: the counter was raised to the token.
     TENURE_REPLY_RAISED = 10,
-    // A node of a quorum: the counter is not below the token.
+    // Quorum nodes: the counter was already at or above the token.
     TENURE_REPLY_HIGHER = 11,
-    // An election: the value is shown.
+    // Elections: the value was published.
     TENURE_REPLY_PROCLAIMED = 12,
-    // An election: who leads.
+    // Elections: the current leader, if there is one.
     TENURE_REPLY_SEEN = 13,
 } tenure_reply_kind;
 
-// How long a grant is good for.
+// How long a grant is valid.
 typedef enum {
-    // The reply's term.
+    // For the reply's `term`.
     TENURE_PROMISE_TERM = 1,
-    // As long as the session lives.
+    // As long as the session is alive.
     TENURE_PROMISE_SESSION = 2,
-    // As long as the place in the queue.
+    // As long as the queue entry is valid.
     TENURE_PROMISE_PLACE = 3,
 } tenure_promise;
 
-// May the store have executed the request?
+// Whether the store may have executed a failed request.
 typedef enum {
-    // No: it never left this host.
+    // It was not executed, because it never left this host.
     TENURE_FAILURE_NOT_SENT = 1,
-    // Perhaps: it left, and no answer came.
+    // It may have been executed: it was sent, but no response arrived.
     TENURE_FAILURE_UNKNOWN = 2,
-    // No: the store said that it did not.
+    // It was not executed, because the store rejected it.
     TENURE_FAILURE_REFUSED = 3,
 } tenure_failure_kind;
 
@@ -281,138 +298,147 @@ typedef enum {
     TENURE_VALUE_NULL = 1,
     // bigint.
     TENURE_VALUE_INTEGER = 2,
-    // bytea, VARBINARY. Not ended by 0.
+    // bytea or VARBINARY. Not NUL-terminated.
     TENURE_VALUE_BYTES = 3,
-    // text, VARCHAR. Not ended by 0. In an answer: whatever came as text, numbers too.
+    // text or VARCHAR. Not NUL-terminated. In a result, use it for every column that arrived as
+    // text, including numbers.
     TENURE_VALUE_TEXT = 4,
 } tenure_value_kind;
 
 typedef enum {
-    // At least one row came back.
+    // The statement returned at least one row.
     TENURE_ANSWER_ROW = 1,
-    // No row came back.
+    // The statement returned no rows.
     TENURE_ANSWER_NO_ROW = 2,
-    // An error.
+    // The statement failed.
     TENURE_ANSWER_ERROR = 3,
 } tenure_answer_kind;
 
-// Scripts that no machine asks for.
+// Scripts that your program runs itself, outside any state machine.
 typedef enum {
-    // A new holder raises the fence of data in Redis, before it first reads. One key, in which the fence lives;
-    // one argument, the token. Answers "installed", or "stale" and the highest token.
+    // Raises the fence of data kept in Redis. A new holder runs it before its first read. Key: the
+    // fence. Argument: the token. Returns "installed", or "stale" and the highest token.
     TENURE_REDIS_INSTALL = 1,
-    // Sets a key under that fence. Two keys, the fence and what to set; two arguments, the token and the value.
-    // Answers "written", or "stale" and the highest token. Its lines up to the second SET are what a script of
-    // your own needs before its writes.
+    // Sets a key if the fence admits the token. Keys: the fence and the key to set. Arguments: the
+    // token and the value. Returns "written", or "stale" and the highest token. To fence a script
+    // of your own, start it with the lines before the second SET.
     TENURE_REDIS_WRITE = 2,
-    // Which node of a quorum a server is. One key, "__tenure:1:quorum". Answers "seated", the node, the quorum,
-    // and how many nodes that has; or something else if the server does not vote. All must tell the same quorum,
-    // and its whole number. A client in Rust forms a quorum when it first connects.
+    // Reports a server's membership in a quorum. Key: "__tenure:1:quorum". Returns "seated", the
+    // node ID, the quorum ID and the number of nodes; any other reply means that the server does
+    // not vote. All servers must report the same quorum and its full size. A Rust client forms the
+    // quorum when it first connects.
     TENURE_REDIS_CENSUS = 3,
 } tenure_redis_script_kind;
 
-// How a lease behaves. tenure_config_init() fills in the defaults; change what you need. Spans are in
-// microseconds.
+// The configuration of a lease. Call tenure_config_init() for the defaults, then change what you
+// need. Durations are in microseconds.
 typedef struct {
-    // The term to ask the store for: 1 ms to 365 days. A holder that dies is replaced after about this
-    // long. Default 30 s.
+    // The TTL to request, from 1 ms to 365 days. A holder that crashes is replaced after about
+    // this long. Default: 30 s.
     uint64_t term;
-    // How long before the deadline TENURE_EVENT_STOPPING comes: what your work needs to stop.
-    // TENURE_NEVER, the default: a tenth of the term, but 100 ms to 5 s.
+    // How long before the deadline TENURE_EVENT_STOPPING is reported. Set it to the time your work
+    // needs to stop. The default, TENURE_NEVER, means a tenth of the TTL, limited to between 100
+    // ms and 5 s.
     uint64_t grace;
-    // How long to wait for one answer. TENURE_NEVER, the default: a sixth of the term, at most 5 s. A quorum waits half
-    // as long for one node, so it must be more than twice what the slowest answer takes.
+    // The timeout for one request. The default, TENURE_NEVER, means a sixth of the TTL, at most 5
+    // s. A quorum waits half as long for each node, so set it to more than twice the slowest
+    // response time.
     uint64_t attempt_timeout;
-    // The shortest and the longest pause between two tries while somebody else has the lease. Default
-    // 20 ms and 1 s.
+    // The shortest and the longest pause between attempts while another client holds the lock.
+    // Defaults: 20 ms and 1 s.
     uint64_t poll_floor;
     uint64_t poll_ceiling;
-    // The tick of the store's clock. Default 1 ms.
+    // The resolution of the store's clock. Default: 1 ms.
     uint64_t quantum;
-    // What else to take off every term: the tick of your own clock, and what you like. Default 1 ms.
+    // A safety margin subtracted from every TTL. It must cover the resolution of your own clock.
+    // Default: 1 ms.
     uint64_t margin;
-    // How far the rates of your clock and the store's may differ, in parts per million. Default 1000.
+    // The largest difference between the rates of your clock and the store's, in parts per
+    // million. Default: 1000.
     uint32_t drift;
-    // A tenure_waiting. Default TENURE_WAITING_POLL.
+    // A tenure_waiting. Default: TENURE_WAITING_POLL.
     uint32_t waiting;
-    // A tenure_assurance. Default TENURE_ASSURANCE_TERM.
+    // A tenure_assurance. Default: TENURE_ASSURANCE_TERM.
     uint32_t assurance;
 } tenure_config;
 
-// One holder's side of one lock. Where it lives is yours to choose; what is in it is not for you. It
-// holds no pointers and needs no clean-up: forget it when it is closed.
+// The state machine of one client for one lock. You allocate it; its contents are private. It
+// holds no pointers and needs no destructor, so it can be discarded after TENURE_EVENT_CLOSED.
 typedef struct {
     uint64_t opaque[72];
 } tenure_lease;
 
-// The name of one request.
+// The identifier of one request.
 typedef struct {
     uint32_t instance;
     uint32_t generation;
     uint32_t sequence;
 } tenure_op;
 
-// A store's answer.
+// A store's reply. Each field lists the kinds for which it is read.
 typedef struct {
     // A tenure_reply_kind.
     uint32_t kind;
     // GRANTED: a tenure_promise.
     uint32_t promise;
-    // GRANTED, ENQUEUED, LOCKED, SEEN: the attempt that has it.
+    // GRANTED, ENQUEUED, LOCKED, SEEN: the attempt that owns the lease or queue entry.
     uint8_t nonce[16];
-    // GRANTED: the fencing token. BUSY: the holder's, or 0. SEEN: the leader's, or 0 if nobody leads. Of a node
-    // of a quorum: its counter, or 0.
+    // GRANTED: the fencing token. BUSY: the holder's token, or 0. SEEN: the leader's token, or 0
+    // if there is no leader. From a quorum node: its counter, or 0.
     uint64_t token;
-    // GRANTED with TENURE_PROMISE_TERM, ENQUEUED, RENEWED, LOCKED: the term granted, in microseconds.
+    // GRANTED with TENURE_PROMISE_TERM, ENQUEUED, RENEWED, LOCKED: the granted TTL, in
+    // microseconds.
     uint64_t term;
-    // BUSY, SEEN: how much of the holder's term is left, or TENURE_NEVER where the store does not tell.
+    // BUSY, SEEN: the holder's remaining TTL, or TENURE_NEVER if the store does not report it.
     uint64_t retry_after;
-    // When the exchange behind this answer began, if that was before the request was polled; else
-    // TENURE_NEVER. It only ever makes a deadline earlier.
+    // When the exchange that produced this reply began, if that was before the request was polled;
+    // otherwise TENURE_NEVER. It can only make a deadline earlier.
     uint64_t as_of;
-    // LOCKED: 1 if the token was above the node's counter, which is now that token.
+    // LOCKED: 1 if the token was higher than the node's counter, which was raised to it.
     uint32_t accepted;
-    // SEEN: which of the leader's values it is.
+    // SEEN: the version of the leader's value.
     uint32_t edition;
 } tenure_reply;
 
-// Why a request brought no answer.
+// Why a request failed.
 typedef struct {
     // A tenure_failure_kind.
     uint32_t kind;
-    // REFUSED: 1 if asking again cannot help.
+    // REFUSED: 1 if a retry cannot succeed.
     uint32_t permanent;
-    // REFUSED: when asking again may help, in microseconds from now, or TENURE_NEVER where the store does
-    // not tell.
+    // REFUSED: how long to wait before a retry, in microseconds, or TENURE_NEVER if the store does
+    // not say.
     uint64_t retry_after;
 } tenure_failure;
 
-// What happened, or what you want. `kind` tells which fields are read; set the others to zero.
+// An input to a state machine. `kind` selects the fields that are read; set the others to zero.
 typedef struct {
     // A tenure_input_kind.
     uint32_t kind;
-    // REPLY, FAILED: that of the request.
+    // REPLY, FAILED: the `op` of the request.
     tenure_op op;
-    // ACQUIRE: 16 random bytes that no other call on any host was ever given.
+    // ACQUIRE: 16 fresh random bytes. Never reuse them, on any host.
     uint8_t entropy[16];
-    // ACQUIRE: until when to wait while somebody else has the lease; 0 for one answer, or TENURE_NEVER.
+    // ACQUIRE: the instant at which to stop waiting for another holder. Use 0 to not wait, or
+    // TENURE_NEVER to wait indefinitely.
     uint64_t until;
-    // REPLY: the store's answer.
+    // REPLY: the store's reply.
     tenure_reply reply;
-    // FAILED: why there is none.
+    // FAILED: why there is no reply.
     tenure_failure failure;
     // SESSION_LOST: the attempt whose session ended.
     uint8_t nonce[16];
 } tenure_input;
 
-// What your program must know.
+// An event for your application. Each field lists the kinds for which it is set.
 typedef struct {
     // A tenure_event_kind.
     uint32_t kind;
-    // Counts the machine's leases, from 1.
+    // Numbers this machine's leases, starting at 1.
     uint32_t generation;
-    // ACQUIRED: the fencing token, to pass to every resource. TOKEN_WENT_BACK: the one granted.
-    // LEADER_CHANGED: the leader's, to pass to it with every request; 0 if nobody is known to lead.
+    // ACQUIRED: the fencing token, to pass with every write. TOKEN_WENT_BACK: the token that was
+    // granted. LEADER_CHANGED: the leader's token, to send with every request to it, or 0 if no
+    // leader is known.
     uint64_t token;
     // TOKEN_WENT_BACK: the highest token seen before.
     uint64_t seen;
@@ -420,92 +446,95 @@ typedef struct {
     uint32_t basis;
     // LOST: a tenure_loss_reason. DENIED: a tenure_deny_reason.
     uint32_t reason;
-    // ACQUIRED, RECOVERED, STOPPING: the deadline. 0 where the lease rests on a session.
+    // ACQUIRED, RECOVERED, STOPPING: the deadline, or 0 for a session lease.
     uint64_t until;
-    // ACQUIRED, RECOVERED, where the lease rests on a session: when it was last known to live.
+    // ACQUIRED, RECOVERED, for a session lease: when the session was last known to be alive.
     uint64_t last_ok;
-    // DENIED because of TENURE_DENY_FAILED: what failed.
+    // DENIED with TENURE_DENY_FAILED: the failure.
     tenure_failure failure;
-    // RELEASED: 1 if the store acknowledged it; 0: the lease lapses by itself.
+    // RELEASED: 1 if the store confirmed the release, or 0 if the lease is left to expire.
     uint32_t confirmed;
 } tenure_event;
 
-// What to ask of the store. A dialect (tenure_redis_encode() and its like) turns it into what to send.
+// A request for the store. A dialect function such as tenure_redis_encode() converts it to the
+// store's protocol.
 typedef struct {
-    // Hand it back with the answer.
+    // Identifies the request. Pass it back with the reply.
     tenure_op op;
     // A tenure_request_kind.
     uint32_t kind;
-    // From here on the machine takes silence for TENURE_FAILURE_UNKNOWN, told or not.
+    // The response deadline. After it, the machine assumes TENURE_FAILURE_UNKNOWN.
     uint64_t respond_by;
-    // The attempt that it is about: what the store knows the holder by.
+    // Identifies the acquisition attempt, and so the holder, at the store.
     uint8_t nonce[16];
-    // ACQUIRE, ENQUEUE, RENEW: the term wanted, in microseconds.
+    // ACQUIRE, ENQUEUE, CLAIM, RENEW, LOCK: the requested TTL, in microseconds.
     uint64_t term;
-    // ACQUIRE: 1 if the store may hold its answer back until the lease is free.
+    // ACQUIRE: 1 if the store may delay its response until the lock is free.
     uint32_t block;
-    // How many answers a dialect has had to it. Leave it alone.
+    // The number of responses that the dialect has processed. Do not change it.
     uint32_t round;
-    // Of a tenure_quorum: which node to ask, from 0.
+    // Quorums: the index of the node to send it to, starting at 0.
     uint32_t node;
-    // PROCLAIM: which of your values it is.
+    // PROCLAIM: the version of your value.
     uint32_t edition;
-    // LOCK, RAISE: the token that the lease will have if a majority of nodes accepts it. PROCLAIM: the
-    // leader's.
+    // LOCK, RAISE: the token that the lease gets if a majority of nodes accepts it. PROCLAIM: the
+    // leader's token.
     uint64_t token;
 } tenure_request;
 
-// What a machine has to say. `kind` tells which part is of use; the others are zero.
+// An output of a state machine. `kind` selects the valid field; the others are zero.
 typedef struct {
     // A tenure_output_kind.
     uint32_t kind;
-    // TENURE_OUTPUT_EVENT: tell your program.
+    // TENURE_OUTPUT_EVENT: the event for your application.
     tenure_event event;
-    // TENURE_OUTPUT_REQUEST: send this to the store.
+    // TENURE_OUTPUT_REQUEST: the request to send to the store.
     tenure_request request;
     // TENURE_OUTPUT_WAIT: call `handle` when something happens, and at this instant at the latest.
     uint64_t until;
 } tenure_output;
 
-// A lease that is held.
+// The state of a held lease.
 typedef struct {
-    // The fencing token, to pass to every resource.
+    // The fencing token, to pass with every write.
     uint64_t token;
-    // The deadline. 0 where the lease rests on a session.
+    // The deadline, or 0 for a session lease.
     uint64_t until;
-    // Where the lease rests on a session: when it was last known to live.
+    // For a session lease: when the session was last known to be alive.
     uint64_t last_ok;
     // A tenure_basis.
     uint32_t basis;
 } tenure_held;
 
-// One holder's side of one lock that 3, 5, 7 or 9 independent stores keep by majority. It is used as a
-// tenure_lease is, but each request goes to one node.
+// The state machine of one client for a lock that is held on a majority of 3, 5, 7 or 9
+// independent stores. Use it like a tenure_lease, but send each request to the node that it names.
 typedef struct {
     uint64_t opaque[336];
 } tenure_quorum;
 
-// One host's side of an election: whoever has the lease leads, and shows a value (an address, a version)
-// to everybody. It is used as a tenure_lease is, and has a few inputs, requests and an event besides. The
-// value stays with you: the machine says when to show it, and when to look.
+// The state machine of one participant in a leader election. The holder of the lease is the leader
+// and publishes a value, such as its address. Use it like a tenure_lease; it has a few more inputs
+// and requests and one more event. Your program stores the value, and the machine says when to
+// publish it and when to read the leader's.
 typedef struct {
     uint64_t opaque[96];
 } tenure_election;
 
-// The check at the resource: no older holder's write after a newer holder was installed. Keep the highest
-// token beside the data, and change both in one transaction.
+// The check that a resource applies to writes: once a newer holder is installed, it rejects the
+// writes of older holders. Store the highest token with the data, and update both in one
+// transaction.
 typedef struct {
     uint64_t opaque[6];
 } tenure_fence;
 
-// A fence for each of many resources, found by name. A full one refuses a new name and never forgets an old
-// one by itself, since a forgotten fence would admit a stale holder. For more, keep a tenure_fence beside each
-// resource, in whatever map your program has.
+// A set of fences, looked up by resource name. A full map rejects new names and never evicts one,
+// because a forgotten fence would admit a stale holder. For more resources, store a tenure_fence
+// with each one in a map of your own.
 typedef struct {
     uint64_t opaque[2200];
 } tenure_fence_map;
 
-// A parameter, or a cell of an answer.
+// A parameter of a statement, or a column of a result row.
 typedef struct {
     // A tenure_value_kind.
     uint32_t kind;
@@ -516,52 +545,52 @@ typedef struct {
     size_t length;
 } tenure_value;
 
-// What to send to a SQL store. It is one statement, sent alone and outside of a transaction, and once only.
-// Do not move it: some of its values are in it. Others are your lock's name.
+// A statement for a SQL store. Send it on its own, outside any transaction, and only once. Do not
+// move or copy the struct: its values point into it, or to your lock name.
 typedef struct {
-    // One of a few texts that never change, ended by 0, so that it can be prepared once. NULL: there is
-    // nothing to send, and no answer will come.
+    // The NUL-terminated SQL. It is one of a few static strings, so it can be prepared once. NULL
+    // means that there is nothing to send and no reply to wait for.
     const char *text;
-    // Its parameters.
+    // The parameters, of which the first `count` are set.
     tenure_value values[TENURE_VALUES];
     size_t count;
     uint8_t storage[80];
 } tenure_statement;
 
-// What a SQL store said to a statement.
+// A SQL store's response to a statement.
 typedef struct {
     // A tenure_answer_kind.
     uint32_t kind;
-    // ROW: the cells of the first row.
+    // ROW: the columns of the first row.
     const tenure_value *cells;
     size_t count;
-    // ERROR: the SQLSTATE, five letters and digits.
+    // ERROR: the five characters of the SQLSTATE.
     char state[5];
-    // ERROR: the number that MySQL gives it.
+    // ERROR: the MySQL error number.
     uint32_t number;
-    // NO_ROW: MySQL's last insert id.
+    // NO_ROW: MySQL's last insert ID.
     uint64_t last_id;
 } tenure_answer;
 
-// What the store said to a request.
+// A store's HTTP response.
 typedef struct {
     uint32_t status;
-    // One a line.
+    // The response headers, one per line.
     const char *headers;
     size_t headers_length;
     const char *body;
     size_t body_length;
 } tenure_http_answer;
 
-// What to send to a store that speaks HTTP. All texts are ended by 0, and live in the buffer that you gave.
+// An HTTP request for a store. The strings are NUL-terminated and point into your buffer.
 typedef struct {
     const char *method;
-    // What follows your address: a path, or a query without a question mark.
+    // What to append to your base URL: a path, or a query without its question mark.
     const char *path;
-    // As HTTP has them, each with its line's end. Add those that let you in, and the body's length.
+    // Header lines, each ending in CRLF. Add your authentication headers and Content-Length.
     const char *headers;
     const char *body;
-    // How much of the buffer it takes.
+    // The number of bytes used in the buffer.
     size_t length;
 } tenure_http_request;
 
@@ -569,137 +598,140 @@ typedef struct {
 extern "C" {
 #endif // __cplusplus
 
-// The version of the library that is linked: major << 16 | minor << 8 | patch.
+// Returns the version of the linked library: major << 16 | minor << 8 | patch.
 uint32_t tenure_version(void);
 
-// The TENURE_ABI_VERSION of the library that is linked. Another one than the header's: do not go on.
+// Returns the TENURE_ABI_VERSION of the linked library. Do not use the library if it differs from
+// the header's.
 uint32_t tenure_abi_version(void);
 
-// What a result means and what to do, in words. Never NULL; static.
+// Returns a static description of a result. Never returns NULL.
 const char *tenure_result_text(uint32_t result);
 
-// Fills in the defaults.
+// Fills `config` with the defaults.
 tenure_result tenure_config_init(tenure_config *config);
 
-// Makes a closed machine. `instance` tells its requests from those of your other machines: give each a
-// number of its own.
+// Initialises an idle state machine. Give each of your machines a different `instance`, which
+// identifies its requests.
 tenure_result tenure_lease_init(tenure_lease *lease,
                                 const tenure_config *config,
                                 uint32_t instance);
 
-// Takes one input at `now`, a reading of your clock. Drain tenure_lease_poll() after it.
+// Processes one input. `now` is the current reading of your clock. Afterwards, call
+// tenure_lease_poll() until it reports TENURE_OUTPUT_WAIT.
 tenure_result tenure_lease_handle(tenure_lease *lease, uint64_t now, const tenure_input *input);
 
-// What the machine has to say next. Call it until it says TENURE_OUTPUT_WAIT.
+// Writes the next output. Call it until the output is TENURE_OUTPUT_WAIT.
 tenure_result tenure_lease_poll(tenure_lease *lease, tenure_output *output);
 
-// Whether the lease is held at `now`: ask before every protected step. TENURE_OK: yes, and `held` says
-// how; TENURE_NOT_HELD: no.
-tenure_result tenure_lease_held(const tenure_lease *lease,
-                                uint64_t now,
-                                tenure_held *held);
+// Checks whether the lease is held at `now`. Call it before every protected step. Returns
+// TENURE_OK and fills `held`, or returns TENURE_NOT_HELD.
+tenure_result tenure_lease_held(const tenure_lease *lease, uint64_t now, tenure_held *held);
 
-// Tells the machine of a token that was seen for this lock before (in an earlier run of your program),
-// so that it notices a store that lost its memory.
-tenure_result tenure_lease_remember(tenure_lease *lease,
-                                    uint64_t seen);
+// Records a token seen earlier for this lock, for example in a previous run of your program, so
+// that the machine can detect a store that lost its data.
+tenure_result tenure_lease_remember(tenure_lease *lease, uint64_t seen);
 
-// As tenure_lease_init(), for so many nodes. Nodes are polled, and promise a term, whatever `config` says.
+// Like tenure_lease_init(), for `nodes` stores. A quorum always polls and uses a TTL, regardless
+// of `waiting` and `assurance` in `config`.
 tenure_result tenure_quorum_init(tenure_quorum *quorum,
                                  const tenure_config *config,
                                  uint32_t instance,
                                  uint32_t nodes);
 
-// As tenure_lease_handle().
+// Processes one input. See tenure_lease_handle().
 tenure_result tenure_quorum_handle(tenure_quorum *quorum, uint64_t now, const tenure_input *input);
 
-// As tenure_lease_poll().
+// Writes the next output. See tenure_lease_poll().
 tenure_result tenure_quorum_poll(tenure_quorum *quorum, tenure_output *output);
 
-// As tenure_lease_held().
+// Checks whether the lease is held. See tenure_lease_held().
 tenure_result tenure_quorum_held(const tenure_quorum *quorum, uint64_t now, tenure_held *held);
 
-// As tenure_lease_remember().
+// Records a token seen earlier. See tenure_lease_remember().
 tenure_result tenure_quorum_remember(tenure_quorum *quorum, uint64_t seen);
 
-// As tenure_lease_init().
+// Initialises an idle state machine. See tenure_lease_init().
 tenure_result tenure_election_init(tenure_election *election,
                                    const tenure_config *config,
                                    uint32_t instance);
 
-// As tenure_lease_handle(): TENURE_INPUT_ACQUIRE campaigns, and TENURE_INPUT_RELEASE resigns.
+// Processes one input. TENURE_INPUT_ACQUIRE campaigns and TENURE_INPUT_RELEASE resigns. See
+// tenure_lease_handle().
 tenure_result tenure_election_handle(tenure_election *election,
                                      uint64_t now,
                                      const tenure_input *input);
 
-// As tenure_lease_poll().
+// Writes the next output. See tenure_lease_poll().
 tenure_result tenure_election_poll(tenure_election *election, tenure_output *output);
 
-// Whether this host leads; as tenure_lease_held().
+// Checks whether this participant is the leader. See tenure_lease_held().
 tenure_result tenure_election_held(const tenure_election *election,
                                    uint64_t now,
                                    tenure_held *held);
 
-// Whom an observer takes for the leader at `now`: its token, which belongs to whatever you send to it.
-// TENURE_NOT_HELD: nobody that it knows of.
+// Writes the token of the leader that this observer knows of at `now`. Send that token with every
+// request to the leader. Returns TENURE_NOT_HELD if no leader is known.
 tenure_result tenure_election_leader(const tenure_election *election,
                                      uint64_t now,
                                      uint64_t *token);
 
-// As tenure_lease_remember().
+// Records a token seen earlier. See tenure_lease_remember().
 tenure_result tenure_election_remember(tenure_election *election, uint64_t seen);
 
-// Makes a fence that has seen `highest`, as read from where you keep it; 0: none yet.
+// Initialises a fence from the `highest` token that you stored, or 0 if there is none.
 tenure_result tenure_fence_init(tenure_fence *fence, uint64_t highest);
 
-// Raises the bar to the token of a new holder, before it first reads. Whoever may call this can lock
-// everybody else out. TENURE_STALE: there is a newer holder.
-tenure_result tenure_fence_install(tenure_fence *fence,
-                                   uint64_t offered);
+// Raises the fence to a new holder's token. Call it before that holder first reads the data.
+// Returns TENURE_STALE if there is a newer holder. Restrict access to it: a caller that installs a
+// high token locks out all other clients.
+tenure_result tenure_fence_install(tenure_fence *fence, uint64_t offered);
 
-// Asks for a write under a token. TENURE_STALE: do not apply it.
+// Checks the token of a write. Do not apply the write unless the result is TENURE_OK; an older
+// holder gets TENURE_STALE.
 tenure_result tenure_fence_admit(tenure_fence *fence, uint64_t offered);
 
-// The same for a holder that numbers its writes upwards. TENURE_STALE, TENURE_OUT_OF_ORDER: do not apply it.
-tenure_result tenure_fence_admit_in_order(tenure_fence *fence,
-                                          uint64_t offered,
-                                          uint64_t write);
+// Like tenure_fence_admit(), for a holder that gives its writes increasing numbers. A duplicate or
+// reordered write gets TENURE_OUT_OF_ORDER.
+tenure_result tenure_fence_admit_in_order(tenure_fence *fence, uint64_t offered, uint64_t write);
 
-// The highest token seen, to be kept beside the data; 0: none yet.
+// Writes the highest token seen, or 0 if there is none. Store it with the data.
 tenure_result tenure_fence_highest(const tenure_fence *fence, uint64_t *highest);
 
-// Makes an empty map.
+// Initialises an empty map.
 tenure_result tenure_fence_map_init(tenure_fence_map *fences);
 
-// As tenure_fence_install(), for the resource of this name; TENURE_FULL: there is no room for a new one. Call it
-// for each resource with the highest token that you kept, after tenure_fence_map_init().
+// Like tenure_fence_install(), for the named resource. Returns TENURE_FULL if there is no room for
+// a new name. After tenure_fence_map_init(), call it with the stored token of each resource.
 tenure_result tenure_fence_map_install(tenure_fence_map *fences,
                                        const char *name,
                                        size_t name_length,
                                        uint64_t offered);
 
-// As tenure_fence_admit(), for the resource of this name; TENURE_FULL: there is no room for a new one.
+// Like tenure_fence_admit(), for the named resource. Returns TENURE_FULL if there is no room for a
+// new name.
 tenure_result tenure_fence_map_admit(tenure_fence_map *fences,
                                      const char *name,
                                      size_t name_length,
                                      uint64_t offered);
 
-// As tenure_fence_highest(), for the resource of this name; 0 also if it is not known.
+// Like tenure_fence_highest(), for the named resource. Writes 0 for an unknown name.
 tenure_result tenure_fence_map_highest(const tenure_fence_map *fences,
                                        const char *name,
                                        size_t name_length,
                                        uint64_t *highest);
 
-// Forgets a resource, and with it the protection against its older holders: only when none of them can write any
-// more.
+// Removes a resource's fence. Do this only when none of its older holders can still write.
 tenure_result tenure_fence_map_remove(tenure_fence_map *fences,
                                       const char *name,
                                       size_t name_length);
 
-// Writes what to send to Redis for a request about `lock`, which is the name of a key. It must be one
-// server, not a cluster. No request takes more than 2000 bytes and twice the name; with
-// TENURE_ERROR_BUFFER_TOO_SMALL, `length` is what this one takes. A length of 0: there is nothing to
-// send, and no answer will come.
+// Encodes a request as a Redis command. `lock` is the name of a key. The server must be
+// standalone; Redis Cluster is not supported.
+//
+// A command takes at most 2000 bytes plus twice the length of the name. With
+// TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. A `length` of 0 means that there
+// is nothing to send and no reply to wait for.
 tenure_result tenure_redis_encode(const tenure_request *request,
                                   const char *lock,
                                   size_t lock_length,
@@ -707,8 +739,8 @@ tenure_result tenure_redis_encode(const tenure_request *request,
                                   size_t capacity,
                                   size_t *length);
 
-// As tenure_redis_encode(), for a request of a tenure_quorum to one of its servers. `node` is what
-// TENURE_REDIS_CENSUS told of that server: 16 bytes, which it had as 32 hexadecimal digits.
+// Like tenure_redis_encode(), for a request from a tenure_quorum to one of its servers. `node`
+// points to the server's 16-byte ID, which TENURE_REDIS_CENSUS returns as 32 hexadecimal digits.
 tenure_result tenure_redis_encode_for_node(const tenure_request *request,
                                            const uint8_t *node,
                                            const char *lock,
@@ -717,27 +749,30 @@ tenure_result tenure_redis_encode_for_node(const tenure_request *request,
                                            size_t capacity,
                                            size_t *length);
 
-// Reads the answer to a request from what was received since it was sent. TENURE_OK: hand `input` to the
-// machine. TENURE_INCOMPLETE: receive more. TENURE_AGAIN: encode the request again and send that (the
-// server did not have the script). The answer was the first `used` bytes.
+// Decodes the reply to a request from the bytes received since it was sent.
+//
+// On TENURE_OK, pass `input` to the state machine. On TENURE_INCOMPLETE, receive more bytes. On
+// TENURE_AGAIN, the server did not have the script cached: encode the request again and send it.
+// With TENURE_OK and TENURE_AGAIN, `used` is the length of the reply.
 tenure_result tenure_redis_decode(tenure_request *request,
                                   const uint8_t *received,
                                   size_t received_length,
                                   tenure_input *input,
                                   size_t *used);
 
-// The text of a script for EVAL, ended by 0; NULL if there is no such one.
+// Returns the NUL-terminated source of a script for EVAL, or NULL if `script` is not a
+// tenure_redis_script_kind.
 const char *tenure_redis_script(uint32_t script);
 
-// Says in words what an error means that Redis answered with, and what to do. `text` gets at most
-// `capacity` bytes, the last one 0; it is empty if what was received is no error.
+// Describes an error reply from Redis and how to fix it. Writes at most `capacity` bytes to
+// `text`, including the terminating NUL. The text is empty if the reply is not an error.
 tenure_result tenure_redis_explain(const uint8_t *received,
                                    size_t received_length,
                                    char *text,
                                    size_t capacity);
 
-// As tenure_redis_encode(), for what only a tenure_election requests: to PROCLAIM `value`, and to LOOK,
-// which needs none. The lock's name has at most 512 bytes.
+// Like tenure_redis_encode(), for the two requests that only a tenure_election makes: PROCLAIM,
+// which publishes `value`, and LOOK, which ignores it. The lock name may have at most 512 bytes.
 tenure_result tenure_redis_encode_leader(const tenure_request *request,
                                          const char *lock,
                                          size_t lock_length,
@@ -747,8 +782,8 @@ tenure_result tenure_redis_encode_leader(const tenure_request *request,
                                          size_t capacity,
                                          size_t *length);
 
-// As tenure_redis_decode(), for the same requests. After a LOOK `value` is the leader's, of `value_length`
-// bytes within what was received; NULL if there is none.
+// Like tenure_redis_decode(), for PROCLAIM and LOOK. After a LOOK, `value` points to the leader's
+// value inside `received`, or is NULL if there is none.
 tenure_result tenure_redis_decode_leader(tenure_request *request,
                                          const uint8_t *received,
                                          size_t received_length,
@@ -757,52 +792,59 @@ tenure_result tenure_redis_decode_leader(tenure_request *request,
                                          size_t *value_length,
                                          size_t *used);
 
-// The SQL that creates what Tenure keeps in a PostgreSQL database. Safe to run again, and by many at once.
-// It has the fence too: SELECT tenure_admit('orders', token) in the transaction of a write.
+// Returns the SQL that creates Tenure's tables and functions in a PostgreSQL database. It is safe
+// to run repeatedly and concurrently. It includes the fence: run SELECT tenure_admit('orders',
+// token) in the transaction of each write.
 const char *tenure_postgres_schema(void);
 
-// Writes what to send to PostgreSQL for a request about `lock`. The server waits at most `patience`
-// microseconds for another client that is in the middle of a change: less than you wait for the answer.
+// Encodes a request about `lock` as a PostgreSQL statement. `patience` is how long, in
+// microseconds, the server may wait for another client's concurrent update. Keep it below your
+// response timeout.
 tenure_result tenure_postgres_encode(const tenure_request *request,
                                      const char *lock,
                                      size_t lock_length,
                                      uint64_t patience,
                                      tenure_statement *statement);
 
-// Reads PostgreSQL's answer to a request. Hand `input` to the machine.
+// Decodes PostgreSQL's response to a request. Pass `input` to the state machine.
 tenure_result tenure_postgres_decode(const tenure_request *request,
                                      const tenure_answer *answer,
                                      tenure_input *input);
 
-// The SQL that creates what Tenure keeps in a database of MariaDB or MySQL: several statements. Safe to run
-// again, and by many at once.
+// Returns the SQL statements that create Tenure's tables in a MySQL or MariaDB database. They are
+// safe to run repeatedly and concurrently.
 const char *tenure_mysql_schema(void);
 
-// What to tell a connection first: several statements. The server ends it when it was silent for 30 s.
+// Returns the SQL statements to run first on every connection. They also make the server close the
+// connection after 30 s of inactivity.
 const char *tenure_mysql_session(void);
 
-// Writes what to send to MariaDB or MySQL for a request about `lock`.
+// Encodes a request about `lock` as a MySQL or MariaDB statement.
 tenure_result tenure_mysql_encode(const tenure_request *request,
                                   const char *lock,
                                   size_t lock_length,
                                   tenure_statement *statement);
 
-// Reads its answer to a request. TENURE_OK: hand `input` to the machine. TENURE_AGAIN: encode the request again and
-// send that (somebody has the lease, and the server is asked for how long).
+// Decodes the server's response to a request. On TENURE_OK, pass `input` to the state machine. On
+// TENURE_AGAIN, encode the request again and send it: the lock is held, and a second statement
+// reads its remaining TTL.
 tenure_result tenure_mysql_decode(tenure_request *request,
                                   const tenure_answer *answer,
                                   tenure_input *input);
 
-// Says what is next for a request about `lock` to the JSON gateway of etcd 3.4 or later, told every answer that
-// it has had so far, the first one first. TENURE_AGAIN: send `next`, and call again with its answer too.
-// TENURE_OK: hand `input` to the machine, whose `waiting` is TENURE_WAITING_QUEUE.
+// Computes the next step of a request about `lock` for the JSON gateway of etcd 3.4 or later. Pass
+// all responses received for this request so far, oldest first. On TENURE_AGAIN, send `next`,
+// append its response and call again. On TENURE_OK, pass `input` to the state machine, whose
+// `waiting` must be TENURE_WAITING_QUEUE.
 //
-// If an answer does not come, say TENURE_FAILURE_UNKNOWN, or TENURE_FAILURE_NOT_SENT if not even the first one's
-// request left. With TENURE_ERROR_BUFFER_TOO_SMALL, `next.length` is what it takes.
+// If a response does not arrive, report TENURE_FAILURE_UNKNOWN, or TENURE_FAILURE_NOT_SENT if not
+// even the first HTTP request was sent. With TENURE_ERROR_BUFFER_TOO_SMALL, `next.length` is the
+// required size.
 //
-// etcd answers a TENURE_REQUEST_WATCH with a stream that does not end. Say TENURE_FAILURE_NOT_SENT to it without
-// calling this, and the machine polls. Or keep the stream open: its first line is the answer, and each later one a
-// TENURE_INPUT_HINT. No other request takes more than 8 answers.
+// etcd answers TENURE_REQUEST_WATCH with an endless stream. Either report TENURE_FAILURE_NOT_SENT
+// without calling this function, so that the machine polls, or keep the stream open: its first
+// line is the response, and each later line is a TENURE_INPUT_HINT. No other request needs more
+// than 8 responses.
 tenure_result tenure_etcd_next(const tenure_request *request,
                                const char *lock,
                                size_t lock_length,
@@ -813,9 +855,10 @@ tenure_result tenure_etcd_next(const tenure_request *request,
                                tenure_http_request *next,
                                tenure_input *input);
 
-// As tenure_etcd_next(), for a lock that is a lease on a blob of Azure Storage. Your address is the blob's; `path`
-// is a query that it gets. `waiting` is TENURE_WAITING_POLL, and a term lasts from 15 to 60 s. Set `quantum` to
-// 1 s, the tick of this store's clock: with the default two may hold the lock for a moment.
+// Like tenure_etcd_next(), for a lock that is a lease on a blob in Azure Storage. Your base URL is
+// the blob's, and `path` is a query to add to it. Use TENURE_WAITING_POLL and a TTL of 15 to 60 s.
+// Set `quantum` to 1 s, the resolution of this store's clock: with the default, two clients may
+// briefly hold the lock at once.
 tenure_result tenure_azure_blob_next(const tenure_request *request,
                                      const tenure_http_answer *answered,
                                      size_t count,

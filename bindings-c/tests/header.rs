@@ -27,14 +27,11 @@ fn the_header_is_that_of_the_source() {
 fn what_is_declared_stays() {
     let file = here().join(format!("tests/abi-{TENURE_ABI_VERSION}.h"));
     let pinned = fs::read_to_string(&file).unwrap_or_default();
-    let header = written();
-    let declared =
-        header.lines().map(|line| line.split("//").next().unwrap_or_default().trim_end());
-    let declared: Vec<&str> = declared.filter(|line| !line.is_empty()).collect();
-    let new = declared.iter().find(|line| !pinned.lines().any(|old| old == **line));
-    let gone = pinned.lines().find(|old| !declared.contains(old));
+    let (pinned, declared) = (declarations(&pinned), declarations(&written()));
+    let new = declared.iter().find(|one| !pinned.contains(one));
+    let gone = pinned.iter().find(|old| !declared.contains(old));
     assert!(
-        pinned.lines().eq(declared.iter().copied()),
+        pinned == declared,
         "the binary interface changed. New: {new:?}, gone: {gone:?}. If programs that were built \
          before still run, put the same change into {}; if not, raise TENURE_ABI_VERSION",
         file.display(),
@@ -48,6 +45,14 @@ fn the_version_is_that_of_the_crate() {
     let [_, major, minor, patch] = tenure_version().to_be_bytes().map(u32::from);
     assert_eq!([major, minor, patch], version);
     assert_eq!(tenure_abi_version(), TENURE_ABI_VERSION);
+}
+
+/// Returns the declarations without comments and layout: cbindgen wraps a function's arguments
+/// differently when its comment changes.
+fn declarations(header: &str) -> Vec<String> {
+    let code = header.lines().map(|line| line.split("//").next().unwrap_or_default());
+    let words: Vec<&str> = code.flat_map(str::split_whitespace).collect();
+    words.join(" ").split(';').map(str::to_owned).collect()
 }
 
 fn written() -> String {
