@@ -62,7 +62,12 @@ export class LockManager {
   constructor(
     private readonly store: Store,
     private readonly options: LeaseOptions = {},
-  ) {}
+  ) {
+    // A URL in its place would show its password whenever the manager is logged.
+    if (typeof store === "string" || store instanceof URL) {
+      throw new TypeError("a LockManager takes a store, such as redis(url), and not a URL");
+    }
+  }
 
   /**
    * Acquires the lock, runs `callback`, releases the lock and returns the callback's result. Rejects with

@@ -24,6 +24,10 @@ export interface Exports {
   etcd_gateway(length: number): number;
   azure_blob(length: number): number;
   azure_fence(length: number): number;
+  redis_rest_settings(length: number): number;
+  redis_resp_settings(length: number): number;
+  etcd_settings(length: number): number;
+  azure_settings(length: number): number;
 }
 
 export class Module {

@@ -16,6 +16,7 @@ export type { HttpOptions } from "./stores/post.js";
 export { PageBlobFence } from "./stores/page-blob-fence.js";
 export { redis } from "./stores/redis.js";
 export type { RedisOptions } from "./stores/redis.js";
+export type { StoreOptions } from "./stores/self-check.js";
 export type * from "./vocabulary.js";
 
 /** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */

@@ -15,6 +15,8 @@ mod leaders;
 mod machine;
 #[cfg(any(feature = "stores", feature = "election"))]
 mod redis;
+#[cfg(feature = "stores")]
+mod settings;
 mod slot;
 #[cfg(feature = "stores")]
 mod stores;

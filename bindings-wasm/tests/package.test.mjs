@@ -9,7 +9,7 @@ import * as tenure from "tenure";
 
 test("the modules keep to their budget, and import nothing", async () => {
   for (const [name, budget] of [
-    ["tenure/tenure.wasm", 40 * 1024],
+    ["tenure/tenure.wasm", 52 * 1024],
     ["tenure/lease.wasm", 20 * 1024],
     ["./election.wasm", 30 * 1024],
   ]) {

@@ -26,18 +26,37 @@ export async function bridge(port) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
-/** One command on a connection of its own. What a lock is answered is a single line, or a string without line ends. */
+/** Sends one command on a connection of its own. */
 async function ask(port, words) {
   const socket = connect(port, "127.0.0.1");
   const bulk = (word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`;
   socket.write(`*${words.length}\r\n${words.map(bulk).join("")}`);
-  let received = "";
+  let received = Buffer.alloc(0);
   for await (const bytes of socket) {
-    received += bytes;
-    const [head, ...rest] = received.split("\r\n");
-    const kind = head[0];
-    if (kind === "-" && rest.length > 0) return { error: head.slice(1) };
-    if (kind === "$" && rest.length > 1) return { result: rest[0] };
+    received = Buffer.concat([received, bytes]);
+    const reply = decode(received, 0);
+    if (reply) return { [received[0] === 0x2d ? "error" : "result"]: reply.value };
   }
   throw new Error(`an answer that this bridge does not know: ${received}`);
+}
+
+/** Decodes the RESP2 value at `start`, or returns `undefined` if it is incomplete. */
+function decode(bytes, start) {
+  const lineEnd = bytes.indexOf("\r\n", start);
+  if (lineEnd < 0) return undefined;
+  const [kind, line] = [String.fromCharCode(bytes[start]), bytes.toString("utf8", start + 1, lineEnd)];
+  let end = lineEnd + 2;
+  if (kind === "$") {
+    const stop = end + Number(line);
+    return stop + 2 > bytes.length ? undefined : { value: bytes.toString("utf8", end, stop), end: stop + 2 };
+  }
+  if (kind !== "*") return { value: kind === ":" ? Number(line) : line, end };
+  const value = [];
+  while (value.length < Number(line)) {
+    const item = decode(bytes, end);
+    if (!item) return undefined;
+    value.push(item.value);
+    end = item.end;
+  }
+  return { value, end };
 }

@@ -89,6 +89,9 @@ test("Azure Blob: a lock has the same blob as everywhere", patience, async () =>
   };
   const { pathname } = new URL(azure.container);
   const locks = new LockManager(azureBlob(azure.container.replace("?", "/?"), { fetch: spy }));
+  // The self-check uses blobs of its own.
+  await locks.request("checked", () => {});
+  asked.length = 0;
   // What the service would take for another blob, or for none, goes by its hash.
   const hashed = ["..", "orders/", "v1.", "~mine"];
   for (const name of ["orders/7", ...hashed]) {

@@ -1,17 +1,41 @@
+import { flag, text } from "../codec.js";
 import type { Store } from "../store.js";
-import { type Exchange, converse } from "./converse.js";
+import { type Exchange, acquires, ask, converse } from "./converse.js";
 import { type HttpOptions, httpAddress, send } from "./post.js";
+import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
 /**
- * Azure Blob Storage: each lock is a lease on a blob of this container. Let the address carry a shared access signature that
- * allows to read, write and create, or give an `Authorization` header. A lease lasts from 15 to 60 s.
+ * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
+ * access signature in the URL that allows read, write and create, or with an `Authorization` header. The TTL must be
+ * from 15 to 60 s. The account is checked before the first lock, which creates the empty blob `~probe`.
  */
 export function azureBlob(container: string, options: HttpOptions = {}): Store {
   httpAddress(container, options);
+  const check = new SelfCheck(warner(options));
   return {
     quantum: 1e6,
-    ask: (call) => converse("azure_blob", call, overHttp(container, options, call.signal)),
+    async ask(call) {
+      if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(container, true, options, timeout));
+      return converse("azure_blob", call, overHttp(container, options, call.signal));
+    },
   };
+}
+
+/** Checks the account that `address` is in. @internal */
+export async function readSettings(
+  address: string,
+  isContainer: boolean,
+  options: HttpOptions,
+  signal: AbortSignal,
+): Promise<Findings> {
+  let failedWith: number | undefined;
+  const concerns = await ask("azure_settings", flag, isContainer, text, async (blob, head) => {
+    const answer = await overHttp(address, options, signal)(blob, head);
+    const status = Number.parseInt(new TextDecoder().decode(answer));
+    if (isTemporary(status)) failedWith = status;
+    return answer;
+  });
+  return { concerns, failedWith };
 }
 
 /**

@@ -20,6 +20,11 @@ const LONGEST = 56 * 1024;
 /** Sends one part of a request, and gives back what came. */
 export type Exchange = (path: string, body: Uint8Array) => Promise<Uint8Array>;
 
+/** Returns whether a request starts an attempt. Only those wait for the self-check: it must never delay a release. */
+export function acquires({ request: { kind } }: Call): boolean {
+  return kind === "acquire" || kind === "enqueue";
+}
+
 /** Asks for what a machine requests of a lock. */
 export function converse(
   dialect: "azure_blob" | "etcd_gateway" | "redis_resp" | "redis_rest",
@@ -36,7 +41,8 @@ type Dialect =
   | "redis_leader_resp"
   | "redis_leader_rest"
   | "redis_resp"
-  | "redis_rest";
+  | "redis_rest"
+  | `${"azure" | "etcd" | "redis_resp" | "redis_rest"}_settings`;
 
 /** Asks for anything that a module has a conversation about. */
 export async function ask<Question, Result>(

@@ -1,9 +1,10 @@
 import { type Codec, optional, struct, union, whole } from "../codec.js";
 import { StaleTokenError } from "../fence.js";
 import { type Token, token } from "../vocabulary.js";
-import { overHttp } from "./azure-blob.js";
+import { overHttp, readSettings } from "./azure-blob.js";
 import { ask } from "./converse.js";
 import { type HttpOptions, httpAddress } from "./post.js";
+import { SelfCheck, warner } from "./self-check.js";
 
 interface Offer {
   token: Token;
@@ -21,11 +22,15 @@ const verdict = union<Verdict>({ ok: {}, stale: { offered: token, highest: token
  * rejects an older holder's write. The blob's URL needs the same permissions as the container's in `azureBlob`.
  */
 export class PageBlobFence {
-  constructor(
-    private readonly blob: string,
-    private readonly options: HttpOptions = {},
-  ) {
+  readonly #blob: string;
+  readonly #options: HttpOptions;
+  readonly #check: SelfCheck;
+
+  constructor(blob: string, options: HttpOptions = {}) {
     httpAddress(blob, options);
+    this.#blob = blob;
+    this.#options = options;
+    this.#check = new SelfCheck(warner(options));
   }
 
   /**
@@ -45,7 +50,8 @@ export class PageBlobFence {
   }
 
   async #offer(offered: Offer, signal?: AbortSignal, pages?: Uint8Array<ArrayBuffer>): Promise<void> {
-    const exchange = overHttp(this.blob, this.options, signal, pages);
+    await this.#check.ensure(signal, (timeout) => readSettings(this.#blob, false, this.#options, timeout));
+    const exchange = overHttp(this.#blob, this.#options, signal, pages);
     const answer = await ask("azure_fence", offer, offered, verdict, exchange);
     if (answer.kind === "stale") throw new StaleTokenError(answer.offered, answer.highest);
   }

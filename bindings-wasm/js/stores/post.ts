@@ -1,10 +1,13 @@
 import { StoreError } from "../errors.js";
+import { matters, parsed, unsupported } from "./address.js";
+import { redacted } from "./redact.js";
+import type { StoreOptions } from "./self-check.js";
 
-/** What a store over HTTP is told besides its address. */
-export interface HttpOptions {
-  /** Sent with every request, such as `Authorization`. */
+/** Options for a store that is reached over HTTP. */
+export interface HttpOptions extends StoreOptions {
+  /** Headers to send with every request, such as `Authorization`. */
   headers?: Record<string, string>;
-  /** Sends the requests, if the global `fetch` should not. */
+  /** Replaces the global `fetch`. */
   fetch?: typeof globalThis.fetch;
 }
 
@@ -18,21 +21,17 @@ export function httpAddress(url: string, { headers }: HttpOptions, others = ""):
   if (address.username || address.password) {
     throw new TypeError("over HTTP an address has no user and password: give an Authorization header");
   }
+  for (const [name, value] of address.searchParams) {
+    // The query is sent to the server, so a name such as `api_key` is a credential and not a TLS key.
+    if (matters(name.replace(/(?<![a-z])key$/i, "")))
+      throw unsupported(name, value, "a store over HTTP cannot honour it");
+  }
   try {
     new Headers(headers);
   } catch {
     throw new TypeError("HTTP does not take a header or the token of this store: is there a line end in it?");
   }
   return address;
-}
-
-/** Reads an address. The error of the host itself would repeat it. */
-export function parsed(url: string): URL {
-  try {
-    return new URL(url);
-  } catch {
-    throw new TypeError("the address of this store is no URL: in a password write / as %2F, ? as %3F and # as %23");
-  }
 }
 
 /** Posts JSON. */
@@ -50,15 +49,22 @@ export async function send(
   try {
     return await fetch(url, { ...request, headers: { ...request.headers, ...headers } });
   } catch (error) {
-    const where = new URL(url).origin;
-    throw new StoreError({ kind: neverSent(error) ? "notSent" : "unknown" }, `no answer from ${where}`, {
-      cause: error,
-    });
+    const { origin, host, pathname, search, searchParams } = new URL(url);
+    // In `https://user:123/rest@host`, the host may be the start of a login.
+    const ambiguous = pathname.includes("@");
+    const secrets = [search, ...searchParams.values(), ...Object.values(headers)]
+      .map(String)
+      .filter((one) => one.length > 3);
+    if (pathname.length > 1) secrets.push(pathname);
+    if (ambiguous) secrets.push(host, ...host.split(":"));
+    const cause = request.signal?.aborted && error === request.signal.reason ? error : redacted(error, secrets);
+    const kind = neverSent(error) ? "notSent" : "unknown";
+    throw new StoreError({ kind }, `no answer from ${ambiguous ? "the store" : origin}`, { cause });
   }
 }
 
 /** Node tells when there was no connection; a browser tells nothing. */
 function neverSent(error: unknown): boolean {
-  const { cause } = error as { cause?: { code?: string } };
+  const { cause } = Object(error) as { cause?: { code?: string } };
   return ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"].includes(cause?.code ?? "");
 }

@@ -1,35 +1,67 @@
-import type { Leaders, Store } from "../store.js";
-import { converse } from "./converse.js";
-import { type HttpOptions, httpAddress, parsed, post } from "./post.js";
+import { nothing, text } from "../codec.js";
+import type { Store } from "../store.js";
+import { parsed } from "./address.js";
+import { acquires, ask, converse } from "./converse.js";
+import { type HttpOptions, httpAddress, post } from "./post.js";
 import { Connection } from "./resp.js";
+import { SelfCheck, isTemporary, warner } from "./self-check.js";
 
-/** How to reach Redis over HTTP. */
+/** Options for a Redis store. All but `onWarning` apply only over HTTP. */
 export interface RedisOptions extends HttpOptions {
   /** Sent as `Authorization: Bearer …`. */
   token?: string;
 }
 
+/** Sends a command. If `checked`, the server must pass the self-check first. */
+type Send = (command: Uint8Array, signal: AbortSignal, checked: boolean) => Promise<Uint8Array>;
+
 /**
- * One Redis server. Over HTTP, as hosted ones offer it: `redis("https://…", { token })`. In Node also over TCP:
- * `redis("redis://user:password@host:6379/0")`, or `rediss://…` with TLS.
+ * Returns a store on one Redis server: `redis("https://…", { token })` for the REST API of a hosted service, or in Node
+ * `redis("redis://user:password@host:6379/0")`, with `rediss://` for TLS. The server's settings are checked before the
+ * first lock, and an unsafe server is refused.
  */
 export function redis(url: string, { token, ...options }: RedisOptions = {}): Store {
-  if (/^\s*rediss?:/i.test(url)) {
-    const connection = new Connection(parsed(url));
-    const exchange: Leaders["exchange"] = (body, signal) => connection.exchange(body, signal);
-    return {
-      ask: (call) => converse("redis_resp", call, (_, body) => exchange(body, call.signal)),
-      leaders: { dialect: "redis_leader_resp", exchange },
-    };
-  }
+  const protocol = /^\s*rediss?:/i.test(url) ? "resp" : "rest";
   if (token) options.headers = { Authorization: `Bearer ${token}`, ...options.headers };
-  httpAddress(url, options, ", or in Node with redis:// or rediss://");
-  const exchange: Leaders["exchange"] = async (body, signal) => {
-    const response = await post(url, body, signal, options);
-    return new Uint8Array(await response.arrayBuffer());
-  };
+  const send = protocol === "resp" ? overTcp(url, options) : overRest(url, options);
   return {
-    ask: (call) => converse("redis_rest", call, (_, body) => exchange(body, call.signal)),
-    leaders: { dialect: "redis_leader_rest", exchange },
+    ask: (call) => converse(`redis_${protocol}`, call, (_, body) => send(body, call.signal, acquires(call))),
+    leaders: { dialect: `redis_leader_${protocol}`, exchange: (body, signal) => send(body, signal, true) },
+  };
+}
+
+function overTcp(url: string, options: HttpOptions): Send {
+  const warn = warner(options);
+  const connection = new Connection(parsed(url), warn);
+  const check = new SelfCheck(warn);
+  return (command, signal, checked) => {
+    if (!checked) return connection.exchange(command, signal);
+    return connection.exchange(command, signal, (link, send) => {
+      const run = async (timeout: AbortSignal) => ({
+        concerns: await ask("redis_resp_settings", nothing, undefined, text, (_, query) => send(query, timeout)),
+      });
+      return check.ensure(signal, run, link);
+    });
+  };
+}
+
+function overRest(url: string, options: HttpOptions): Send {
+  httpAddress(url, options, ", or in Node with redis:// or rediss://");
+  const check = new SelfCheck(warner(options));
+  const run = async (timeout: AbortSignal) => {
+    let failedWith: number | undefined;
+    const concerns = await ask("redis_rest_settings", nothing, undefined, text, async (_, query) => {
+      const response = await post(url, query, timeout, options);
+      const body = await response.text();
+      // Some gateways report a forbidden command with status 500.
+      if (isTemporary(response.status) && !/NOPERM|unknown (sub)?command/.test(body)) failedWith = response.status;
+      return new TextEncoder().encode(body);
+    });
+    return { concerns, failedWith };
+  };
+  return async (command, signal, checked) => {
+    if (checked) await check.ensure(signal, run);
+    const response = await post(url, command, signal, options);
+    return new Uint8Array(await response.arrayBuffer());
   };
 }

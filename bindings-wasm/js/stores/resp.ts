@@ -3,6 +3,8 @@ import type { Socket } from "node:net";
 import { bytes } from "../codec.js";
 import { StoreError } from "../errors.js";
 import { module } from "../lease.js";
+import { type TlsFiles, readOptions } from "./redis-options.js";
+import { type Warn, unlessAborted, warner } from "./self-check.js";
 
 /** What an error begins with. */
 const MINUS = 0x2d;
@@ -22,6 +24,12 @@ const NEWS = 1_000;
 /** Begins to connect, and says when that is done: nothing is sent before. */
 type Dial = (connected: () => void) => Socket;
 
+/** Checks the server behind `link`, to which `send` leads, and throws if it must not be used. */
+export type Check = (
+  link: object,
+  send: (command: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
+) => Promise<void>;
+
 interface Waiting {
   resolve(answer: Uint8Array): void;
   reject(error: StoreError): void;
@@ -32,33 +40,45 @@ interface Waiting {
  * a replica keeps its connections, and its name may lead to the new primary, so such a connection is left.
  */
 export class Connection {
+  readonly #host: string;
   readonly #dial: Dial;
   readonly #greeting: string[][] = [];
   #link: Promise<Link> | undefined;
 
   /** An address that cannot be followed is an error here: later it would pass for a server that does not answer. */
-  constructor(private readonly url: URL) {
+  constructor(url: URL, warn: Warn = warner({})) {
     const { hostname, port, protocol, username, password, pathname } = url;
+    if (!/^(\/\d*)?$/.test(pathname))
+      throw new TypeError("what follows the host of redis:// is the number of a database");
+    const database = pathname.slice(1);
+    const files = readOptions(url, Number(database), warn);
+    this.#host = url.host;
     const host = hostname.replace(/^\[|\]$/g, "") || "localhost";
     const address = { host, port: Number(port || 6379), noDelay: true };
     if (protocol === "rediss:") {
       const tls = builtin("node:tls");
-      this.#dial = (connected) => tls.connect({ ...address, servername: host }, connected);
+      const pem = readFiles(files);
+      this.#dial = (connected) => tls.connect({ ...address, ...pem, servername: host }, connected);
     } else {
       const net = builtin("node:net");
       this.#dial = (connected) => net.connect(address, connected);
     }
     if (password) this.#greeting.push(["AUTH", decoded(username) || "default", decoded(password)]);
-    const database = pathname.slice(1);
-    if (!/^\d*$/.test(database)) throw new TypeError("what follows the host of redis:// is the number of a database");
     // Not everybody may SELECT, and a connection begins with 0.
     if (Number(database) > 0) this.#greeting.push(["SELECT", database]);
   }
 
-  /** Sends a command, and gives back its whole answer. */
-  async exchange(command: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const late = () => new StoreError({ kind: "notSent" }, `no connection to ${this.url.host} in time`);
+  /** Sends a command, and gives back its whole answer. The connection that carries it must pass `check` first. */
+  async exchange(command: Uint8Array, signal: AbortSignal, check?: Check): Promise<Uint8Array> {
+    const late = () => new StoreError({ kind: "notSent" }, `no connection to ${this.#host} in time`);
     const link = await unlessAborted(signal, late, (this.#link ??= this.#open()));
+    if (check && !link.refusal) {
+      await check(link, (query, timeout) => link.send(query, timeout)).catch((error: unknown) => {
+        // The name may lead to another server by now.
+        if (link.age() > NEWS) link.leave();
+        throw error;
+      });
+    }
     const answer = link.refusal ?? (await link.send(command, signal));
     if (link.age() > NEWS && isReadOnly(answer)) link.leave();
     return answer;
@@ -68,7 +88,7 @@ export class Connection {
     const over = () => {
       if (this.#link === opened) this.#link = undefined;
     };
-    const opened: Promise<Link> = new Link(this.url.host, this.#dial, over).greet(this.#greeting);
+    const opened: Promise<Link> = new Link(this.#host, this.#dial, over).greet(this.#greeting);
     return opened;
   }
 }
@@ -137,6 +157,7 @@ class Link {
   /** Whoever gives up has the connection left, which may be dead. */
   async send(command: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const late = () => new StoreError({ kind: "unknown" }, `no answer from ${this.host} in time`);
+    if (this.#socket.destroyed) throw new StoreError({ kind: "notSent" }, `the connection to ${this.host} was closed`);
     this.#patient++;
     try {
       return await unlessAborted(signal, late, this.#say(command));
@@ -181,13 +202,17 @@ class Link {
   }
 }
 
-/** What is awaited, or `late` once the signal aborts. */
-async function unlessAborted<T>(signal: AbortSignal, late: () => StoreError, awaited: Promise<T>): Promise<T> {
-  let giveUp!: () => void;
-  const aborted = new Promise<never>((_, reject) => (giveUp = () => reject(late())));
-  signal.addEventListener("abort", giveUp);
-  if (signal.aborted) giveUp();
-  return Promise.race([aborted, awaited]).finally(() => signal.removeEventListener("abort", giveUp));
+/** Reads the PEM files. An error names the option and not the path, which may be a misplaced secret. */
+function readFiles(files: TlsFiles): Record<string, Buffer> {
+  const read = ([name, path]: [string, string]) => {
+    try {
+      return [name, builtin("node:fs").readFileSync(path)];
+    } catch (error) {
+      const { code } = error as { code?: string };
+      throw new TypeError(`cannot read the file of the URL option \`${name === "ca" ? "cacert" : name}\`: ${code}`);
+    }
+  };
+  return Object.fromEntries(Object.entries(files).map(read));
 }
 
 function answerLength(received: Uint8Array): number {
@@ -215,7 +240,7 @@ function decoded(part: string): string {
 }
 
 /** A module of Node, without an import that a bundler for browsers would stumble over. */
-function builtin<Name extends "node:net" | "node:tls">(name: Name) {
+function builtin<Name extends "node:fs" | "node:net" | "node:tls">(name: Name) {
   const found = globalThis.process?.getBuiltinModule?.(name);
   if (!found) throw new TypeError("redis:// needs TCP, which there is in Node from 20.16 on: use https:// here");
   return found;

@@ -1,0 +1,104 @@
+// Checks a store's settings before it is used. The dialects in the module make the judgement.
+import { StoreError } from "../errors.js";
+
+/** Options that every built-in store takes. */
+export interface StoreOptions {
+  /**
+   * Receives each warning once: settings that weaken the guarantees or that the server does not reveal, and URL options
+   * that have no effect. Default: `console.warn`, once per process for each message.
+   */
+  onWarning?: ((message: string) => void) | undefined;
+}
+
+export type Warn = (message: string) => void;
+
+/** The timeout of a check, in ms. It does not depend on the TTL, so a short TTL cannot keep a check from finishing. */
+const TIMEOUT = 10_000;
+
+const printed = new Set<string>();
+
+/** Returns a function that reports each distinct message once. */
+export function warner({ onWarning }: StoreOptions): Warn {
+  const seen = onWarning ? new Set<string>() : printed;
+  return (message) => {
+    if (seen.has(message)) return;
+    if (onWarning) onWarning(message);
+    else console.warn(`tenure: ${message}`);
+    seen.add(message);
+  };
+}
+
+/** Returns whether an HTTP status means that the same request may succeed later. */
+export function isTemporary(status: number): boolean {
+  return status === 408 || status === 429 || (status >= 500 && status !== 501);
+}
+
+/** What a check found: one line for each concern, starting with its level (see src/settings.rs). */
+export interface Findings {
+  concerns: string;
+  /** The HTTP status of a response that failed temporarily, which leaves the check incomplete. */
+  failedWith?: number | undefined;
+}
+
+type Run = (signal: AbortSignal) => Promise<Findings>;
+
+/** The check of one store. Only a pass is remembered: after a refusal or a failure, the next request checks again. */
+export class SelfCheck {
+  readonly #warn: Warn;
+  readonly #passed = new WeakSet<object>();
+  readonly #running = new WeakMap<object, { done: Promise<void>; started: number }>();
+  #everPassed = false;
+
+  constructor(warn: Warn) {
+    this.#warn = warn;
+  }
+
+  /** Resolves once `connection` has passed; concurrent callers share one `run`. HTTP stores have no `connection`. */
+  async ensure(signal: AbortSignal | undefined, run: Run, connection: object = this): Promise<void> {
+    if (this.#passed.has(connection)) return;
+    let running = this.#running.get(connection);
+    // A Worker's runtime can cancel a run without settling it.
+    if (!running || performance.now() - running.started > TIMEOUT) {
+      const done = this.#judge(run)
+        .then(() => void this.#passed.add(connection))
+        .finally(() => this.#running.delete(connection));
+      running = { done, started: performance.now() };
+      this.#running.set(connection, running);
+    }
+    await (signal ? unlessAborted(signal, timedOut, running.done) : running.done);
+  }
+
+  async #judge(run: Run): Promise<void> {
+    const signal = AbortSignal.timeout(TIMEOUT);
+    const { concerns, failedWith } = await unlessAborted(signal, timedOut, run(signal)).catch((error: unknown) => {
+      if (!(error instanceof StoreError) || error.failure.kind !== "unknown") throw error;
+      // The caller's own request was not sent, whatever became of the check.
+      throw new StoreError({ kind: "notSent" }, error.message, { cause: error.cause });
+    });
+    const lines = concerns.split("\n").filter(Boolean);
+    const refusal = lines.find((line) => !line.startsWith("w"));
+    if (refusal) {
+      // A primary that became a replica is in a failover, which waiters outlast.
+      const permanent = !(this.#everPassed && refusal.startsWith("r"));
+      throw new StoreError({ kind: "refused", permanent }, refusal.slice(1));
+    }
+    if (failedWith) {
+      throw new StoreError({ kind: "notSent" }, `the store's settings could not be checked: HTTP status ${failedWith}`);
+    }
+    for (const line of lines) this.#warn(line.slice(1));
+    this.#everPassed = true;
+  }
+}
+
+function timedOut(): StoreError {
+  return new StoreError({ kind: "notSent" }, "the store did not answer the check of its settings in time");
+}
+
+/** Waits for `awaited`, or throws `late()` once the signal aborts. */
+export async function unlessAborted<T>(signal: AbortSignal, late: () => StoreError, awaited: Promise<T>): Promise<T> {
+  let giveUp!: () => void;
+  const aborted = new Promise<never>((_, reject) => (giveUp = () => reject(late())));
+  signal.addEventListener("abort", giveUp);
+  if (signal.aborted) giveUp();
+  return Promise.race([aborted, awaited]).finally(() => signal.removeEventListener("abort", giveUp));
+}
