@@ -47,6 +47,7 @@ pub(crate) fn site() -> Result<()> {
 
 /// Builds the package, installs it from its tarball, and runs its tests.
 pub(crate) fn steps(report: &mut Report) {
+    lint(report);
     report.step("wasm: the npm package", package);
     report.step("wasm: the page", page);
     report.step("wasm: the command that contends with it", || shell::build(&["tenure"]));
@@ -58,6 +59,18 @@ pub(crate) fn steps(report: &mut Report) {
     let mut tests = tests();
     tests.env("TENURE_ETCD", etcd.port().to_string()).env("TENURE_REDIS", redis.port().to_string());
     report.tests("wasm: tests", tests.env("TENURE_PROGRAM", target().join("debug/tenure")));
+}
+
+/// Lints the repository's JavaScript and TypeScript, except for the files in `oxlint-exempt.txt`.
+pub(crate) fn lint(report: &mut Report) {
+    report.step("wasm: oxlint", || {
+        setup::npm(&folder())?;
+        let exempt = fs::read_to_string(folder().join("oxlint-exempt.txt"))?;
+        let exempt = exempt.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut oxlint = command(folder().join("node_modules/.bin/oxlint"));
+        oxlint.args(["--deny-warnings", "--deny", "correctness"]);
+        run(oxlint.args(exempt.map(|path| format!("--ignore-pattern={path}"))))
+    });
 }
 
 /// Runs the tests of the installed package that are named, or all.
