@@ -57,9 +57,9 @@ fn redis(
             }
         }
     }
-    let line = |concern: redis::Concern| match concern {
-        redis::Concern::Replica => (REPLICA, concern.text()),
-        _ => (level(concern.is_unsafe()), concern.text()),
+    let line = |concern: redis::Concern| {
+        let is_replica = concern == redis::Concern::Replica;
+        (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
     };
     result(Text(Lines(|| settings.concerns().map(line))))
 }
