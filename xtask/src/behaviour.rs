@@ -1,55 +1,91 @@
-//! The behaviour suite: every store on real servers.
+//! The tests of one store, and the behaviour suite on real servers.
 
 use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 
 use crate::{
     report::{self, Report},
-    shell::cargo,
+    setup::{self, CURRENT_SERVERS, CurrentServer},
+    shell::{self, cargo_test},
 };
 
-/// The stores, as the suite names them.
-const STORES: [&str; 17] = [
-    "file",
-    "memory",
-    "redis",
-    "redis-queue",
-    "redis-cluster",
-    "redlock",
-    "postgres",
-    "postgres-advisory",
-    "mysql",
-    "mysql-getlock",
-    "sqlserver",
-    "sqlserver-applock",
-    "etcd",
-    "zookeeper",
-    "azure-blob",
-    "cosmos",
-    "azure-table",
+/// Each store's crate, without `tenure-`, and the configurations that the suite runs for it.
+pub(crate) const STORES: [(&str, &[&str]); 10] = [
+    ("file", &["file"]),
+    ("memory", &["memory"]),
+    ("redis", &["redis", "redis-queue", "redis-cluster", "redlock"]),
+    ("postgres", &["postgres", "postgres-advisory", "postgres-pgbouncer"]),
+    ("mysql", &["mysql", "mysql-getlock"]),
+    ("sqlserver", &["sqlserver", "sqlserver-applock"]),
+    ("etcd", &["etcd"]),
+    ("zookeeper", &["zookeeper"]),
+    ("azure-blob", &["azure-blob"]),
+    ("cosmos", &["cosmos", "azure-table"]),
 ];
 
-/// Runs the suite by the arguments of `cargo xtask behaviour`: `--store NAME`, or none for all.
+/// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
-    match args {
-        [] => report::of(all),
-        ["--store", name] if STORES.contains(name) => {
-            report::of(|report| report.tests(&format!("behaviour: {name}"), &mut suite(Some(name))))
+    let name = match args {
+        [] => {
+            STORES.iter().try_for_each(|(store, _)| setup::require(store))?;
+            let mut suite = cargo_test(&["--package=tenure-behaviour", "--test=stores"]);
+            return report::of(|report| report.tests("behaviour: every store", &mut suite));
         }
-        ["--store", name] => bail!("there is no store {name}: there are {}", STORES.join(", ")),
-        _ => bail!("behaviour [--store NAME]"),
+        ["--store", name] => *name,
+        _ => bail!("usage: cargo xtask behaviour [--store NAME]"),
+    };
+    if let Some(server) = CURRENT_SERVERS.iter().find(|server| server.name == name) {
+        setup::require(name)?;
+        return report::of(|report| on_current_server(report, server));
+    }
+    let store = store_of(name).with_context(|| {
+        let names = STORES.iter().flat_map(|(_, names)| names.iter().copied());
+        let names: Vec<_> = names.chain(CURRENT_SERVERS.map(|server| server.name)).collect();
+        format!("unknown store `{name}`; the stores are {}", names.join(", "))
+    })?;
+    setup::require(store)?;
+    let mut suite = suite(store, &[name]);
+    report::of(|report| report.tests(&format!("behaviour: {name}"), &mut suite))
+}
+
+/// Returns the store that has the configuration `name`.
+pub(crate) fn store_of(name: &str) -> Option<&'static str> {
+    STORES.iter().find(|(_, names)| names.contains(&name)).map(|(store, _)| *store)
+}
+
+/// Runs the adapter's own tests, and the behaviour suite in each configuration of `store`.
+pub(crate) fn store_steps(report: &mut Report, store: &str) {
+    // One command, so that both share a build. It includes the file and memory stores' cases.
+    let mut tests = cargo_test(&only(store));
+    tests.arg(format!("--package=tenure-{store}"));
+    report.tests(&format!("tests: {store}"), tests.env("TENURE_PYTHON", setup::python_program()));
+}
+
+/// Runs every configuration of a store on a current release of its server.
+pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
+    let step = format!("behaviour: {}", server.name);
+    let names = STORES.iter().find(|(store, _)| *store == server.store).map(|(_, names)| *names);
+    match server.programs() {
+        Ok(programs) => {
+            let mut suite = suite(server.store, names.unwrap_or_default());
+            report.tests(&step, suite.env(server.selector, programs));
+        }
+        Err(error) => report.step(&step, || Err(error)),
     }
 }
 
-fn all(report: &mut Report) {
-    report.tests("behaviour: every store", &mut suite(None));
+fn suite(store: &str, names: &[&str]) -> Command {
+    let mut suite = cargo_test(&shell::selection(&only(store)));
+    suite.args(["--test=stores", "--"]).args(names.iter().map(|name| format!("{name}::")));
+    suite
 }
 
-fn suite(store: Option<&str>) -> Command {
-    // Of the whole workspace, so that no dependency is built anew with fewer features.
-    let mut suite =
-        cargo(["test", "--workspace", "--all-features", "--test", "stores", "--locked", "--"]);
-    suite.args(store.map(|store| format!("{store}::")));
-    suite
+/// The arguments that build the suite with no client but that of `store`.
+fn only(store: &str) -> Vec<String> {
+    let mut args = vec!["--package=tenure-behaviour".into(), "--no-default-features".into()];
+    if !matches!(store, "file" | "memory") {
+        args.push(format!("--features=tenure-behaviour/{store}"));
+    }
+    args
 }

@@ -43,7 +43,7 @@ fn on_redis(program: &str, printed: &mut String) -> Result<()> {
 fn contended(printed: &mut String) -> Result<()> {
     let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package", "tenure-bench"]);
     bench.args(["--bin", "contended", "--"]).env("TENURE_PYTHON", setup::python()?);
-    setup::node()?;
+    setup::require("long")?;
     bench.env("NODE_PATH", setup::node_packages());
     let mut running = Vec::new();
     for name in ["redis", "postgres", "etcd", "zookeeper"] {

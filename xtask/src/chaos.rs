@@ -4,7 +4,6 @@ use anyhow::Result;
 
 use crate::{
     report::{self, Report},
-    setup,
     shell::{build, command, target},
 };
 
@@ -15,10 +14,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
 
 /// Runs it with these arguments; without any, for every store.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
-    report.step("chaos: what it needs", || {
-        setup::servers()?;
-        build(&["tenure-chaos"])
-    });
+    report.step("chaos: what it needs", || build(&["tenure-chaos"]));
     let mut chaos = command(target().join("debug/tenure-chaos"));
     report.tests("chaos: writers under faults", chaos.args(args));
 }

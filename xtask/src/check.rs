@@ -5,17 +5,24 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    invariants, mutants,
+    api, evidence, invariants, links, mutants,
     report::Report,
     sabotage,
-    setup::{cargo_deny, cargo_hack},
-    shell::{cargo, command, output, root, run},
-    stores, tsql, verification,
+    setup::{CARGO_DENY, CARGO_HACK},
+    shell::{cargo, command, output, root, run, source_files},
+    tsql, verification,
 };
 
 /// Runs every check.
 pub(crate) fn steps(report: &mut Report) {
+    lints(report);
+    features(report);
+}
+
+/// Runs the checks that CI runs: all but the feature sets.
+pub(crate) fn lints(report: &mut Report) {
     quick_steps(report);
+    report.step("check: the statements for SQL Server parse", tsql::is_readable);
     report.step("check: lints", || {
         let scope = ["clippy", "--workspace", "--all-targets", "--all-features", "--locked"];
         run(cargo(scope).args(["--", "-D", "warnings"]))
@@ -24,6 +31,11 @@ pub(crate) fn steps(report: &mut Report) {
         let scope = ["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"];
         run(cargo(scope).env("RUSTDOCFLAGS", "-D warnings"))
     });
+    report.step("check: the released Rust API still exists", api::is_compatible);
+}
+
+/// Lints the crates that have features with each of them.
+pub(crate) fn features(report: &mut Report) {
     report.step("check: every set of features", every_set_of_features);
 }
 
@@ -32,8 +44,8 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format", || run(&mut cargo(["fmt", "--all", "--check"])));
     report.step("check: the core stands alone", the_core_stands_alone);
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
-    report.step("check: the stores' tests", stores::are_tested_where_the_docs_say);
-    report.step("check: the statements for SQL Server can be read", tsql::is_readable);
+    report.step("check: the evidence pages name existing tests", evidence::names_existing_tests);
+    report.step("check: the docs' links and page sizes", links::check);
     report.step("check: the page of figures", verification::page_is_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
     report.step("check: the places of the mutants", sabotage::finds_every_place);
@@ -44,7 +56,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
 /// needs a list of advisories from the network.
 pub(crate) fn dependencies(report: &mut Report) {
     report.step("check: licences, sources and advisories of the dependencies", || {
-        run(command(cargo_deny()?).args(["deny", "--locked", "check"]))
+        run(command(CARGO_DENY.program()?).args(["deny", "--locked", "check"]))
     });
 }
 
@@ -56,7 +68,7 @@ fn every_set_of_features() -> Result<()> {
     let mut each = vec!["--package=tenure", "--package=tenure-c", "--package=tenure-wasm"];
     each.extend(["--each-feature", "--exclude-all-features"]);
     for scope in [each.as_slice(), &["--package=tenure-core", "--feature-powerset"]] {
-        let mut hack = command(cargo_hack()?);
+        let mut hack = command(CARGO_HACK.program()?);
         hack.args(["hack", "clippy"]).args(scope).args(["--keep-going", "--locked"]);
         run(hack.args(["--", "-D", "warnings"]))?;
     }
@@ -82,11 +94,10 @@ fn no_local_paths() -> Result<()> {
         .filter(|path| path.components().count() > 1)
         .map(|path| path.display().to_string())
         .collect();
-    let files = output(&mut git(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]))?;
     let mut found = Vec::new();
-    for file in files.split_terminator('\0') {
+    for file in source_files()? {
         // Deleted but not yet committed, or a binary file: neither names a path.
-        let Ok(text) = fs::read_to_string(root().join(file)) else { continue };
+        let Ok(text) = fs::read_to_string(root().join(&file)) else { continue };
         let lines = text.lines().enumerate();
         let hits = lines.filter(|(_, line)| local.iter().any(|path| names(line, path)));
         found.extend(hits.map(|(at, line)| format!("{file}:{}: {}", at + 1, line.trim())));
@@ -106,12 +117,6 @@ fn names(line: &str, path: &str) -> bool {
         // `mysql://name@…` names a user.
         !before.is_some_and(part_of_a_word) && !after.is_some_and(|c| part_of_a_word(c) || c == '@')
     })
-}
-
-fn git<'a>(args: impl IntoIterator<Item = &'a str>) -> std::process::Command {
-    let mut git = command("git");
-    git.args(args);
-    git
 }
 
 #[cfg(test)]

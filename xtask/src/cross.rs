@@ -22,9 +22,11 @@ pub(crate) enum Compiler {
 }
 
 impl Compiler {
-    /// rustup's if it can add the targets; there may be no rustup, or no network for it.
+    /// rustup's if it has the targets; there may be no rustup, or no network for it.
     pub(crate) fn find() -> Self {
-        if succeeds(command("rustup").args(["target", "add"]).args(TARGETS)) {
+        let list = command("rustup").args(["target", "list", "--installed"]).output();
+        let list = list.map(|list| String::from_utf8_lossy(&list.stdout).into_owned());
+        if list.is_ok_and(|list| TARGETS.iter().all(|target| list.contains(target))) {
             Self::Rustup
         } else {
             Self::Distribution
@@ -46,8 +48,21 @@ impl Compiler {
     }
 }
 
+/// Whether some compiler can build for the targets.
+pub(crate) fn is_installed() -> bool {
+    Compiler::find() == Compiler::Rustup || distribution_has_compiler()
+}
+
+/// Adds the targets with rustup. If that fails, returns the Debian packages to install instead.
+pub(crate) fn add_targets() -> Vec<&'static str> {
+    if is_installed() || succeeds(command("rustup").args(["target", "add"]).args(TARGETS)) {
+        return Vec::new();
+    }
+    vec!["rustc-web", "cargo-web", "rust-web-src"]
+}
+
 /// Whether the distribution's compiler, and the source of its `core`, are installed.
-pub(crate) fn distribution_has_compiler() -> bool {
+fn distribution_has_compiler() -> bool {
     let library = "/usr/lib/rustlib/src/rust/library/core/Cargo.toml";
     succeeds(command("/usr/bin/cargo").arg("--version"))
         && succeeds(command("test").args(["-e", library]))

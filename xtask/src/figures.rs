@@ -1,4 +1,4 @@
-//! What runs printed, kept as it came in docs/figures/: where the figures of `docs/verification.md`
+//! What runs printed, kept as it came in docs/figures/: where the figures of `docs/verification`
 //! come from.
 
 use std::{env, fmt, fs, path::PathBuf, process::Command, thread};

@@ -158,7 +158,7 @@ fn merge(target: &str) -> Result<()> {
 
 /// Without a sanitiser: nothing here is `unsafe`, and what else they find costs half the speed.
 fn cargo_fuzz(subcommand: &str) -> Result<Command> {
-    let mut fuzz = command(setup::cargo_fuzz()?);
+    let mut fuzz = command(setup::CARGO_FUZZ.program()?);
     fuzz.args([subcommand, "--fuzz-dir", "fuzz", "--sanitizer", "none"]);
     // libFuzzer's instrumentation is unstable; a released compiler takes it only when told so.
     fuzz.env("RUSTC_BOOTSTRAP", "1").env("CARGO_TARGET_DIR", folder());

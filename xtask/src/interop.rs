@@ -9,8 +9,7 @@ use crate::{
 /// Runs every opponent.
 pub(crate) fn steps(report: &mut Report) {
     report.step("interop: what it needs", || {
-        setup::python()?;
-        setup::node()?;
+        setup::require("long")?;
         build(&["tenure", "tenure-interop"])
     });
     let programs = target().join("debug");

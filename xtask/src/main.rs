@@ -1,21 +1,26 @@
 //! `cargo xtask …`: every step of the project's set-up, checks and tests.
 
+mod api;
 mod behaviour;
 mod bench;
 mod c;
 mod chaos;
 mod check;
+mod compat;
 mod cross;
 mod crowd;
 mod determinism;
 mod elections;
+mod evidence;
 mod figures;
 mod firmware;
 mod fuzz;
 mod interop;
 mod invariants;
+mod links;
 mod model;
 mod mutants;
+mod package;
 mod readme;
 mod report;
 mod sabotage;
@@ -23,7 +28,6 @@ mod servers;
 mod setup;
 mod shell;
 mod sim;
-mod stores;
 mod suites;
 mod tsql;
 mod verification;
@@ -34,54 +38,69 @@ use std::{env, process::ExitCode};
 const USAGE: &str = "\
 cargo xtask COMMAND
 
-  test                    everything that must pass
-  soak                    the same at full length, and the benchmarks
-  check                   format, lints, docs, every set of features; with `--quick`, only what
-                          compiles nothing
-  cross                   the no_std crates for thumbv7m and wasm32; `--distribution`
-                          to use the distribution's compiler and not rustup's
-  sim [ARGS]              the simulator (`sim --help` lists its arguments)
-  sabotage [NAME…]        the machines with these mistakes in them (or each of the list) must fail
-  model [ARGS]            the machines in every state of small worlds (`model --help`)
-  fuzz --seconds N [TARGET]
-                          all fuzz targets for N seconds together, or this one alone;
-                          `fuzz --minimise` commits the best of what they found
-  mutants [--from FOLDER…]
-                          cargo-mutants over the core, or what runs of it left in the folders
-  verification [PART…]    measure (all, or these parts) and write docs/verification.md;
-                          with `--page`, write it of what was measured before; with
-                          `--check`, compare it with that
-  determinism             the recorded traces natively, on wasm32 and on thumbv7m
-  firmware                a lock on a microcontroller: its sizes, and its life in QEMU on a
-                          real Redis
-  interop                 other projects' locks on the same lock
-  chaos [--store NAME] [--seed N] [--seconds N]
-                          processes that write under a lock through every kind of fault; draws
-                          target/chaos/NAME.svg
-  crowd [--store NAME] [--seed N]
-                          500 wait for one lock and a tenth is killed; counts what remains
-  elections [--store NAME] [--rounds N]
-                          `tenure elect`, whose leaders are killed, stopped and cut off
-  wasm                    the npm package: built, packed, and tested in Node, a browser and workerd
-  site                    the page that shows a pause with and without a fence, as one file
+Test tiers
+  test                    the quick tests; needs only Rust
+  test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
+                          zookeeper, azure-blob, cosmos), or protocol, c, wasm or embedded
+  ci                      lints, simulation, every store and every binding
+  long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
+                          chaos, crowd, elections, compat, package
+  soak                    the long suite at full length, fuzzing and the benchmarks
+  setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
+                          default) or `soak` needs; may run `sudo apt-get install`
+
+Single steps
+  check [--quick]         format, lints, docs, API and feature sets; --quick compiles nothing
+  api [--record FOLDER]   compare the public Rust API with the released one; --record replaces
+                          the listing by that of the rustdoc JSON files in FOLDER
   behaviour [--store NAME]
-                          the behaviour suite on real servers, for all stores or one
-  c                       the C library, from every compiler and language that uses it;
-                          `c install PREFIX` installs it, `c hostile N` calls it at random
+                          the behaviour suite on every store, on one, or on a current server
+                          (mysql-9, postgres-18, redis-8, valkey-9)
+  sim [ARGS]              the simulator (`sim --help`)
+  model [ARGS]            the model checker (`model --help`)
+  sabotage [NAME…]        check that the simulator detects each listed mutant, or the named ones
+  mutants [--from FOLDER…]
+                          run cargo-mutants on the core, or read earlier runs from the folders
+  fuzz --seconds N [TARGET]
+                          fuzz all targets or one; `fuzz --minimise` updates the corpus
+  chaos [--store NAME] [--seed N] [--seconds N]
+                          writers under a lock with injected faults; draws target/chaos/NAME.svg
+  crowd [--store NAME] [--seed N]
+                          500 waiters, a tenth of them killed; counts what they leave behind
+  elections [--store NAME] [--rounds N]
+                          `tenure elect` with leaders that are killed, stopped and cut off
+  interop                 contend with other projects' locks
+  cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
+                          Debian's compiler
+  determinism             replay the recorded traces natively, on wasm32 and on thumbv7m
+  firmware                measure the example firmware, and run it in QEMU against Redis
+  c                       test the C library; `c install PREFIX` installs it, and
+                          `c hostile N` makes N random call sequences
+  wasm                    build, pack and test the npm package
+  site                    build the page that demonstrates fencing
+
+Other
+  package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
-                          start a server (redis, postgres, mariadb, etcd, zookeeper, azurite,
-                          azurite-table or cosmos), run COMMAND with its URL in TENURE_STORE, stop it
-  bench                   ratio to a raw client, instructions for one renewal, hand-offs of
-                          one lock; writes docs/benchmarks.md
-  setup                   install what the above need and is missing
+                          start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table
+                          or cosmos, and run COMMAND with its URL in TENURE_STORE
+  bench                   run the benchmarks and write docs/benchmarks.md
+  verification [PART…]    measure and write docs/verification; --page only writes the pages, and
+                          --check compares them with the recorded figures
 ";
 
 fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let outcome = match args.as_slice() {
-        ["test"] => suites::run(suites::Length::Short),
-        ["soak"] => suites::run(suites::Length::Full),
+        ["test"] => suites::quick(),
+        ["test", part] => suites::part(part),
+        ["ci"] => suites::ci(),
+        ["long", parts @ ..] => suites::long(parts),
+        ["soak"] => suites::soak(),
+        ["api"] => api::is_compatible(),
+        ["api", "--record", folder] => api::record(folder.as_ref()),
+        ["package"] => package::all().map(drop),
         ["check"] => report::of(check::steps),
         ["check", "--quick"] => report::of(check::quick_steps),
         ["cross"] => report::of(|report| cross::steps(report, cross::Compiler::find())),
@@ -109,7 +128,8 @@ fn main() -> ExitCode {
         ["servers", name] => servers::wait(name),
         ["servers"] => servers::wait("redis"),
         ["bench"] => report::of(bench::steps),
-        ["setup"] => setup::run(),
+        ["setup"] => setup::run(&["long"]),
+        ["setup", parts @ ..] => setup::run(parts),
         [] | ["help" | "--help" | "-h"] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;

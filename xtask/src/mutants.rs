@@ -66,7 +66,7 @@ pub(crate) struct Figures {
 /// Runs it; returns the folder with the outcome.
 fn try_all() -> Result<PathBuf> {
     let folder = target().join("mutants");
-    let mut mutants = command(setup::cargo_mutants()?);
+    let mut mutants = command(setup::CARGO_MUTANTS.program()?);
     mutants.args(["mutants", "--package", "tenure-core", "--all-features", "--timeout", "25"]);
     // Built six hundred times and run for a second: not worth the optimiser.
     for quick in ["profile.dev.package.tenure-core.opt-level=0", "profile.dev.debug=false"] {

@@ -2,9 +2,11 @@
 
 use std::{
     env,
+    ffi::OsStr,
     io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
     process::{Command, ExitStatus, Stdio},
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use anyhow::{Context as _, Result, bail};
@@ -20,8 +22,19 @@ pub(crate) fn target() -> PathBuf {
     root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
+/// The folder that `cargo xtask setup` installs into.
+pub(crate) fn tools() -> PathBuf {
+    target().join("tools")
+}
+
+/// Lists the files that git tracks or would track, relative to the root.
+pub(crate) fn source_files() -> Result<Vec<String>> {
+    let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+    Ok(output(command("git").args(list))?.split_terminator('\0').map(String::from).collect())
+}
+
 /// A command that runs in the root of the workspace.
-pub(crate) fn command(program: impl AsRef<std::ffi::OsStr>) -> Command {
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root());
     command
@@ -34,12 +47,60 @@ pub(crate) fn cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
     command
 }
 
-/// Builds these programs of ours, and leaves them in `target/debug`.
+/// `cargo test` for these packages. A test binary that hangs is stopped, with the servers that it
+/// started, and the others still run.
+pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
+    let mut test = cargo(["test", "--no-fail-fast", "--locked", "--config"]);
+    test.arg("target.'cfg(target_os = \"linux\")'.runner = ['timeout', '--kill-after=9', '900']");
+    test.args(packages);
+    test
+}
+
+/// Every crate but the protocol's, whose tests need no server and are run on their own.
+pub(crate) const WORKSPACE: [&str; 7] = [
+    "--workspace",
+    "--all-features",
+    "--exclude=tenure-core",
+    "--exclude=tenure-sim",
+    "--exclude=tenure-model",
+    "--exclude=tenure-vectors",
+    "--exclude=tenure-fuzz-replay",
+];
+
+static SHARED_BUILD: AtomicBool = AtomicBool::new(false);
+
+/// Makes every later step select [`WORKSPACE`]. Cargo builds a dependency again for each set of
+/// features, so one large build is quicker for a suite than a small one for each of its steps.
+pub(crate) fn share_one_build() {
+    SHARED_BUILD.store(true, Ordering::Relaxed);
+}
+
+/// Returns the cargo arguments that select packages: `own`, unless the build is shared.
+pub(crate) fn selection(own: &[String]) -> Vec<String> {
+    if SHARED_BUILD.load(Ordering::Relaxed) {
+        WORKSPACE.map(String::from).into()
+    } else {
+        own.into()
+    }
+}
+
+/// Builds these programs of ours into `target/debug`.
 pub(crate) fn build(programs: &[&str]) -> Result<()> {
-    // With the features of the whole workspace, and by an example with those of its tests, so that no
-    // dependency is built anew with fewer.
-    let mut build = cargo(["build", "--quiet", "--workspace", "--all-features", "--locked"]);
-    build.args(["--example", "nightly"]);
+    let package = |program: &&str| match *program {
+        "tenure" => "--package=tenure-cli".to_owned(),
+        other => format!("--package={other}"),
+    };
+    let mut own: Vec<_> = programs.iter().map(package).collect();
+    if programs.contains(&"tenure-chaos") {
+        // It runs the command on SQL Server too.
+        own.push("--all-features".into());
+    }
+    let mut build = cargo(["build", "--quiet", "--locked"]);
+    build.args(selection(&own));
+    if SHARED_BUILD.load(Ordering::Relaxed) {
+        // An example brings in the features that the tests enable.
+        build.args(["--example", "nightly"]);
+    }
     run(build.args(programs.iter().flat_map(|program| ["--bin", program])))
 }
 

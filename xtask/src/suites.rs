@@ -1,62 +1,195 @@
-//! Everything that must pass, at two lengths.
+//! The test tiers: quick, one part, CI, the long suite and the soak test.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
 use crate::{
-    bench, c, chaos, check,
+    behaviour, bench, c, chaos, check, compat,
     cross::{self, Compiler},
-    crowd, determinism, elections, firmware, fuzz, interop, model, readme,
+    crowd, determinism, elections, firmware, fuzz, interop, model, package, readme,
     report::{self, Report},
-    sabotage, setup,
-    shell::cargo,
+    sabotage,
+    setup::{self, CURRENT_SERVERS},
+    shell::{self, WORKSPACE, cargo, cargo_test},
     sim, wasm,
 };
 
-/// How long the suites run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Length {
-    /// For every change: within 35 minutes on two cores.
-    Short,
-    /// For a night.
-    Full,
+/// How long the randomised tests run.
+#[derive(Clone, Copy)]
+struct Length {
+    seeds: u32,
+    behaviour_seconds: Option<&'static str>,
+    chaos_seconds: &'static str,
+    election_rounds: &'static str,
+    c_calls: u64,
 }
 
-/// Installs what is missing, then runs everything.
-pub(crate) fn run(length: Length) -> Result<()> {
-    setup::run()?;
-    report::of(|report| steps(report, length))
+const NORMAL: Length = Length {
+    seeds: 10_000,
+    behaviour_seconds: None,
+    chaos_seconds: "15",
+    election_rounds: "3",
+    c_calls: c::CALLS,
+};
+
+const SOAK: Length = Length {
+    seeds: 1_000_000,
+    behaviour_seconds: Some("60"),
+    chaos_seconds: "60",
+    election_rounds: "50",
+    c_calls: 10_000_000,
+};
+
+const LEFT_OUT: &str = "
+Not run, because they need more than Rust or take longer:
+
+  cargo xtask test STORE       one store on a real server: redis, postgres, mysql, sqlserver,
+                               etcd, zookeeper, azure-blob, cosmos
+  cargo xtask test protocol    more simulation, the model checker and the mutants (needs only Rust)
+  cargo xtask test c           the C library
+  cargo xtask test wasm        the npm package
+  cargo xtask test embedded    microcontroller builds and the firmware in QEMU
+  cargo xtask ci               lints, every store and every binding
+  cargo xtask long             everything, including chaos, interop, packaging and upgrades
+
+Each names what it is missing, and `cargo xtask setup PART` installs that.";
+
+/// Runs the tests that need only Rust.
+pub(crate) fn quick() -> Result<()> {
+    let outcome = report::of(quick_steps);
+    println!("{LEFT_OUT}");
+    outcome
 }
 
-fn steps(report: &mut Report, length: Length) {
-    check::steps(report);
-    cross::steps(report, Compiler::find());
+fn quick_steps(report: &mut Report) {
     readme::steps(report);
-    let workspace = ["test", "--workspace", "--all-features", "--no-fail-fast", "--locked"];
-    let mut workspace = cargo(workspace);
-    // A test that hangs is stopped, with the servers that it started, and the others go on.
-    workspace
-        .args(["--config", "target.'cfg(unix)'.runner = ['timeout', '--kill-after=9', '900']"]);
-    workspace.env("TENURE_PYTHON", setup::python_program());
-    if length == Length::Full {
-        workspace.env("TENURE_BEHAVIOUR_SECONDS", "60");
-    }
-    report.tests("tests: the workspace", &mut workspace);
-    let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];
-    report.tests("tests: the core without features", &mut cargo(core));
-    sim::step(report, if length == Length::Full { 1_000_000 } else { 10_000 });
-    sabotage::steps(report);
-    model::step(report);
-    determinism::step(report, Compiler::find());
-    firmware::steps(report, Compiler::find());
-    interop::steps(report);
-    chaos::steps(report, &["--seconds", if length == Length::Full { "60" } else { "15" }]);
-    crowd::steps(report, &[]);
-    elections::steps(report, &["--rounds", if length == Length::Full { "50" } else { "3" }]);
-    c::steps(report, if length == Length::Full { 10_000_000 } else { c::CALLS });
-    wasm::steps(report);
-    if length == Length::Full {
+    let crates = [
+        "core",
+        "dialects",
+        "store",
+        "memory",
+        "file",
+        "cli",
+        "behaviour",
+        "vectors",
+        "fuzz-replay",
+    ];
+    let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
+    tests.args(["--package=tenure", "--no-default-features"]);
+    tests.arg("--features=tenure/file,tenure-core/heapless,tenure-core/serde");
+    report.tests("tests: the core, the library and the command, without servers", &mut tests);
+    sim::step(report, 1_000);
+}
+
+/// Runs the tests of one store or binding, or the protocol's.
+pub(crate) fn part(name: &str) -> Result<()> {
+    let name = behaviour::store_of(name).unwrap_or(name);
+    let steps: Box<dyn FnOnce(&mut Report)> = match name {
+        "protocol" => Box::new(|report| {
+            sim::step(report, NORMAL.seeds);
+            protocol(report);
+        }),
+        "c" => Box::new(|report| {
+            report.tests("tests: tenure-c", &mut cargo_test(&["--package=tenure-c"]));
+            c::steps(report, c::CALLS);
+        }),
+        "wasm" => Box::new(wasm::steps),
+        "embedded" => Box::new(|report| {
+            report.tests("tests: tenure-embassy", &mut cargo_test(&["--package=tenure-embassy"]));
+            embedded(report);
+        }),
+        _ => {
+            let store = behaviour::store_of(name).with_context(|| {
+                let stores = behaviour::STORES.map(|(store, _)| store).join(", ");
+                format!(
+                    "unknown part `{name}`; the parts are {stores}, protocol, c, wasm, embedded"
+                )
+            })?;
+            Box::new(|report| behaviour::store_steps(report, store))
+        }
+    };
+    setup::require(name)?;
+    report::of(steps)
+}
+
+/// Runs what `.ci/run` runs after the quick tests.
+pub(crate) fn ci() -> Result<()> {
+    setup::require("ci")?;
+    shell::share_one_build();
+    report::of(|report| ci_steps(report, NORMAL))
+}
+
+type Steps = fn(&mut Report, Length);
+
+/// The parts of the long suite, in order. The first two are what `.ci/run` runs.
+const LONG: [(&str, Steps); 11] = [
+    ("quick", |report, _| quick_steps(report)),
+    ("ci", ci_steps),
+    ("features", |report, _| check::features(report)),
+    ("protocol", |report, _| protocol(report)),
+    ("servers", |report, _| {
+        let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
+        others.for_each(|server| behaviour::on_current_server(report, server));
+    }),
+    ("interop", |report, _| interop::steps(report)),
+    ("chaos", |report, length| chaos::steps(report, &["--seconds", length.chaos_seconds])),
+    ("crowd", |report, _| crowd::steps(report, &[])),
+    ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
+    ("compat", |report, _| compat::steps(report)),
+    ("package", |report, _| package::steps(report)),
+];
+
+/// Runs the named parts of the long suite, or all of it.
+pub(crate) fn long(names: &[&str]) -> Result<()> {
+    let all = LONG.map(|(name, _)| name);
+    let steps = |name: &&str| {
+        let part = LONG.iter().find(|(part, _)| part == name).map(|(_, steps)| *steps);
+        part.with_context(|| format!("unknown part `{name}`; the parts are {}", all.join(", ")))
+    };
+    let names = if names.is_empty() { &all } else { names };
+    let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
+    setup::require("long")?;
+    shell::share_one_build();
+    report::of(|report| parts.iter().for_each(|steps| steps(report, NORMAL)))
+}
+
+/// Runs the long suite at full length, then the dependency audit, fuzzing and the benchmarks.
+pub(crate) fn soak() -> Result<()> {
+    setup::require("soak")?;
+    shell::share_one_build();
+    report::of(|report| {
+        LONG.iter().for_each(|(_, steps)| steps(report, SOAK));
         check::dependencies(report);
         fuzz::steps(report, 1_800);
         bench::steps(report);
-    }
+    })
+}
+
+fn ci_steps(report: &mut Report, length: Length) {
+    check::lints(report);
+    sim::step(report, length.seeds);
+    let mut workspace = cargo_test(&WORKSPACE);
+    workspace.env("TENURE_PYTHON", setup::python_program());
+    workspace.envs(length.behaviour_seconds.map(|seconds| ("TENURE_BEHAVIOUR_SECONDS", seconds)));
+    report.tests("tests: every store, the library and the command", &mut workspace);
+    behaviour::on_current_server(report, &setup::MYSQL);
+    embedded(report);
+    c::steps(report, length.c_calls);
+    wasm::steps(report);
+}
+
+fn protocol(report: &mut Report) {
+    let crates = ["core", "sim", "model", "vectors", "fuzz-replay"];
+    let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
+    report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
+    let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];
+    report.tests("tests: the core without features", &mut cargo(core));
+    sabotage::steps(report);
+    model::step(report);
+}
+
+fn embedded(report: &mut Report) {
+    let compiler = Compiler::find();
+    cross::steps(report, compiler);
+    determinism::step(report, compiler);
+    firmware::steps(report, compiler);
 }

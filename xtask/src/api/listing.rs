@@ -1,0 +1,116 @@
+//! Lists a crate's public items from rustdoc's JSON, by the paths that users write.
+//!
+//! A compatible change only adds lines. So whatever may not grow, such as the variants of an
+//! exhaustive enum or the required methods of a trait, is also listed whole on one line.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::signature::{elements, function, path, tagged, text, ty};
+
+/// The auto traits that callers rely on.
+const AUTO_TRAITS: [&str; 3] = ["Send", "Sync", "Unpin"];
+
+pub(super) fn of(json: &Value) -> BTreeSet<String> {
+    let mut listing = Listing { index: &json["index"], lines: BTreeSet::new() };
+    let root = listing.get(&json["root"]);
+    listing.members(&root["inner"]["module"]["items"], "");
+    listing.lines
+}
+
+struct Listing<'j> {
+    index: &'j Value,
+    lines: BTreeSet<String>,
+}
+
+impl<'j> Listing<'j> {
+    fn get(&self, id: &Value) -> &'j Value {
+        &self.index[id.to_string()]
+    }
+
+    fn members(&mut self, ids: &Value, prefix: &str) {
+        for id in elements(ids) {
+            let item = self.get(id);
+            let import = &item["inner"]["use"];
+            if import.is_null() {
+                self.item(item, &format!("{prefix}{}", text(&item["name"])));
+                continue;
+            }
+            let (name, item) = (text(&import["name"]), self.get(&import["id"]));
+            if import["is_glob"] == true {
+                self.members(&item["inner"]["module"]["items"], prefix);
+            } else if item.is_null() {
+                self.lines.insert(format!("{prefix}{name}: re-export"));
+            } else {
+                self.item(item, &format!("{prefix}{name}"));
+            }
+        }
+    }
+
+    fn item(&mut self, item: &Value, name: &str) {
+        let (kind, inner) = tagged(&item["inner"]);
+        let prefix = format!("{name}::");
+        let exhaustive = !item["attrs"].to_string().contains("non_exhaustive");
+        let description = match kind {
+            "" => return,
+            "module" => {
+                self.members(&inner["items"], &prefix);
+                kind.to_owned()
+            }
+            "struct" | "variant" => {
+                let (shape, fields) = tagged(&inner["kind"]);
+                let ids = fields.get("fields").unwrap_or(fields);
+                self.members(ids, &prefix);
+                let private =
+                    fields["has_stripped_fields"] == true || elements(ids).any(Value::is_null);
+                if exhaustive && !private && elements(ids).count() > 0 {
+                    self.whole(name, shape, ids, |_| true);
+                }
+                kind.to_owned()
+            }
+            "enum" => {
+                self.members(&inner["variants"], &prefix);
+                if exhaustive {
+                    self.whole(name, "exhaustive", &inner["variants"], |_| true);
+                }
+                kind.to_owned()
+            }
+            "trait" => {
+                self.members(&inner["items"], &prefix);
+                let required = |item: &Value| item["inner"]["function"]["has_body"] != true;
+                self.whole(name, "requires", &inner["items"], required);
+                kind.to_owned()
+            }
+            "function" => function(inner),
+            "struct_field" => ty(inner),
+            "constant" | "assoc_const" | "static" | "type_alias" => {
+                format!("{kind} {}", ty(&inner["type"]))
+            }
+            _ => kind.to_owned(),
+        };
+        self.lines.insert(format!("{name}: {description}"));
+        for id in elements(&inner["impls"]) {
+            self.implementation(&self.get(id)["inner"]["impl"], name);
+        }
+    }
+
+    fn whole(&mut self, name: &str, label: &str, ids: &Value, keep: impl Fn(&Value) -> bool) {
+        let items = elements(ids).map(|id| self.get(id)).filter(|item| keep(item));
+        let names: Vec<_> = items.map(|item| text(&item["name"])).collect();
+        self.lines.insert(format!("{name}: {label} {{{}}}", names.join(", ")));
+    }
+
+    fn implementation(&mut self, block: &Value, name: &str) {
+        if block["trait"].is_null() {
+            return self.members(&block["items"], &format!("{name}::"));
+        }
+        let implemented = path(&block["trait"]);
+        let internal = ["Structural", "TrivialClone"].iter().any(|part| implemented.contains(part));
+        let relied_on = block["is_synthetic"] != true || AUTO_TRAITS.contains(&&*implemented);
+        if relied_on && !internal && block["blanket_impl"].is_null() && block["is_negative"] != true
+        {
+            self.lines.insert(format!("{name}: impl {implemented}"));
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Checks that the public Rust API still contains everything that was released.
+
+mod listing;
+mod signature;
+
+use std::{collections::BTreeSet, fs, path::Path};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::{
+    package,
+    shell::{cargo, root, run, target},
+};
+
+/// One file for each crate, with one line for each released item.
+const RELEASED: &str = "tests/released-api";
+
+/// Fails if a line of the released listings is missing from the current ones.
+pub(crate) fn is_compatible() -> Result<()> {
+    let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
+    doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
+    run(doc.env("RUSTDOCFLAGS", "-Zunstable-options --output-format=json"))?;
+    let mut missing = Vec::new();
+    for entry in fs::read_dir(root().join(RELEASED))? {
+        let file = entry?.path();
+        let name = file.file_stem().context("a listing has no name")?.display().to_string();
+        let current = list(&target().join("doc"), &name)?;
+        let released = fs::read_to_string(&file)?;
+        let gone = released.lines().filter(|line| !current.contains(*line));
+        missing.extend(gone.map(|line| format!("{name}: {line}")));
+    }
+    ensure!(missing.is_empty(), "released items were removed or changed:\n{}", missing.join("\n"));
+    Ok(())
+}
+
+/// Replaces the released listings by those of the rustdoc JSON files in `folder`.
+pub(crate) fn record(folder: &Path) -> Result<()> {
+    fs::create_dir_all(root().join(RELEASED))?;
+    // The command has no library.
+    for package in package::published()?.iter().filter(|package| package.name != "tenure-cli") {
+        let name = package.name.replace('-', "_");
+        let lines: String = list(folder, &name)?.into_iter().map(|line| line + "\n").collect();
+        fs::write(root().join(RELEASED).join(name).with_extension("txt"), lines)?;
+    }
+    Ok(())
+}
+
+fn list(folder: &Path, name: &str) -> Result<BTreeSet<String>> {
+    let file = folder.join(name).with_extension("json");
+    let json = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+    Ok(listing::of(&serde_json::from_slice(&json)?))
+}

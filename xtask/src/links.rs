@@ -1,0 +1,89 @@
+//! Checks the Markdown files: relative links and their anchors resolve, and pages stay short.
+
+use std::{fs, path::Path};
+
+use anyhow::{Result, ensure};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+use crate::shell::{root, source_files};
+
+/// The largest guide or store page, in bytes.
+const PAGE_LIMIT: usize = 12 * 1024;
+
+/// Checks every Markdown file but the templates in xtask, whose results are checked instead.
+pub(crate) fn check() -> Result<()> {
+    let mut wrong = Vec::new();
+    for file in source_files()? {
+        let path = root().join(&file);
+        if !file.ends_with(".md") || file.starts_with("xtask/") || !path.exists() {
+            continue;
+        }
+        let text = fs::read_to_string(&path)?;
+        let limited = file.starts_with("docs/guide/") || file.starts_with("docs/stores/");
+        if limited && text.len() > PAGE_LIMIT {
+            wrong.push(format!("{file} has {} bytes; the limit is {PAGE_LIMIT}", text.len()));
+        }
+        let broken = links(&text).into_iter().filter(|link| !resolves(&path, link));
+        wrong.extend(broken.map(|link| format!("{file}: broken link {link}")));
+    }
+    ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    Ok(())
+}
+
+fn resolves(page: &Path, link: &str) -> bool {
+    // Other sites, and rustdoc's links to items, which rustdoc checks.
+    if link.contains(':') {
+        return true;
+    }
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let target = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };
+    if anchor.is_empty() {
+        return target.exists();
+    }
+    fs::read_to_string(target).is_ok_and(|text| anchors(&text).iter().any(|name| name == anchor))
+}
+
+fn links(text: &str) -> Vec<String> {
+    let link = |event| {
+        let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event else {
+            return None;
+        };
+        Some(dest_url.into_string())
+    };
+    Parser::new_ext(text, Options::ENABLE_TABLES).filter_map(link).collect()
+}
+
+/// Returns the anchor that GitHub gives each heading.
+fn anchors(text: &str) -> Vec<String> {
+    let (mut anchors, mut heading) = (Vec::new(), String::new());
+    for event in Parser::new(text) {
+        if let Event::Start(Tag::Heading { .. }) = event {
+            heading.clear();
+        } else if let Event::Text(words) | Event::Code(words) = event {
+            heading.push_str(&words);
+        } else if let Event::End(TagEnd::Heading(_)) = event {
+            let kept = heading.chars().filter(|&c| c.is_alphanumeric() || " -_".contains(c));
+            anchors.push(kept.collect::<String>().to_lowercase().replace(' ', "-"));
+        }
+    }
+    anchors
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_files_and_anchors_do_not_resolve() {
+        let folder = tempfile::tempdir().unwrap();
+        let page = folder.path().join("a.md");
+        fs::write(&page, "# The `term`, or TTL\n```\n# code\n```").unwrap();
+        assert!(resolves(&page, "a.md#the-term-or-ttl") && resolves(&page, "#the-term-or-ttl"));
+        assert!(!resolves(&page, "#code") && !resolves(&page, "b.md"));
+    }
+
+    #[test]
+    fn links_are_found_in_tables_but_not_in_code() {
+        assert_eq!(links("| a |\n|---|\n| [b](c.md) `[d](e)` |"), ["c.md"]);
+    }
+}

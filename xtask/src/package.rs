@@ -1,0 +1,144 @@
+//! Packages the published crates, and uses them from outside the checkout.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{
+    report::Report,
+    shell::{cargo, command, output, root, run, target},
+};
+
+/// A program that takes a lock with the library.
+const CONSUMER: &str = r#"
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let store = tenure::file::FileStore::open("locks")?;
+    let guard = tenure::Lock::builder(store, "nightly").build()?.acquire().await?;
+    println!("{}", guard.token().get());
+    guard.release().await;
+    Ok(())
+}
+"#;
+
+/// A crate of the workspace, as `cargo metadata` describes it.
+#[derive(Deserialize)]
+pub(crate) struct Crate {
+    pub(crate) name: String,
+    version: String,
+    publish: Option<Vec<String>>,
+    metadata: Value,
+}
+
+/// Lists the crates that are published.
+pub(crate) fn published() -> Result<Vec<Crate>> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        packages: Vec<Crate>,
+    }
+    let metadata = output(&mut cargo(["metadata", "--no-deps", "--format-version=1"]))?;
+    let Metadata { packages } = serde_json::from_str(&metadata)?;
+    Ok(packages.into_iter().filter(|package| package.publish.is_none()).collect())
+}
+
+/// Packages every published crate into `target/package`, and returns the crates.
+pub(crate) fn all() -> Result<Vec<Crate>> {
+    let crates = published()?;
+    // `steps` builds them together, which takes a fraction of verifying each alone.
+    let mut package = cargo(["package", "--locked", "--allow-dirty", "--no-verify"]);
+    run(package.args(crates.iter().map(|package| format!("--package={}", package.name))))?;
+    Ok(crates)
+}
+
+/// Installs the command and uses the library, from the packages and from git.
+pub(crate) fn steps(report: &mut Report) {
+    report.step("package: use the packaged crates", from_packages);
+    report.step("package: use the crates from git", from_git);
+}
+
+fn from_packages() -> Result<()> {
+    let outside = tempfile::tempdir()?;
+    let outside = outside.path();
+    let (mut patches, mut everything) = ("[patch.crates-io]\n".to_owned(), String::new());
+    for package in all()? {
+        let (name, folder) = (&package.name, unpack(&package, outside)?);
+        patches += &format!("{name} = {{ path = '{}' }}\n", folder.display());
+        if name != "tenure-cli" {
+            everything += &format!("{name} = '={}'\n", package.version);
+        }
+    }
+    // The crates are in no registry, so they find each other through patches.
+    fs::create_dir(outside.join(".cargo"))?;
+    fs::write(outside.join(".cargo/config.toml"), patches)?;
+    let version = env!("CARGO_PKG_VERSION");
+    installed_command_runs(outside, &["--path", &format!("tenure-cli-{version}")])?;
+    library_takes_a_lock(outside, &format!("tenure = '={version}'"))?;
+    // Compiling each crate shows that its package has every file that it includes.
+    run(cargo_in(&new_crate(outside, "everything", &everything)?).args(["check", "--quiet"]))
+}
+
+fn from_git() -> Result<()> {
+    let outside = tempfile::tempdir()?;
+    let url = format!("file://{}", root().display());
+    installed_command_runs(outside.path(), &["--locked", "--git", &url, "tenure-cli"])?;
+    library_takes_a_lock(outside.path(), &format!("tenure = {{ git = '{url}' }}"))
+}
+
+fn unpack(package: &Crate, into: &Path) -> Result<PathBuf> {
+    let name = format!("{}-{}", package.name, package.version);
+    let archive = target().join("package").join(format!("{name}.crate"));
+    // With the present time, since cargo judges by file times whether its last build is current.
+    run(command("tar").arg("-xmf").arg(archive).current_dir(into))?;
+    let folder = into.join(&name);
+    for file in ["LICENSE-MIT", "LICENSE-APACHE", "README.md"] {
+        let text = fs::read(folder.join(file)).with_context(|| format!("{name} has no {file}"))?;
+        ensure!(text.len() > 100, "{name}: {file} is empty or a link");
+    }
+    let all_features = package.metadata.pointer("/docs/rs/all-features");
+    ensure!(all_features == Some(&Value::Bool(true)), "{name} does not document all features");
+    Ok(folder)
+}
+
+fn installed_command_runs(outside: &Path, source: &[&str]) -> Result<()> {
+    let mut install = cargo_in(outside);
+    install.args(["install", "--quiet", "--debug", "--no-default-features", "--root", "installed"]);
+    run(install.args(source))?;
+    let mut job = command(outside.join("installed/bin/tenure"));
+    job.args(["run", "--store-file", "locks", "job", "--", "printenv", "TENURE_TOKEN"]);
+    let token = output(job.current_dir(outside))?;
+    ensure!(token == "1\n", "the job printed {token:?} instead of its token");
+    Ok(())
+}
+
+fn library_takes_a_lock(outside: &Path, dependency: &str) -> Result<()> {
+    let folder = new_crate(outside, "consumer", dependency)?;
+    let token = output(cargo_in(&folder).args(["run", "--quiet"]))?;
+    ensure!(token == "1\n", "the program printed {token:?} instead of its token");
+    Ok(())
+}
+
+fn new_crate(outside: &Path, name: &str, dependencies: &str) -> Result<PathBuf> {
+    let folder = outside.join(name);
+    fs::create_dir_all(folder.join("src"))?;
+    let manifest = format!(
+        "[package]\nname = '{name}'\nedition = '2024'\n[dependencies]\n\
+         tokio = {{ version = '1', features = ['macros', 'rt'] }}\n{dependencies}\n"
+    );
+    fs::write(folder.join("Cargo.toml"), manifest)?;
+    fs::write(folder.join("src/main.rs"), CONSUMER)?;
+    // The versions that the workspace is tested with.
+    fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
+    Ok(folder)
+}
+
+fn cargo_in(folder: &Path) -> Command {
+    let mut cargo = cargo([]);
+    cargo.current_dir(folder).env("CARGO_TARGET_DIR", target().join("outside"));
+    cargo
+}

@@ -1,0 +1,97 @@
+//! Current server releases, which Debian does not have, from conda-forge.
+
+use std::{env, path::PathBuf};
+
+use anyhow::{Result, ensure};
+use tenure_servers::chosen;
+
+use super::system::{self, Package};
+use crate::shell::{self, command, succeeds, tools};
+
+/// A server release that the behaviour suite runs on besides the system's.
+#[derive(Clone, Copy)]
+pub(crate) struct CurrentServer {
+    pub(crate) name: &'static str,
+    /// The store whose tests run on it.
+    pub(crate) store: &'static str,
+    /// The variable that makes `tenure-servers` start it.
+    pub(crate) selector: &'static str,
+    /// The variable that names an existing installation's `bin` folder.
+    installation: &'static str,
+    package: &'static str,
+    program: &'static str,
+    /// The system packages that its tests use as well.
+    pub(super) clients: &'static [Package],
+}
+
+pub(crate) const MYSQL: CurrentServer = CurrentServer {
+    name: "mysql-9",
+    store: "mysql",
+    selector: chosen::MYSQL,
+    installation: "TENURE_MYSQL_9",
+    package: "mysql-server=9",
+    program: "mysqld",
+    clients: &[],
+};
+
+pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
+    MYSQL,
+    CurrentServer {
+        name: "postgres-18",
+        store: "postgres",
+        selector: chosen::POSTGRES,
+        installation: "TENURE_POSTGRES_18",
+        package: "postgresql=18",
+        program: "postgres",
+        clients: system::POSTGRES,
+    },
+    CurrentServer {
+        name: "redis-8",
+        store: "redis",
+        selector: chosen::REDIS,
+        installation: "TENURE_REDIS_8",
+        package: "redis-server=8",
+        program: "redis-server",
+        clients: system::REDIS,
+    },
+    CurrentServer {
+        name: "valkey-9",
+        store: "redis",
+        selector: chosen::REDIS,
+        installation: "TENURE_VALKEY_9",
+        package: "valkey-server=9",
+        program: "valkey-server",
+        clients: system::REDIS,
+    },
+];
+
+impl CurrentServer {
+    /// Returns the folder of its programs, or says how to install them.
+    pub(crate) fn programs(&self) -> Result<PathBuf> {
+        let Self { name, installation, program, .. } = self;
+        let own = || tools().join(name).join("bin");
+        let folder = env::var_os(installation).map_or_else(own, PathBuf::from);
+        ensure!(
+            folder.join(program).exists(),
+            "{name} is missing: run `cargo xtask setup {name}`, or set {installation} to the \
+             folder that contains {program}"
+        );
+        Ok(folder)
+    }
+
+    pub(super) fn install(&self) -> Result<()> {
+        let Self { name, installation, program, .. } = self;
+        ensure!(
+            env::var_os(installation).is_none(),
+            "the folder that {installation} names does not contain {program}"
+        );
+        ensure!(
+            succeeds(command("micromamba").arg("--version")),
+            "installing {name} needs micromamba: install that, or set {installation} to the folder \
+             that contains {program}"
+        );
+        let mut create = command("micromamba");
+        create.args(["create", "--quiet", "--yes", "--override-channels", "--channel"]);
+        shell::run(create.args(["conda-forge", self.package, "--prefix"]).arg(tools().join(name)))
+    }
+}

@@ -1,0 +1,150 @@
+//! What each suite needs. Only `cargo xtask setup` installs; other commands name what is missing.
+
+mod conda;
+mod local;
+mod system;
+
+use anyhow::{Result, bail};
+
+pub(crate) use self::{
+    conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
+    local::{
+        CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, node_packages, npm, python,
+        python_program,
+    },
+};
+use self::{
+    local::{CargoTool, NpmTree},
+    system::Package,
+};
+use crate::cross;
+
+/// Something that a suite needs besides Rust.
+#[derive(Clone, Copy)]
+enum Need {
+    System(&'static [Package]),
+    CrossTargets,
+    Python,
+    Npm(NpmTree),
+    Cargo(CargoTool),
+    Server(CurrentServer),
+}
+
+/// The parts that `.ci/run` needs.
+const CI: [&str; 11] = [
+    "redis",
+    "postgres",
+    "mysql",
+    "mysql-9",
+    "sqlserver",
+    "etcd",
+    "zookeeper",
+    "cosmos",
+    "c",
+    "wasm",
+    "embedded",
+];
+
+fn needs(part: &str) -> Result<Vec<Need>> {
+    use Need::{Cargo, CrossTargets, Npm, Python, Server, System};
+    use system::{
+        BROWSER, C_TOOLS, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES, PYTHON, QEMU, REDIS,
+        ZOOKEEPER,
+    };
+    let all = |parts: &[&str], more: &[Need]| {
+        let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?;
+        anyhow::Ok([needs.concat(), more.to_vec()].concat())
+    };
+    if let Some(server) = CURRENT_SERVERS.iter().find(|server| server.name == part) {
+        return Ok(vec![System(server.clients), Server(*server)]);
+    }
+    Ok(match part {
+        "file" | "memory" | "protocol" => Vec::new(),
+        "redis" => vec![System(REDIS)],
+        "postgres" => vec![System(POSTGRES)],
+        "mysql" => vec![System(MARIADB)],
+        "sqlserver" => vec![System(OPENSSL), System(PYTHON), Python],
+        "etcd" => vec![System(ETCD)],
+        "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
+        "azure-blob" | "cosmos" => vec![System(NODE), Npm(NpmTree::Servers)],
+        "c" => all(
+            &["redis", "postgres", "mysql", "etcd"],
+            &[System(C_TOOLS), System(PYTHON), Python],
+        )?,
+        "wasm" => all(
+            &["redis", "etcd", "azure-blob"],
+            &[System(BROWSER), CrossTargets, Npm(NpmTree::Package)],
+        )?,
+        "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
+        "ci" => all(&CI, &[System(CURATOR)])?,
+        "long" => all(
+            &["ci", "postgres-18", "redis-8", "valkey-9"],
+            &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
+        )?,
+        "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
+        _ => bail!("unknown part `{part}`; `cargo xtask help` lists the parts"),
+    })
+}
+
+/// Installs what `parts` need: system packages with `apt-get`, the rest into the target folder.
+pub(crate) fn run(parts: &[&str]) -> Result<()> {
+    let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?.concat();
+    let mut packages = Vec::new();
+    for need in &needs {
+        match need {
+            Need::System(list) => packages.extend(system::missing(list)),
+            Need::CrossTargets => packages.extend(cross::add_targets()),
+            Need::Python | Need::Npm(_) | Need::Cargo(_) | Need::Server(_) => {}
+        }
+    }
+    system::install(packages)?;
+    for need in needs.iter().filter(|need| !need.missing().is_empty()) {
+        match need {
+            Need::System(_) | Need::CrossTargets => {}
+            Need::Python => local::install_python()?,
+            Need::Npm(tree) => tree.install()?,
+            Need::Cargo(tool) => tool.install()?,
+            Need::Server(server) => server.install()?,
+        }
+    }
+    Ok(())
+}
+
+/// Fails with a list of what `part` needs and is not installed.
+pub(crate) fn require(part: &str) -> Result<()> {
+    let mut missing: Vec<_> = needs(part)?.iter().flat_map(Need::missing).collect();
+    missing.sort();
+    missing.dedup();
+    if !missing.is_empty() {
+        bail!("missing: {}\n`cargo xtask setup {part}` installs them", missing.join(", "));
+    }
+    Ok(())
+}
+
+impl Need {
+    fn missing(&self) -> Vec<String> {
+        let (present, name) = match self {
+            Self::System(list) => return system::missing(list).map(String::from).collect(),
+            Self::CrossTargets => (cross::is_installed(), "Rust for thumbv7m and wasm32".into()),
+            Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
+            Self::Npm(tree) => {
+                (tree.is_installed(), format!("the npm packages of {}", tree.list()))
+            }
+            Self::Cargo(tool) => (tool.program().is_ok(), tool.name.into()),
+            Self::Server(server) => (server.programs().is_ok(), server.name.into()),
+        };
+        if present { Vec::new() } else { vec![name] }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_without_servers_need_nothing_and_unknown_parts_are_refused() {
+        assert!(needs("protocol").is_ok_and(|needs| needs.is_empty()));
+        assert!(needs("soak").is_ok_and(|needs| !needs.is_empty()));
+        assert!(require("reddis").is_err());
+    }
+}

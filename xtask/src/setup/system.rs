@@ -1,0 +1,89 @@
+//! System packages, by Debian's names.
+
+use std::{path::Path, process::Command};
+
+use anyhow::{Result, bail};
+
+use self::Probe::{File, Library, Runs};
+use crate::shell::{self, command, output, succeeds};
+
+/// A package's name, and how to tell that it is installed.
+pub(crate) type Package = (&'static str, Probe);
+
+#[derive(Clone, Copy)]
+pub(crate) enum Probe {
+    Runs(&'static str, &'static [&'static str]),
+    File(&'static str),
+    Library(&'static str),
+}
+
+const VERSION: &[&str] = &["--version"];
+
+pub(super) const REDIS: &[Package] = &[("redis-server", Runs("redis-server", VERSION))];
+pub(super) const POSTGRES: &[Package] =
+    &[("postgresql", File("/usr/lib/postgresql")), ("pgbouncer", File("/usr/sbin/pgbouncer"))];
+pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
+pub(super) const ETCD: &[Package] =
+    &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];
+pub(super) const ZOOKEEPER: &[Package] = &[("zookeeper", File("/usr/share/java/zookeeper.jar"))];
+pub(super) const CURATOR: &[Package] = &[
+    ("default-jdk-headless", Runs("javac", &["-version"])),
+    ("libcurator-recipes-java", File("/usr/share/java/curator-recipes.jar")),
+];
+pub(super) const OPENSSL: &[Package] =
+    &[("pkg-config", Runs("pkg-config", VERSION)), ("libssl-dev", Library("openssl"))];
+pub(super) const PYTHON: &[Package] =
+    &[("python3-venv", Runs("python3", &["-c", "import ensurepip, venv"]))];
+pub(super) const NODE: &[Package] =
+    &[("nodejs", Runs("node", VERSION)), ("npm", Runs("npm", VERSION))];
+pub(super) const BROWSER: &[Package] =
+    &[("chromium", Runs("chromium", VERSION)), ("binaryen", Runs("wasm-opt", VERSION))];
+pub(super) const QEMU: &[Package] = &[("qemu-system-arm", Runs("qemu-system-arm", VERSION))];
+pub(super) const C_TOOLS: &[Package] = &[
+    ("g++", Runs("g++", VERSION)),
+    ("clang", Runs("clang", VERSION)),
+    ("pkg-config", Runs("pkg-config", VERSION)),
+    ("golang-go", Runs("go", &["version"])),
+    ("mono-runtime", Runs("mono", VERSION)),
+    ("mono-mcs", Runs("mcs", VERSION)),
+    ("valgrind", Runs("valgrind", VERSION)),
+    ("libpq-dev", Library("libpq")),
+    ("libhiredis-dev", Library("hiredis")),
+    ("libmariadb-dev", Library("libmariadb")),
+];
+
+/// Returns the names of those `packages` that are not installed.
+pub(super) fn missing(packages: &[Package]) -> impl Iterator<Item = &'static str> {
+    let installed = |probe: &Probe| match *probe {
+        Runs(program, args) => succeeds(command(program).args(args)),
+        File(path) => Path::new(path).exists(),
+        Library(name) => succeeds(command("pkg-config").args(["--exists", name])),
+    };
+    packages.iter().filter(move |(_, probe)| !installed(probe)).map(|(name, _)| *name)
+}
+
+pub(super) fn install(mut packages: Vec<&str>) -> Result<()> {
+    packages.sort_unstable();
+    packages.dedup();
+    if packages.is_empty() {
+        return Ok(());
+    }
+    if !succeeds(command("apt-get").arg("--version")) {
+        bail!("install these first (Debian's names): {}", packages.join(" "));
+    }
+    shell::run(privileged("apt-get")?.arg("update"))?;
+    let mut apt = privileged("env")?;
+    // At run level 1 sysvinit starts no service of a package; systemd may. Tests start their own
+    // servers on ports of their own, and never use the system's.
+    apt.args(["DEBIAN_FRONTEND=noninteractive", "RUNLEVEL=1", "apt-get", "install", "--yes"]);
+    shell::run(apt.arg("--no-install-recommends").args(packages))
+}
+
+fn privileged(program: &str) -> Result<Command> {
+    if output(command("id").arg("-u"))?.trim() == "0" {
+        return Ok(command(program));
+    }
+    let mut sudo = command("sudo");
+    sudo.arg(program);
+    Ok(sudo)
+}
