@@ -51,7 +51,7 @@ fn main() -> ExitCode {
         #[cfg(feature = "redis")]
         &[redis::SUBJECT, redis::QUEUE, redis::CLUSTER, redlock::SUBJECT],
         #[cfg(feature = "postgres")]
-        &[postgres::SUBJECT, postgres::ADVISORY],
+        &[postgres::SUBJECT, postgres::ADVISORY, postgres::PGBOUNCER],
         #[cfg(feature = "mysql")]
         &[mysql::SUBJECT, mysql::GET_LOCK],
         #[cfg(feature = "sqlserver")]

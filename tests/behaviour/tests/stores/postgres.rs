@@ -1,4 +1,4 @@
-use std::{slice, sync::Arc};
+use std::sync::Arc;
 
 use anyhow::Result;
 use tenure_behaviour::{Rig, Subject};
@@ -24,8 +24,17 @@ pub(crate) const ADVISORY: Subject = Subject {
     },
 };
 
+/// The lease table behind PgBouncer in transaction mode. The cases run concurrently, and share
+/// fewer backends than they have clients.
+pub(crate) const PGBOUNCER: Subject = Subject {
+    name: "postgres-pgbouncer",
+    start: || Ok(Box::new(Postgres::start("postgres")?.behind_pgbouncer()?)),
+    ..SUBJECT
+};
+
 struct Postgres {
-    server: Server,
+    /// Clients connect to the last one.
+    servers: Vec<Server>,
     scheme: &'static str,
 }
 
@@ -33,19 +42,32 @@ impl Postgres {
     fn start(scheme: &'static str) -> Result<Self> {
         // A connection for each of two hundred waiters.
         let server = postgres::start(&[("max_connections", "400")])?;
-        let rig = Self { server, scheme };
+        let rig = Self { servers: vec![server], scheme };
         Runtime::new()?.block_on(init(&rig.place(&rig.ports())))?;
         Ok(rig)
+    }
+
+    fn behind_pgbouncer(mut self) -> Result<Self> {
+        let settings = [
+            ("pool_mode", "transaction"),
+            ("default_pool_size", "8"),
+            ("max_client_conn", "600"),
+            ("server_login_retry", "1"),
+        ];
+        for port in self.ports() {
+            self.servers.push(postgres::pool(port, &settings)?);
+        }
+        Ok(self)
     }
 }
 
 impl Rig for Postgres {
     fn servers(&mut self) -> &mut [Server] {
-        slice::from_mut(&mut self.server)
+        &mut self.servers
     }
 
     fn ports(&self) -> Vec<u16> {
-        vec![self.server.port()]
+        self.servers.last().map(Server::port).into_iter().collect()
     }
 
     fn place(&self, ports: &[u16]) -> String {
