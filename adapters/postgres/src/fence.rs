@@ -1,7 +1,7 @@
-//! The check for data that live in Postgres, within the caller's own transaction.
+//! Fencing for data stored in PostgreSQL, within the caller's transaction.
 //!
-//! A new holder [`install`]s its token before it first reads, and [`admit`]s each transaction that
-//! writes. The fence's row stays locked until the transaction ends, so that no newer holder can be
+//! A new holder calls [`install`] before its first read, and [`admit`] in each transaction that
+//! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit (S17).
 //!
 //! ```no_run
@@ -15,8 +15,8 @@
 //! # }
 //! ```
 //!
-//! From plain SQL: `SELECT tenure_admit('orders', 34)`, which raises the SQLSTATE `TN001` for a stale
-//! token. Both name the same fence.
+//! In SQL, `SELECT tenure_admit('orders', 34)` checks the same fence, and raises the SQLSTATE
+//! `TN001` for a stale token.
 
 use tenure_core::Token;
 use tenure_dialects::{
@@ -28,14 +28,15 @@ use tokio_postgres::Transaction;
 
 use crate::converse::converse;
 
-/// Raises the fence of `resource` to `token`, so that once `tx` is committed no lower one is admitted.
-/// What `tx` reads after it contains every write that was admitted before (S18). Whoever may do this
-/// can lock others out.
+/// Raises the fence of `resource` to `token`, so that lower tokens are refused once `tx` commits.
+///
+/// Later reads in `tx` see every write that was admitted earlier (S18). Any client that may do this
+/// can lock all others out.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: the caller does not hold the lease any more.
-/// [`FenceError::Store`] if the server did not do it; the transaction is then to be rolled back.
+/// [`FenceError::Stale`] if the fence has seen a higher token, so the caller has lost the lease.
+/// [`FenceError::Store`] if the statement fails. In both cases, roll `tx` back.
 pub async fn install(
     tx: &Transaction<'_>,
     resource: &[u8],
@@ -44,12 +45,12 @@ pub async fn install(
     offer(tx, dialect::install(resource, token, None)).await
 }
 
-/// Asks for the writes of `tx` under `token`. One holder may do this many times.
+/// Checks that the writes of `tx` are allowed with `token`. A holder can call it any number of
+/// times.
 ///
 /// # Errors
 ///
-/// [`FenceError::Stale`] if a higher one was seen: roll back. [`FenceError::Store`] as for
-/// [`install`].
+/// The same as for [`install`].
 pub async fn admit(tx: &Transaction<'_>, resource: &[u8], token: Token) -> Result<(), FenceError> {
     offer(tx, dialect::admit(resource, token, None)).await
 }

@@ -7,13 +7,17 @@ use crate::{
     session::Session,
 };
 
-/// Creates the tables and functions that the stores and the fence need, in the first schema of the
-/// search path. May be called again, and by many at once; what is there stays as it is, and must be the user's own.
+/// Creates Tenure's tables and functions in the first schema of the search path.
+///
+/// It can be called repeatedly and concurrently. Existing data is kept, and existing objects must
+/// belong to the user. The token counter for advisory locks is omitted if another schema's counter
+/// is in use, because a database must have only one.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if the
-/// server cannot be reached within 5 s, or refuses, for example since the user may not create tables.
+/// [`ConnectError::Invalid`] for an invalid URL. [`ConnectError::Unreachable`] if the server does
+/// not respond within 5 s or refuses, for example because the user may not create tables.
+/// [`ConnectError::Unsafe`] for a `postgres+advisory://` URL if another schema has a token counter.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
     within_patience(&address, async {

@@ -27,7 +27,7 @@ use crate::{
     watchers::Watchers,
 };
 
-/// Leases in a table of a Postgres database. Cheap to clone; all clones share one connection.
+/// A store that keeps leases in a PostgreSQL table. Clones are cheap and share one connection.
 #[derive(Clone)]
 pub struct PostgresStore(Arc<Shared>);
 
@@ -41,19 +41,21 @@ pub(crate) struct Shared {
 }
 
 impl PostgresStore {
-    /// Connects, and checks what the server is set up for.
+    /// Connects to the server and checks its settings.
     ///
-    /// `postgres://user:password@host:5432/database`, with the parameters that libpq knows:
-    /// `sslmode` (`disable`, `prefer`, `require`, `verify-ca`, `verify-full`), `sslrootcert`, `sslcert`,
-    /// `sslkey`, `options` and so on. Of several hosts the one that takes writes is used. The tables
-    /// must be there; see [`init`](crate::init()). Must be called within a tokio runtime, which then
-    /// carries the connection.
+    /// The URL is `postgres://user:password@host:5432/database`, with libpq options such as
+    /// `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `options`. libpq's TLS variables, such as
+    /// `PGSSLMODE`, supply defaults. With several hosts, the one that accepts writes is used.
+    ///
+    /// The tables must exist; see [`init`](crate::init()). Call this within a tokio runtime, which
+    /// then drives the connection.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] for an address that makes no sense; [`ConnectError::Unreachable`] if
-    /// the server cannot be reached within 5 s, does not let us in, or has no tables of ours;
-    /// [`ConnectError::Unsafe`] if it is a standby, or older than PostgreSQL 12.
+    /// [`ConnectError::Invalid`] for an invalid URL, or a `PG*` variable that cannot be honoured.
+    /// [`ConnectError::Unreachable`] if the server does not respond within 5 s, refuses the login,
+    /// or lacks the tables. [`ConnectError::Unsafe`] if it is a standby or older than PostgreSQL
+    /// 12.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await

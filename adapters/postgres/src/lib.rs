@@ -24,6 +24,6 @@ mod watchers;
 pub use advisory::PostgresAdvisoryStore;
 pub use init::init;
 pub use lease::PostgresStore;
-/// The client library, some of whose types are in this crate's interface.
+/// The client library, whose types appear in this crate's API.
 pub use tokio_postgres;
 pub use transaction::{PgRowLock, PgXactLock};

@@ -17,19 +17,20 @@ use crate::{
 /// What errors say where they come from.
 const AT: &str = "the transaction";
 
-/// An advisory lock that the caller's own transaction holds until it ends, `pg_try_advisory_xact_lock`
-/// by name. For work that is done within one transaction nothing else is needed, not even a token.
+/// An advisory lock that is held until the caller's transaction ends (`pg_try_advisory_xact_lock`).
+/// Work within that transaction needs no token.
 ///
-/// It is gone with a rollback to a savepoint that was made before it.
+/// A rollback to an earlier savepoint releases the lock.
 #[derive(Debug)]
 pub struct PgXactLock<'t>(Held<'t>);
 
 impl<'t> PgXactLock<'t> {
-    /// Takes `lock` for `tx`, if nobody else has it: no session and no transaction.
+    /// Tries to acquire `lock` for `tx` without waiting. Returns `None` if another session or
+    /// transaction holds it.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]: the transaction is then to be rolled back.
+    /// [`StoreError`] if the statement fails; roll the transaction back.
     pub async fn try_acquire(
         tx: &'t Transaction<'_>,
         lock: &LockName,
@@ -40,14 +41,16 @@ impl<'t> PgXactLock<'t> {
         Ok(backend.map(|backend| Self(Held { client, backend })))
     }
 
-    /// A token for what leaves the transaction: a call to another service, a write to another
-    /// database. It is committed in `store`'s connection, which must be of the same database, and then
-    /// the transaction's own session is looked at: since that still stands, the lock was held
-    /// throughout, and every later holder's token is above this one.
+    /// Returns a fencing token for work outside the transaction, such as a call to another service.
+    ///
+    /// The token is committed on `store`'s connection. The transaction's session is then checked to
+    /// be alive, which proves that the lock was held throughout and that later holders get higher
+    /// tokens.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; the lock may be lost, and no token was given out.
+    /// [`StoreError`] if the lock may be lost, if `store` uses another database, or if another
+    /// schema had a token counter when `store` connected.
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         let row = self.0.client.query_typed_one("SELECT current_database()::text", &[]).await;
         let database = row.and_then(|row| row.try_get::<_, String>(0));
@@ -56,21 +59,19 @@ impl<'t> PgXactLock<'t> {
     }
 }
 
-/// A row of the caller's own table that the caller's own transaction has locked.
+/// A row of the caller's table that is locked until the caller's transaction ends.
 #[derive(Debug)]
 pub struct PgRowLock<'t>(Held<'t>);
 
 impl<'t> PgRowLock<'t> {
-    /// Locks the first row that `select` finds and nobody else has locked, and returns it. `None`:
-    /// there is no such row, or somebody else has it.
+    /// Locks and returns the first unlocked row that `select` finds, or `None` if there is none.
     ///
-    /// `select` ends in `FOR UPDATE SKIP LOCKED` (or `FOR NO KEY UPDATE SKIP LOCKED`), for example
+    /// `select` must end in `FOR UPDATE SKIP LOCKED` or `FOR NO KEY UPDATE SKIP LOCKED`, as in
     /// `SELECT total FROM orders WHERE id = $1 FOR UPDATE SKIP LOCKED`.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]: `select` does not lock, or the server refused it; the transaction is then to be
-    /// rolled back.
+    /// [`StoreError`] if `select` does not lock or fails; roll the transaction back.
     pub async fn try_acquire(
         tx: &'t Transaction<'_>,
         select: &'static str,
@@ -95,11 +96,12 @@ impl<'t> PgRowLock<'t> {
         Ok(Some((Self(Held { client: tx.client(), backend }), row)))
     }
 
-    /// As [`PgXactLock::token`].
+    /// Returns a fencing token, like [`PgXactLock::token`]. All clients that lock these rows must
+    /// use a `store` with the same database and schema.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// [`StoreError`] if the lock may be lost, or if `store`'s schema has no token counter.
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         self.0.token(store).await
     }

@@ -1,11 +1,11 @@
-//! Advisory locks of a session.
+//! Session-level advisory locks.
 //!
-//! Everything that is said about one attempt goes to one session. The server grants a number again to
-//! the session that has it already, so a session must not be asked for a number that it holds, or that
-//! it may hold. Nor for one of the same [`family`].
+//! Send all statements of one attempt on the same connection, which must be
+//! [pinned](super::settings::Settings::pinned) to its backend. Advisory locks are reentrant, so
+//! never request a lock on a session that holds, or may hold, a lock of the same [`family`].
 //!
-//! The token of a holder is seen in a second lock of its session, which is shared: its number has the
-//! family's 24 bits, and the lower 40 of the token.
+//! A holder publishes its token by taking a second, shared lock. That lock's number consists of the
+//! family's 24 bits and the token's lower 40 bits.
 
 use core::time::Duration;
 
@@ -19,13 +19,12 @@ use crate::sql::{
     Answer, Conversation, ErrorReply, Key, Param, Statement, Step, Trouble, lease::token,
 };
 
-/// The statements of a lock, for a driver that prepares them ahead.
+/// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 8] =
     [LOCK, LOCK_WITHIN, TRY_LOCK, NEXT_TOKEN, HOLDER, PROBE, UNLOCK, UNDO];
 
-/// For a session that is new: learns how far it can trust the tokens that it draws. Without this, or where it fails, the
-/// session's first grant does so, in a second round trip and while all others wait for the lock. Several statements,
-/// for the simple query protocol.
+/// Tells a new session up to which token the sequence is safe to use. Send it as a simple query. If
+/// it is omitted or fails, the session's first grant takes a second round trip.
 pub const LEARN_RESERVE: &str = include_str!("advisory_learn_reserve.sql");
 
 /// If `$condition` holds, and after the arm `$first`: draws a token, has it seen by others, and says how far the session
@@ -63,18 +62,24 @@ const PROBE: &str = "SELECT pg_backend_pid()";
 const UNLOCK: &str = include_str!("advisory_unlock.sql");
 const UNDO: &str = include_str!("advisory_undo.sql");
 
-/// What tells the tokens of a session's locks apart: the upper 24 bits of the lock's number.
+/// Returns the upper 24 bits of the lock's number. They identify the lock to which a published
+/// token belongs.
 #[must_use]
 pub const fn family(key: Key) -> i64 {
     key.number() >> 40
 }
 
-/// Starts to take `lock`, and to draw a token for it in the same session.
+/// Starts acquiring `lock` and drawing its token.
 ///
-/// With `block` the server answers when the lock is free, or `Busy` when `patience` (from 1 ms; `None`
-/// is for as long as the session's `lock_timeout` says) is over. Without, it answers at once, and
-/// `patience` bounds only the wait for a reserve of tokens. Dropping the conversation while the server
-/// waits frees nothing: cancel the statement and end the session.
+/// With `block`, the server waits for the lock and the result is `Busy` after `patience` (at least
+/// 1 ms; `None` uses the session's `lock_timeout`). Without it, `patience` only limits the wait for
+/// a new block of tokens.
+///
+/// Keep `patience` below the server's `deadlock_timeout`, and continue with [`keep_waiting`]. A
+/// waiting statement has a snapshot, so a long wait deadlocks with a holder that runs
+/// `CREATE INDEX CONCURRENTLY`.
+///
+/// Dropping the conversation does not end the wait: cancel the statement and close the session.
 #[must_use]
 pub fn acquire(
     lock: &[u8],
@@ -111,31 +116,31 @@ pub fn keep_waiting(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locke
     (Acquire { key, patience, asked: Asked::Want }, step)
 }
 
-/// Starts to ask whether the session of a grant still stands. `backend` is the grant's
-/// [`Locked::Granted`] one; another in its place is a pooler's doing, and the lock is `Gone`.
+/// Starts checking that the session of a grant is alive. `backend` comes from [`Locked::Granted`].
+/// If another backend answers, the result is `Gone`.
 #[must_use]
 pub fn probe(backend: i64, term: Duration) -> (Probe, Step<'static, Reply>) {
     let step = Step::Send(Statement::new(PROBE, []));
     (Probe { backend, term }, step)
 }
 
-/// Starts to free the lock of this key, on the session of its grant. What the session did not have is
-/// `Gone`.
+/// Starts releasing a lock on the session that acquired it. The result is `Gone` if the session
+/// does not hold it.
 #[must_use]
 pub fn release(key: Key, token: Token) -> (Release, Step<'static, Reply>) {
     let statement = Statement::new(UNLOCK, [key.number().into(), mark(key, token.get())]);
     (Release, Step::Send(statement))
 }
 
-/// As [`release`], where it is not known whether the session has the lock, and under which token.
+/// Like [`release`], when it is unknown whether the session holds the lock, or with which token.
 #[must_use]
 pub fn undo(key: Key) -> (Release, Step<'static, Reply>) {
     (Release, Step::Send(undo_of(key)))
 }
 
-/// Starts to take `lock` for the transaction that this is sent in, and with which it ends.
+/// Starts trying to acquire `lock` for the current transaction.
 ///
-/// In a savepoint it ends with a rollback to that savepoint.
+/// The lock ends with the transaction, or with a rollback to an earlier savepoint.
 #[must_use]
 pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i64>>) {
     let step = match Key::checked(lock) {
@@ -148,15 +153,15 @@ pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i
     (InTransaction, step)
 }
 
-/// Starts to draw a token for what a transaction holds. Send it in another session, outside of a
-/// transaction, and [`probe`] the first one after it: a session that then still stands has held its locks
+/// Starts drawing a token for a lock that a transaction holds. Send it on another session, outside
+/// a transaction, and then [`probe`] the first session. If that is still alive, it held the lock
 /// throughout.
 #[must_use]
 pub fn draw() -> (Draw, Step<'static, Token>) {
     (Draw, Step::Send(Statement::new("SELECT tenure_next_token()", [])))
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts reading the state of `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
@@ -166,29 +171,29 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     (Look, step)
 }
 
-/// What came of an acquire.
+/// The result of an acquire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Locked {
-    /// The session has the lock.
+    /// The session holds the lock.
     #[non_exhaustive]
     Granted {
         /// The grant's token.
         token: Token,
-        /// The server's number for the session (`pg_backend_pid()`).
+        /// The session's process ID (`pg_backend_pid()`).
         backend: i64,
     },
-    /// Somebody else has it.
+    /// Another session holds the lock.
     #[non_exhaustive]
     Busy {
-        /// The holder's token; `None` if the holder is a transaction, or no client of Tenure, or the
-        /// wait was over.
+        /// The holder's token. `None` if the wait timed out, or the holder is a transaction or not
+        /// a Tenure client.
         holder: Option<Token>,
     },
 }
 
 impl Locked {
-    /// What the machine is told.
+    /// Converts the result to the reply for the state machine.
     #[must_use]
     pub const fn reply(self, nonce: Nonce) -> Reply {
         match self {
@@ -200,7 +205,7 @@ impl Locked {
     }
 }
 
-/// An acquire under way.
+/// The operation started by [`acquire`] or [`keep_waiting`].
 #[derive(Clone, Copy, Debug)]
 pub struct Acquire {
     key: Key,
@@ -289,7 +294,7 @@ impl Undoing {
     }
 }
 
-/// A probe under way.
+/// The operation started by [`probe`].
 #[derive(Clone, Copy, Debug)]
 pub struct Probe {
     backend: i64,
@@ -312,7 +317,7 @@ impl<'a> Conversation<'a> for Probe {
     }
 }
 
-/// A release under way.
+/// The operation started by [`release`] or [`undo`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Release;
@@ -333,7 +338,8 @@ impl<'a> Conversation<'a> for Release {
     }
 }
 
-/// A lock of a transaction, asked for. Comes to the number of the session that has it.
+/// The operation started by [`try_in_transaction`]. It returns the session's process ID, or `None`
+/// if the lock is busy.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct InTransaction;
@@ -354,7 +360,7 @@ impl<'a> Conversation<'a> for InTransaction {
     }
 }
 
-/// A token, asked for.
+/// The operation started by [`draw`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Draw;
@@ -371,23 +377,23 @@ impl<'a> Conversation<'a> for Draw {
     }
 }
 
-/// A look at a lock under way.
+/// The operation started by [`inspect`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Look;
 
-/// What a look at a lock showed.
+/// The state of an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
-        /// The holder's token; `None` if the holder is a transaction, or no client of Tenure.
+        /// The holder's token. `None` if the holder is a transaction or not a Tenure client.
         token: Option<Token>,
-        /// The server's number for the holder's session.
+        /// The process ID of the holder's session.
         backend: i64,
     },
 }

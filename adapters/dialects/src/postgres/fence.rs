@@ -1,13 +1,12 @@
-//! The check for data that live in Postgres: no older holder's write after a newer holder was
-//! installed.
+//! Fencing for data stored in PostgreSQL.
 //!
-//! A fence is a row that keeps the highest token seen by a resource. The statements here go into the
-//! caller's own transaction, before its writes: the row stays locked until that transaction ends, so
-//! no newer holder can be installed in between (S17). A new holder [`install`]s its token before it
-//! first reads, and what it then reads contains every write that was admitted before (S18).
+//! A fence is a row with the highest token that a resource has seen. Send these statements in the
+//! caller's transaction, before its writes. The row stays locked until the transaction ends, so no
+//! newer holder can be installed between the check and the commit (S17). A new holder calls
+//! [`install`] before its first read, and then sees every write that was admitted earlier (S18).
 //!
-//! From plain SQL the same is `SELECT tenure_admit('orders', 34)`, which raises
-//! [`STALE`](super::STALE), and `SELECT tenure_install('orders', 34)`.
+//! The SQL equivalents are `SELECT tenure_install('orders', 34)` and
+//! `SELECT tenure_admit('orders', 34)`, which raise [`STALE`](super::STALE) for a stale token.
 
 use core::time::Duration;
 
@@ -16,11 +15,11 @@ use tenure_core::{Fence, StaleToken, Token};
 use super::{error_codes::read, lease::millis};
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
 
-/// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Whoever may do this can lock everybody else out.
+/// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any client
+/// that may do this can lock all others out.
 ///
-/// The server waits for a write that was admitted at most for `patience` (from 1 ms); `None`, which is for the
-/// caller's own transaction, is for as long as the session's `lock_timeout` says.
+/// The server waits up to `patience` (at least 1 ms) for an admitted write to commit. In the
+/// caller's own transaction pass `None`, which uses the session's `lock_timeout`.
 #[must_use]
 pub fn install(
     resource: &[u8],
@@ -38,7 +37,7 @@ pub fn install(
     (Offer { key, token, refused: false }, step)
 }
 
-/// Starts to ask for a write under `token`. Waits as [`install`] does.
+/// Starts checking that a write with `token` is allowed. It waits like [`install`].
 #[must_use]
 pub fn admit(
     resource: &[u8],
@@ -48,10 +47,10 @@ pub fn admit(
     install(resource, token, patience)
 }
 
-/// What a fence says. After [`StaleToken`] the caller's transaction is to be rolled back.
+/// The result of a fence check. After [`StaleToken`], roll the transaction back.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// The operation started by [`install`] or [`admit`].
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     key: Key,

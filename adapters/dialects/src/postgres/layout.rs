@@ -1,9 +1,11 @@
-/// Creates what the statements of this module need, in the first schema of the search path that may be
-/// created in. Send it as one simple query, which is one transaction.
+/// Creates the tables and functions in the first schema of the search path. Send it as one simple
+/// query, so that it runs in one transaction. It omits the sequence `tenure_v1_token` if another
+/// schema's is in use.
 pub const SCHEMA: &str = include_str!("schema.sql");
 
-/// Where a release is told: the payload is the lock's [`Key`](crate::sql::Key) in hexadecimal. A hint
-/// that is lost only makes a waiter poll.
+/// The channel that is notified when a lease is released. The payload is the lock's
+/// [`Key`](crate::sql::Key) in hexadecimal. Waiters also poll, so a lost notification only delays
+/// them.
 pub const CHANNEL: &str = "tenure_v1";
 
 /// The SQLSTATE that `tenure_admit` raises for a stale token.

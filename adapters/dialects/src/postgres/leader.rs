@@ -1,7 +1,7 @@
-//! The value that the holder of a lock shows to everybody: what an election has beside its lock.
+//! Publishes and reads the value of an election's leader.
 //!
-//! It is a row of `tenure_v1_leader`, and belongs to the token that it was shown under. So it is worth
-//! nothing once another has the lock, or nobody.
+//! The value is a row of `tenure_v1_leader`. It is valid only while the lock is held with the token
+//! that it was published with.
 
 use core::time::Duration;
 
@@ -11,13 +11,13 @@ use super::lease::millis;
 pub use crate::sql::leader::{Look, Proclaim};
 use crate::sql::{Key, Param, Statement, Step};
 
-/// Which lock it is that decides who leads.
+/// The kind of lock that an election uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
-    /// One of the [lease table](super::lease).
+    /// A lease in the [lease table](super::lease).
     Lease,
-    /// An [advisory](super::advisory) one of a session.
+    /// A session-level [advisory lock](super::advisory).
     Advisory,
 }
 
@@ -41,8 +41,8 @@ macro_rules! held {
     };
 }
 
-/// Starts to show `value` as `leader`'s. The server waits for the value's row at most for `patience`
-/// (from 1 ms).
+/// Starts publishing `value` for `leader`. The server waits up to `patience` (at least 1 ms) for
+/// the value's row.
 #[must_use]
 pub fn proclaim<'a>(
     kind: Kind,
@@ -78,7 +78,8 @@ pub fn proclaim<'a>(
     (Proclaim { error: super::error }, step)
 }
 
-/// Starts to look who has `lock` and shows a value. `keep` is given what is found.
+/// Starts reading the leader of `lock`. `keep` receives the leader, the remaining TTL if there is
+/// one, and the value.
 #[must_use]
 pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
 where

@@ -1,4 +1,4 @@
-//! Leases of the lease table.
+//! Leases in the table `tenure_v1_lease`.
 
 use core::time::Duration;
 
@@ -8,7 +8,7 @@ use super::error_codes::read;
 pub use crate::sql::lease::{Look, Sight};
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::reply, micros};
 
-/// The statements of a lock, for a driver that prepares them ahead.
+/// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
 const ACQUIRE: &str = include_str!("acquire.sql");
@@ -16,13 +16,12 @@ const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = include_str!("inspect.sql");
 
-/// Starts to ask the lease table for what a machine requests of `lock`.
+/// Starts executing a state machine's `request` for `lock`.
 ///
-/// The server waits for the lease's row at most for `patience` (from 1 ms): a peer that is stuck in
-/// the middle of a change is then told as a refusal, and not as silence.
+/// The server waits up to `patience` (at least 1 ms) for the lease's row, so a stalled peer causes
+/// a retryable error instead of a timeout.
 ///
-/// `Watch` and `Unwatch` are not for here: a connection of the driver's own listens on
-/// [`CHANNEL`](super::CHANNEL).
+/// The driver handles `Watch` and `Unwatch` itself, by listening on [`CHANNEL`](super::CHANNEL).
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, Step<'_, Reply>) {
     let step = match statement(lock, request, patience) {
@@ -32,7 +31,7 @@ pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, S
     (Lease(request), step)
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts reading the state of `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
@@ -42,7 +41,7 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     (Look(read), step)
 }
 
-/// A request to the lease table under way: one statement, one row.
+/// The operation started by [`start`]. It sends one statement.
 #[derive(Clone, Copy, Debug)]
 pub struct Lease(RequestKind);
 

@@ -1,28 +1,30 @@
 //! The dialect of PostgreSQL 12 and later.
 //!
-//! # What is kept
+//! # Layout
 //!
-//! [`SCHEMA`] creates three tables that are keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)),
-//! with the name beside it for people:
+//! [`SCHEMA`] creates three tables that are keyed by the SHA-256 of a name
+//! ([`Key`](crate::sql::Key)). Each also stores the name in readable form.
 //!
 //! | table | one row for each |
 //! | --- | --- |
-//! | `tenure_v1_lease` | lock of the lease table: its last token, and who holds it until when |
+//! | `tenure_v1_lease` | lease: its last token, holder and expiry |
 //! | `tenure_v1_fence` | fenced resource: the highest token seen |
-//! | `tenure_v1_leader` | election: what its leader shows |
+//! | `tenure_v1_leader` | election: the leader's value |
 //!
-//! All advisory locks have their tokens from one sequence, `tenure_v1_token`. `tenure_v1_reserve` and
-//! `tenure_v1_intact` have one row each, and say how far it can be trusted.
+//! Advisory locks draw their tokens from the sequence `tenure_v1_token`. The single-row tables
+//! `tenure_v1_reserve` and `tenure_v1_intact` keep these tokens from repeating after a crash. The
+//! `1` is the version of the layout, so that two versions can coexist.
 //!
-//! The `1` is the version of the layout; two versions can stand side by side.
+//! Check a server with [`settings`] before using it.
 //!
 //! # Two kinds of lock
 //!
-//! [`lease`] keeps a term: one upsert on the server's own clock (`clock_timestamp()`, not `now()`, which
-//! is when a transaction began), idempotent by nonce. [`advisory`] keeps a session: the server's own
-//! lock with the number [`Key::number`](crate::sql::Key::number), and a token that is drawn in the same
-//! session once the lock is granted. Any client that locks the same number excludes Tenure and is
-//! excluded by it; in SQL the number of a name is
+//! A [`lease`] has a TTL. Acquiring it is one upsert, which is idempotent for a nonce. It uses
+//! `clock_timestamp()`, because `now()` is the start of the transaction.
+//!
+//! An [`advisory`] lock ends with its session, and its token is drawn after it is granted. It also
+//! excludes any other client that locks the same [`Key::number`](crate::sql::Key::number). In SQL,
+//! the number of a name is:
 //!
 //! ```sql
 //! ('x' || left(encode(sha256(convert_to('nightly', 'UTF8')), 'hex'), 16))::bit(64)::bigint
@@ -34,7 +36,7 @@
 //! | `a` | -3848465438864589366 |
 //! | `größe` (UTF-8) | -3219050744914661377 |
 //!
-//! # A conversation
+//! # Example
 //!
 //! ```
 //! use core::time::Duration;
@@ -50,7 +52,7 @@
 //! assert!(statement.text().contains("INSERT INTO tenure_v1_lease"));
 //! assert_eq!(statement.values().len(), 5);
 //!
-//! let row = [Cell::Text(b"1"), Cell::Text(b"34"), Cell::Null]; // as libpq has it
+//! let row = [Cell::Text(b"1"), Cell::Text(b"34"), Cell::Null]; // text cells, as from libpq
 //! let Step::Done(reply) = conversation.next(Answer::Row(&row)) else { panic!("no end") };
 //! let token = Token::new(34).unwrap();
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
@@ -69,7 +71,7 @@ pub use layout::{CHANNEL, SCHEMA, STALE};
 
 use crate::sql::{ErrorCode, ErrorReply};
 
-/// What an error means that the server answered with, also to the attempt to log in.
+/// Classifies an error that the server returned for a statement or a login.
 #[must_use]
 pub fn error(code: ErrorCode) -> ErrorReply {
     error_codes::read(code)

@@ -1,8 +1,7 @@
-//! Many leases kept at once: one statement, one commit, and an answer to each.
+//! Renews many leases with one statement and one commit.
 //!
-//! For a client that holds many leases, and gathers the renewals that are due at the same moment. A lease
-//! whose row somebody else has locked is left out, so that none waits for another, and no two such
-//! statements for one another.
+//! Leases whose rows are locked are skipped, so one lease cannot delay the others, and two batches
+//! cannot deadlock.
 
 use core::time::Duration;
 
@@ -11,11 +10,10 @@ use tenure_core::{Nonce, Reply};
 use super::error_codes::read;
 use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
 
-/// A lease to keep, as the statement reads it: the lock's key, the attempt's nonce, and the term in
-/// microseconds.
+/// An encoded renewal: the lock's key, the nonce, and the TTL in microseconds.
 pub type Renewal = [u8; 56];
 
-/// `lock` of the attempt `nonce`, for another `term`.
+/// Encodes the renewal of `lock` by `nonce` for another `term`.
 ///
 /// # Errors
 ///
@@ -28,8 +26,8 @@ pub fn renewal(lock: &[u8], nonce: Nonce, term: Duration) -> Result<Renewal, Tro
     Ok(renewal)
 }
 
-/// Starts to keep all these leases. `tell` is given the answer to each, in the same order; `None` if it was not
-/// kept, and has to be asked for alone ([`start`](super::lease::start)) to learn why.
+/// Starts renewing all `renewals`. `tell` receives each result in order. `None` means that the
+/// lease was not renewed; send it alone with [`start`](super::lease::start) to learn why.
 #[must_use]
 pub fn renew_many<K>(renewals: &[Renewal], tell: K) -> (RenewMany<'_, K>, Step<'_, ()>)
 where
@@ -40,7 +38,7 @@ where
     (RenewMany { renewals, tell }, Step::Send(statement))
 }
 
-/// Many renewals under way.
+/// The operation started by [`renew_many`].
 #[derive(Clone, Copy, Debug)]
 pub struct RenewMany<'r, K> {
     renewals: &'r [Renewal],

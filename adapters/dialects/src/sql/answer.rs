@@ -1,25 +1,25 @@
 use core::{fmt, str};
 
-/// What the server said to a statement.
+/// The server's response to a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Answer<'v> {
-    /// The first row that came back, cell by cell.
+    /// The cells of the first row.
     Row(&'v [Cell<'v>]),
-    /// No row came back.
+    /// The statement returned no row.
     #[non_exhaustive]
     Done {
-        /// How many rows the statement changed, where the server tells.
+        /// The number of changed rows, if the server reports it.
         changed: u64,
-        /// What MySQL calls the last insert id; 0 elsewhere.
+        /// MySQL's last insert ID; 0 for other servers.
         last_id: u64,
     },
-    /// An error.
+    /// The statement failed.
     Error(ErrorCode),
 }
 
 impl Answer<'_> {
-    /// No row came back, of this many changed.
+    /// Creates the answer for a statement that returned no row.
     #[must_use]
     pub const fn done(changed: u64, last_id: u64) -> Self {
         Self::Done { changed, last_id }
@@ -30,16 +30,16 @@ impl Answer<'_> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cell<'v> {
-    /// Null.
+    /// SQL `NULL`.
     Null,
-    /// An integer of any width. A boolean is one too, 0 or 1.
+    /// An integer of any width, or a boolean as 0 or 1.
     Integer(i64),
-    /// A text, or bytes; an integer that came as text is one too.
+    /// Text or bytes, including an integer in text format.
     Text(&'v [u8]),
 }
 
 impl<'v> Cell<'v> {
-    /// The cell as an integer, whether it came as one or as text: decimal digits, `t` or `f`.
+    /// Returns the cell as an integer. Text may be decimal digits, `t` or `f`.
     #[must_use]
     pub fn integer(self) -> Option<i64> {
         match self {
@@ -51,7 +51,7 @@ impl<'v> Cell<'v> {
         }
     }
 
-    /// The cell as a text.
+    /// Returns the cell's bytes, if it is text.
     #[must_use]
     pub const fn text(self) -> Option<&'v [u8]> {
         match self {
@@ -61,7 +61,7 @@ impl<'v> Cell<'v> {
     }
 }
 
-/// The code of an error: an SQLSTATE, a number, or both, as the server gives them.
+/// A server's error code: an SQLSTATE, a number, or both.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct ErrorCode {
     state: [u8; 5],
@@ -69,19 +69,19 @@ pub struct ErrorCode {
 }
 
 impl ErrorCode {
-    /// An SQLSTATE: five letters and digits. Anything else counts as not known.
+    /// Creates a code from a five-character SQLSTATE. Any other length is an unknown code.
     #[must_use]
     pub const fn state(state: &[u8]) -> Self {
         Self::new(0, state)
     }
 
-    /// A number of MySQL or SQL Server.
+    /// Creates a code from an error number of MySQL or SQL Server.
     #[must_use]
     pub const fn number(number: u32) -> Self {
         Self::new(number, b"")
     }
 
-    /// Both.
+    /// Creates a code from an error number and an SQLSTATE.
     #[must_use]
     pub const fn new(number: u32, state: &[u8]) -> Self {
         match *state {

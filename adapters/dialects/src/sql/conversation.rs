@@ -1,23 +1,23 @@
 use super::{Answer, Statement, Trouble};
 
-/// A request under way. It is put down while a statement is with the server, and taken up with the
-/// answer.
+/// An operation of one or more statements. The driver sends each statement and passes the server's
+/// answer to [`next`](Self::next).
 pub trait Conversation<'a> {
-    /// What comes of it.
+    /// The result of the operation.
     type Reply;
 
-    /// Takes the server's answer to the last statement.
+    /// Handles the answer to the last statement, and returns the next step.
     #[must_use]
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Self::Reply>;
 }
 
-/// What to do next.
+/// The driver's next action.
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box a statement with")]
 pub enum Step<'a, R> {
-    /// Send this, and give the answer to [`Conversation::next`].
+    /// Send this statement, and pass the answer to [`Conversation::next`].
     Send(Statement<'a>),
-    /// It is over. A [`Trouble`] says whether the server may have executed the request.
+    /// The operation has finished. A [`Trouble`] says whether the server may have executed it.
     Done(Result<R, Trouble>),
 }

@@ -4,18 +4,18 @@ use tenure_core::Failure;
 
 use super::ErrorCode;
 
-/// An error that the server answered with, and what it means for a lock.
+/// A server error, classified for the lock protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ErrorReply(&'static Rule);
 
 impl ErrorReply {
-    /// Its code, or the beginning of it; empty if the error is not known here.
+    /// Returns the error's code or code prefix, or an empty string for an unknown error.
     #[must_use]
     pub const fn code(self) -> &'static str {
         self.0.code
     }
 
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request, and whether a retry may help.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self.0.meaning {
@@ -36,7 +36,8 @@ impl ErrorReply {
     }
 }
 
-/// What happened and what to do, in our words: the server's may repeat what the client sent.
+/// Shows the cause and the remedy. The server's own text is omitted, because it may repeat what the
+/// client sent.
 impl fmt::Display for ErrorReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Rule { code, advice, .. } = self.0;

@@ -4,35 +4,36 @@ use sha2::{Digest as _, Sha256};
 
 use super::Trouble;
 
-/// The longest name of a lock, in bytes.
+/// The maximum length of a lock name, in bytes.
 pub const NAME_MAX: usize = 4096;
 
-/// What a lock is found by: the SHA-256 of its name. A name of 4 KB fits into no index, and a server's
-/// collation might take two names for one.
+/// The SHA-256 of a lock name. It is used instead of the name because 4 KB do not fit in an index,
+/// and a collation may treat different names as equal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key([u8; 32]);
 
 impl Key {
-    /// The key of the lock named `name`.
+    /// Returns the key of the lock `name`.
     #[must_use]
     pub fn of(name: &[u8]) -> Self {
         Self(Sha256::digest(name).into())
     }
 
-    /// Its 32 bytes.
+    /// Returns the 32 bytes of the hash.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// The first 8 bytes, big-endian: for locks that are known by a number.
+    /// Returns the first 8 bytes as a big-endian integer, for locks that are identified by a
+    /// number.
     #[must_use]
     pub const fn number(&self) -> i64 {
         let [a, b, c, d, e, f, g, h, ..] = self.0;
         i64::from_be_bytes([a, b, c, d, e, f, g, h])
     }
 
-    /// Reads the form that [`Display`](fmt::Display) writes: 64 hexadecimal digits.
+    /// Parses the 64 hexadecimal digits that [`Display`](fmt::Display) writes.
     #[must_use]
     pub fn from_hex(hex: &[u8]) -> Option<Self> {
         let (pairs, []) = hex.as_chunks::<2>() else { return None };

@@ -4,8 +4,8 @@ use tenure_core::{Leader, Nonce, Token};
 
 use super::{Answer, Cell, Conversation, ErrorCode, ErrorReply, Step, Trouble};
 
-/// A value offered by a leader. Comes to `false` if that does not have the lock, or has shown a later
-/// edition (S32).
+/// An operation that publishes a leader's value. It returns `false` if the caller does not hold the
+/// lock, or has published a later edition (S32).
 #[derive(Clone, Copy, Debug)]
 pub struct Proclaim {
     pub(crate) error: fn(ErrorCode) -> ErrorReply,
@@ -24,8 +24,8 @@ impl<'a> Conversation<'a> for Proclaim {
     }
 }
 
-/// A look at who leads, under way. Comes to what its host makes of the leader, of what is left of its
-/// term, if it has one, and of its value, which is only borrowed; or to `None` if nobody leads.
+/// An operation that reads the current leader. It returns the result of the caller's closure, or
+/// `None` if there is no leader.
 #[derive(Clone, Copy, Debug)]
 pub struct Look<K> {
     pub(crate) keep: K,

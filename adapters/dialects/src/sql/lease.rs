@@ -6,22 +6,22 @@ use tenure_core::{Promise, Reply, RequestKind, Token};
 
 use super::{Answer, Cell, Conversation, ErrorCode, ErrorReply, Step, Trouble, whole_micros};
 
-/// A look at a lock under way.
+/// An operation that reads the state of a lease.
 #[derive(Clone, Copy, Debug)]
 pub struct Look(pub(crate) fn(ErrorCode) -> ErrorReply);
 
-/// What a look at a lock showed.
+/// The state of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
         /// The holder's token.
         token: Token,
-        /// What is left of its term.
+        /// The time until the lease expires.
         remaining: Duration,
     },
 }

@@ -1,16 +1,16 @@
-//! What the dialects of SQL stores share: statements, answers, and what an error means for a lock.
+//! Types shared by the SQL dialects: statements, answers and error classes.
 //!
-//! A driver carries [`Statement`]s to a server and [`Answer`]s back:
+//! A driver sends [`Statement`]s to a server and returns its [`Answer`]s.
 //!
-//! - The text of a statement is one of a few that are fixed when this crate is compiled, so that it can
-//!   be prepared once for each connection and found again by its text. Names and numbers travel apart
-//!   from it, as [`Value`]s; nothing is ever pasted into SQL.
-//! - A statement is sent alone, outside of a transaction unless its dialect says otherwise, and never
-//!   twice. Its answer is the first row, or how many rows it changed, or an error.
-//! - Every cell that a dialect reads is an integer, a text or null. A driver that gets all cells as
-//!   text (`libpq` does by default) hands them over as they are.
+//! Statement texts are constants, so a driver can prepare each once per connection and look it up
+//! by its text. Names and numbers are passed as [`Value`]s and never interpolated into SQL.
 //!
-//! If no answer comes, the driver drops the conversation and tells the machine `Failure::Unknown`.
+//! Send each statement once, and outside a transaction unless its dialect says otherwise. Its
+//! answer is the first row, the number of changed rows, or an error. Every cell is an integer, text
+//! or null; a driver that receives all cells as text, as `libpq` does by default, can pass them on
+//! unchanged.
+//!
+//! If no answer arrives, drop the conversation and report `Failure::Unknown` to the state machine.
 
 mod answer;
 mod conversation;

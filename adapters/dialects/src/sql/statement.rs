@@ -7,7 +7,7 @@ use super::{Key, ShortText};
 /// The most values that a statement takes.
 const MOST: usize = 8;
 
-/// One statement to the server: its text, and the values of its parameters in order.
+/// An SQL statement and its parameter values.
 #[derive(Clone)]
 pub struct Statement<'a> {
     text: &'static str,
@@ -16,14 +16,14 @@ pub struct Statement<'a> {
 }
 
 impl<'a> Statement<'a> {
-    /// The SQL, with its parameters as the server writes them (`$1` in Postgres, `?` in MySQL). One of
-    /// a few that never change.
+    /// Returns the constant SQL text, with the server's placeholders (`$1` in PostgreSQL, `?` in
+    /// MySQL).
     #[must_use]
     pub const fn text(&self) -> &'static str {
         self.text
     }
 
-    /// The values of the parameters, the first one first.
+    /// Returns the parameter values in order.
     pub fn values(&self) -> impl ExactSizeIterator<Item = Value<'_>> + Clone {
         self.params.iter().take(self.len).map(Param::value)
     }
@@ -36,14 +36,14 @@ impl<'a> Statement<'a> {
     }
 }
 
-/// The text alone: among the values may be what only the user should see.
+/// Shows only the text, because the values may be confidential.
 impl fmt::Debug for Statement<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Statement").field("text", &self.text).finish_non_exhaustive()
     }
 }
 
-/// The value of a parameter, and with it the parameter's type.
+/// A typed parameter value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Value<'a> {

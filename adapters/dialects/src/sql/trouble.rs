@@ -4,26 +4,27 @@ use tenure_core::Failure;
 
 use super::{ErrorReply, NAME_MAX};
 
-/// Why a conversation ended without a reply.
+/// The reason why an operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
     /// The lock's name is longer than [`NAME_MAX`].
     NameTooLong,
-    /// The term is under 1 µs, or longer than the server's calendar.
+    /// The TTL is shorter than 1 µs or longer than a year.
     TermOutOfRange,
-    /// A request that the store has no answer to; the machine was set up for another kind of store.
+    /// The store does not support the request; the state machine was configured for another kind of
+    /// store.
     Unsupported,
-    /// The server answered with an error.
+    /// The server returned an error.
     Answered(ErrorReply),
-    /// The server answered with an error, after an earlier step of the request was executed.
+    /// The server returned an error after it had executed an earlier step of the operation.
     Halfway(ErrorReply),
-    /// The server answered with what no statement of ours returns.
+    /// The server's response does not have the expected form.
     Garbled,
 }
 
 impl Trouble {
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request, and whether a retry may help.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {

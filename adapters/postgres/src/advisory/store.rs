@@ -27,15 +27,14 @@ use crate::{
     session::{PATIENCE, ROW_PATIENCE},
 };
 
-/// Advisory locks of a Postgres session, with tokens. Cheap to clone; all clones share their
-/// connections.
+/// A store that uses session-level advisory locks, with fencing tokens. Clones are cheap and share
+/// their connections.
 ///
-/// A lock is the server's own advisory lock with the number
-/// [`Key::number`](tenure_dialects::sql::Key::number), so any client that locks that number excludes it
-/// and is excluded by it. It ends with the session: no term is promised.
+/// A lock is the advisory lock numbered [`Key::number`](tenure_dialects::sql::Key::number), so it
+/// also excludes other clients that lock this number. It has no TTL and ends with its session.
 ///
-/// Locks that are free are taken in up to four shared sessions. A wait takes a session of its own, one
-/// for each lock and process: who waits behind it in this process waits here, first come, first served.
+/// Uncontended locks share up to four connections. Waiting takes one more connection for each lock;
+/// this store's waiters for that lock are served in FIFO order.
 #[derive(Clone)]
 pub struct PostgresAdvisoryStore(Arc<Shared>);
 
@@ -47,17 +46,16 @@ struct Shared {
 }
 
 impl PostgresAdvisoryStore {
-    /// Connects, and checks what the server is set up for.
+    /// Connects to the server and checks its settings.
     ///
-    /// `postgres+advisory://user:password@host:5432/database`, with the parameters of
-    /// [`PostgresStore::connect`](crate::PostgresStore::connect). The tables must be there; see
-    /// [`init`](crate::init()). Must be called within a tokio runtime, which then carries the
-    /// connections.
+    /// The URL is `postgres+advisory://user:password@host:5432/database`, with the options and
+    /// requirements of [`PostgresStore::connect`](crate::PostgresStore::connect).
     ///
     /// # Errors
     ///
-    /// As for [`PostgresStore::connect`](crate::PostgresStore::connect), and
-    /// [`ConnectError::Unsafe`] if a pooler hands out another session for each transaction.
+    /// Those of [`PostgresStore::connect`](crate::PostgresStore::connect). Also
+    /// [`ConnectError::Unsafe`] behind a pooler in transaction or statement mode, or if another
+    /// schema of the database has a token counter.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         within_patience(&address, Self::connect_to(address.clone())).await
