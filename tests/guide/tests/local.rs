@@ -1,0 +1,84 @@
+//! The parts of the manual that can be checked without a server.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use tenure::{LeaseConfig, metric_names};
+use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
+
+#[test]
+fn shell_examples_print_what_the_guide_shows() -> Result<()> {
+    let mut outputs = 0;
+    for (path, blocks) in shell_examples(false)? {
+        let shell = Shell::for_page(path, &[])?;
+        for block in blocks {
+            shell.check(&block).context(path)?;
+            outputs += usize::from(block.output.is_some());
+        }
+    }
+    assert!(outputs >= 5, "only {outputs} examples with output were found");
+    Ok(())
+}
+
+#[test]
+fn operations_explains_every_line_of_doctor() -> Result<()> {
+    let path = "docs/guide/operations.md";
+    let page = page(path)?;
+    let rows = markdown::table(&page, "## Checking a store");
+    let explained = rows.iter().map(|row| row[0].trim_matches('`'));
+    let explained: Vec<_> = explained.filter(|label| !label.starts_with('-')).collect();
+
+    let report = Shell::for_page(path, &[])?.run("tenure doctor")?;
+    let lines = report.lines().filter(|line| !line.starts_with('-'));
+    let printed: Vec<_> = lines.filter_map(|line| Some(line.split_once(':')?.0)).collect();
+    assert_eq!(explained, printed);
+    Ok(())
+}
+
+#[test]
+fn operations_lists_the_metrics_by_their_real_names() -> Result<()> {
+    use metric_names::{ACQUIRED, CONTENDED, LATE_TICKS, LOST, NEAR_MISSES, RENEW_MARGIN};
+
+    let page = page("docs/guide/operations.md")?;
+    let rows = markdown::table(&page, "## Metrics and logs");
+    let listed: Vec<_> = rows.iter().map(|row| row[0].trim_matches('`')).collect();
+    assert_eq!(listed, [ACQUIRED, CONTENDED, RENEW_MARGIN, NEAR_MISSES, LATE_TICKS, LOST]);
+    Ok(())
+}
+
+#[test]
+fn recommended_settings_have_the_stated_effects() -> Result<()> {
+    let page = page("docs/guide/ttl-and-grace.md")?;
+    let rows = markdown::table(&page, "## Recommended settings");
+    assert!(!rows.is_empty());
+    for row in rows {
+        let [_, ttl, grace, warning, takeover, largest_grace] = row[..] else {
+            panic!("expected six cells: {row:?}");
+        };
+        let ttl = LeaseConfig::builder().term(seconds(ttl)?);
+        let worst = ttl.grace(seconds(grace)?).build()?.worst_case().context("a TTL")?;
+        assert_eq!(format!("{:.1} s", worst.warning.as_secs_f64()), warning);
+        assert_eq!(format!("{:.1} s", worst.takeover.as_secs_f64()), takeover);
+
+        let largest_grace = seconds(largest_grace)?;
+        ttl.grace(largest_grace).build()?;
+        assert!(ttl.grace(largest_grace + Duration::from_secs(1)).build().is_err(), "{row:?}");
+    }
+    Ok(())
+}
+
+fn seconds(cell: &str) -> Result<Duration> {
+    Ok(Duration::from_secs_f64(cell.trim_end_matches(" s").parse()?))
+}
+
+/// These pages are read as plain Markdown, which shows the lines that rustdoc would hide.
+#[test]
+fn rust_examples_have_no_hidden_lines() -> Result<()> {
+    for path in PAGES {
+        for block in markdown::blocks(&page(path)?) {
+            let hides = block.code.lines().any(|line| line.trim_start().starts_with("# "));
+            assert!(!(block.language == "rust" && hides), "{path}, under {:?}", block.heading);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,180 @@
+//! The guide's recipes on a real PostgreSQL and a real Redis.
+
+use anyhow::{Context as _, Result};
+use tenure::{
+    FenceError, Lock, Token,
+    postgres::{PostgresStore, init},
+    redis::RedisStore,
+};
+use tenure_guide::{Shell, markdown, page, shell_examples};
+use tenure_servers::{Server, postgres, redis, url};
+use tokio_postgres::{Client, NoTls};
+
+const FENCING: &str = "docs/guide/fencing.md";
+const OPERATIONS: &str = "docs/guide/operations.md";
+
+/// The addresses that the guide's examples use.
+const POSTGRES: &str = "postgres://app@127.0.0.1:5432/app";
+const REDIS: &str = "redis://127.0.0.1:6379";
+
+/// Each recipe is private to its module, so each module also has the test that calls it.
+mod postgresql_from_rust {
+    include!(concat!(env!("OUT_DIR"), "/postgresql_from_rust.rs"));
+
+    #[tokio::test]
+    async fn writes_with_the_current_token_only() -> anyhow::Result<()> {
+        let mut db = super::Database::start().await?;
+        let lock = Lock::new(super::PostgresStore::connect(&db.url).await?, "orders")?;
+        let former = lock.acquire().await?;
+        let stale = former.token();
+        former.release().await;
+
+        pay_order(&lock, &mut db.client).await?;
+        assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
+
+        db.client.batch_execute("UPDATE orders SET paid = 0").await?;
+        let error = pay(&mut db.client, stale).await.unwrap_err();
+        assert!(matches!(error.downcast_ref(), Some(super::FenceError::Stale(_))), "{error}");
+        assert_eq!(db.number("SELECT paid FROM orders").await?, 0);
+        Ok(())
+    }
+}
+
+mod redis_from_rust {
+    include!(concat!(env!("OUT_DIR"), "/redis_from_rust.rs"));
+
+    #[tokio::test]
+    async fn writes_with_the_current_token_only() -> anyhow::Result<()> {
+        let server = super::redis::start(&[])?;
+        let store = RedisStore::connect(&super::url("redis", &[server.port()])).await?;
+        set_total(&store, Token::MAX, "42").await?;
+        assert!(matches!(set_total(&store, Token::MIN, "1").await, Err(FenceError::Stale(_))));
+        assert_eq!(super::redis::cli(&server, &["GET", "{orders}:total"])?, "42");
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn shell_examples_write_through_their_fences() -> Result<()> {
+    let (db, redis) = (Database::start().await?, redis::start(&[])?);
+    let servers = [(POSTGRES, db.url.clone()), (REDIS, url("redis", &[redis.port()]))];
+    for (path, blocks) in shell_examples(true)? {
+        let shell = Shell::for_page(path, &servers)?;
+        blocks.iter().try_for_each(|block| shell.check(block)).context(path)?;
+    }
+    assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
+    assert_eq!(redis::cli(&redis, &["GET", "{orders}:total"])?, "42");
+    Ok(())
+}
+
+#[tokio::test]
+async fn sql_recipe_rejects_a_stale_token_until_the_fence_is_reset() -> Result<()> {
+    let db = Database::start().await?;
+    let recipe = code("PostgreSQL from SQL or the shell", "sql")?;
+    db.client.batch_execute("SELECT tenure_install('orders', 34)").await?;
+
+    // The former holder has installed its token already, and resumes at its transaction.
+    let transaction = &recipe[recipe.find("BEGIN;").context("a transaction")?..];
+    let error = db.client.batch_execute(&transaction.replace(":token", "33")).await.unwrap_err();
+    assert_eq!(error.code().map(|state| state.code()), Some("TN001"));
+    db.client.batch_execute("COMMIT").await?;
+    assert_eq!(db.number("SELECT paid FROM orders").await?, 0);
+
+    db.client.batch_execute(&quoted("DELETE FROM tenure_v1_fence")?).await?;
+    db.client.batch_execute(&recipe.replace(":token", "33")).await?;
+    assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
+    Ok(())
+}
+
+#[tokio::test]
+async fn token_column_recipe_rejects_a_stale_token() -> Result<()> {
+    let db = Database::start().await?;
+    let recipe = code("A token column in any SQL database", "sql")?;
+    for (token, balance, expected) in [("33", "110", 110), ("34", "130", 130), ("33", "1", 130)] {
+        let statements = recipe.replace(":token", token).replace(":balance", balance);
+        db.client.batch_execute(&statements).await?;
+        assert_eq!(db.number("SELECT balance FROM accounts").await?, expected);
+    }
+    Ok(())
+}
+
+#[test]
+fn lua_recipe_compares_tokens_exactly() -> Result<()> {
+    let server = redis::start(&[])?;
+    let script = code("Redis from any client", "lua")?;
+    let set = |token| redis::cli(&server, &["EVAL", &script, "2", "fence", "data", token, token]);
+    // The last pair is one number to Lua.
+    for (older, newer) in [("9", "10"), ("9007199254740992", "9007199254740993")] {
+        set(older)?;
+        redis::cli(&server, &["EVAL", &script, "1", "fence", newer])?;
+        assert!(set(older).unwrap_err().to_string().contains(&format!("STALE token {older}")));
+        set(newer)?;
+        assert_eq!(redis::cli(&server, &["GET", "data"])?, newer);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn freeing_a_postgres_lease_keeps_its_token() -> Result<()> {
+    let db = Database::start().await?;
+    let lock = Lock::new(PostgresStore::connect(&db.url).await?, "nightly")?;
+    let stuck = lock.acquire().await?;
+    let statement = quoted("UPDATE tenure_v1_lease SET nonce = NULL, expires_at = '-infinity'")?;
+    db.client.batch_execute(&statement).await?;
+    assert!(lock.try_acquire().await?.token() > stuck.token());
+    Ok(())
+}
+
+#[tokio::test]
+async fn freeing_a_redis_lock_and_raising_its_counter_work() -> Result<()> {
+    let server = redis::start(&[])?;
+    let lock = Lock::new(RedisStore::connect(&url("redis", &[server.port()])).await?, "nightly")?;
+    let _stuck = lock.acquire().await?;
+    for command in [quoted("DEL ")?, quoted("INCRBY ")?.replace(" N", " 1000")] {
+        redis::cli(&server, &command.split(' ').collect::<Vec<_>>())?;
+    }
+    assert!(Some(lock.try_acquire().await?.token()) > Token::new(1000));
+    Ok(())
+}
+
+/// Returns the block in `language` under `heading` on the fencing page.
+fn code(heading: &str, language: &str) -> Result<String> {
+    let mut blocks = markdown::blocks(&page(FENCING)?).into_iter();
+    let block = blocks.find(|block| block.heading == heading && block.language == language);
+    Ok(block.with_context(|| format!("no {language} block under {heading:?}"))?.code)
+}
+
+/// Returns the first inline code on the operations page that begins with `start`.
+fn quoted(start: &str) -> Result<String> {
+    let page = page(OPERATIONS)?;
+    let code = page.split('`').find(|code| code.starts_with(start));
+    Ok(code.with_context(|| format!("{OPERATIONS} has no `{start}…`"))?.to_owned())
+}
+
+/// A PostgreSQL server with Tenure's tables and the tables that the recipes write to.
+struct Database {
+    client: Client,
+    url: String,
+    _server: Server,
+}
+
+impl Database {
+    async fn start() -> Result<Self> {
+        let server = postgres::start(&[])?;
+        let url = url("postgres", &[server.port()]);
+        init(&url).await?;
+        let (client, connection) = tokio_postgres::connect(&url, NoTls).await?;
+        tokio::spawn(connection);
+        let tables = "
+            CREATE TABLE orders (id int, due bigint, paid bigint);
+            INSERT INTO orders VALUES (7, 100, 0);
+            CREATE TABLE accounts (id int, balance bigint, fence bigint NOT NULL DEFAULT 0);
+            INSERT INTO accounts VALUES (7, 100)";
+        client.batch_execute(tables).await?;
+        Ok(Self { client, url, _server: server })
+    }
+
+    async fn number(&self, query: &str) -> Result<i64> {
+        Ok(self.client.query_one(query, &[]).await?.get(0))
+    }
+}
