@@ -1,16 +1,16 @@
 use tenure_core::Instant;
 
-/// The clock that a driver times leases by, and that an adapter reads for
-/// [`Answer::as_of`](crate::Answer::as_of). See [`Instant`] for what it must keep.
+/// The clock that a driver uses to time leases, and that an adapter reads for
+/// [`Answer::as_of`](crate::Answer::as_of). See [`Instant`] for its requirements.
 pub trait Clock: Send + Sync + 'static {
-    /// The time now.
+    /// Returns the current time.
     fn now(&self) -> Instant;
 }
 
-/// The host's monotonic clock, the one that counts suspend.
+/// The host's monotonic clock, including time spent in suspend where possible.
 ///
-/// Linux and Android: `CLOCK_BOOTTIME`. Elsewhere `CLOCK_MONOTONIC`, which counts suspend on macOS
-/// and OpenBSD but not on FreeBSD.
+/// It reads `CLOCK_BOOTTIME` on Linux and Android. Elsewhere it reads `CLOCK_MONOTONIC`, which
+/// includes suspend on macOS and OpenBSD but not on FreeBSD.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct SystemClock;

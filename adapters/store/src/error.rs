@@ -2,8 +2,10 @@ use std::{error::Error, fmt};
 
 use tenure_core::Failure;
 
-/// Why a request brought no answer: the class that the machine needs, and the words that a person
-/// needs. Never contains a secret.
+/// The error of a request to a store.
+///
+/// It combines a [`Failure`], which tells the state machine whether the store may have executed the
+/// request, with a message. The message must not contain a secret.
 #[derive(Debug)]
 pub struct StoreError {
     failure: Failure,
@@ -11,39 +13,40 @@ pub struct StoreError {
 }
 
 impl StoreError {
-    /// An error of this class.
+    /// Creates an error of the class `failure`.
     pub fn new(failure: Failure, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self { failure, source: source.into() }
     }
 
-    /// It never left this host.
+    /// Creates an error for a request that never left this host.
     pub fn not_sent(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::new(Failure::NotSent, source)
     }
 
-    /// It may have been executed.
+    /// Creates an error for a request that the store may or may not have executed.
     pub fn unknown(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::new(Failure::Unknown, source)
     }
 
-    /// The store did not execute it, and never will.
+    /// Creates an error for a request that the store rejected permanently, without executing it.
     pub fn refused(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::new(Failure::Refused { permanent: true, retry_after: None }, source)
     }
 
-    /// The store did not execute it; it may later.
+    /// Creates an error for a request that the store did not execute, but may accept on a retry.
+    #[doc(alias("transient", "retryable"))]
     pub fn refused_for_now(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::new(Failure::Refused { permanent: false, retry_after: None }, source)
     }
 
-    /// The store refuses a leader's value: the leader does not have the lock any more, or has shown a later
-    /// value.
+    /// Creates the error for a rejected leader value: the caller has lost the lock, or has already
+    /// published a later value.
     #[must_use]
     pub fn deposed() -> Self {
         Self::refused("somebody else leads, or nobody, or a later value is shown")
     }
 
-    /// Whether the store may have executed the request.
+    /// Returns the error's class, which says whether the store may have executed the request.
     #[must_use]
     pub const fn failure(&self) -> Failure {
         self.failure
@@ -62,15 +65,16 @@ impl Error for StoreError {
     }
 }
 
-/// Why a store cannot be used at all.
+/// The error of connecting to, or opening, a store.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ConnectError {
-    /// The address, path or option makes no sense; the text says what to write.
+    /// The URL, path or an option is invalid. The message says what is expected.
     Invalid(String),
-    /// It cannot be reached, or will not let us in.
+    /// The store cannot be reached, or it refused the request, for example because of a wrong
+    /// password. [`StoreError::failure`] tells which.
     Unreachable(StoreError),
-    /// It is set up so that a lease there would promise what it cannot keep; the text says what to
+    /// The server's configuration would break the lock's guarantees. The message says what to
     /// change.
     Unsafe(String),
 }

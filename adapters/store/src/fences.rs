@@ -4,32 +4,44 @@ use tenure_core::{Failure, StaleToken, Token};
 
 use crate::{Clock as _, StoreError, SystemClock};
 
-/// The check at the resource, for data that live in the store itself.
+/// Fencing token checks for data that is kept in the store itself.
 ///
-/// These two calls are the check alone, for a shell or a person. A program that writes to the store
-/// does better: each store's crate has the same check as a part of the program's own transaction,
-/// and only that leaves no gap between the check and the write (S17).
+/// These methods check a token without writing any data, which suits scripts and operators. A newer
+/// holder can still get in between the check and a later write. To close that gap (invariant S17),
+/// use the store crate's own fence, which runs in the same transaction as the write.
 pub trait Fences: Send + Sync {
-    /// Raises the fence of `resource` to `token`, so that no lower one is admitted from now on (S18).
-    /// Whoever may do this can lock others out.
+    /// Raises the fence of `resource` to `token`, so that lower tokens are rejected from then on
+    /// (invariant S18). Any client with permission to do this can lock others out.
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if the fence has seen a higher token, and [`FenceError::Store`] if the
+    /// request fails.
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a>;
 
-    /// Asks whether a write under `token` is still welcome, and raises the fence to it if so.
+    /// Checks that `token` is not stale, and raises the fence of `resource` to it.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`install`](Self::install).
     fn admit<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         // What is admitted is installed as well, so the two are the same.
         self.install(resource, token)
     }
 }
 
-/// A check under way.
+/// The future returned by [`Fences::install`] and [`Fences::admit`].
 pub type Admitting<'a> = Pin<Box<dyn Future<Output = Result<(), FenceError>> + Send + 'a>>;
 
-/// For adapters whose server waits only for a moment until a write that was admitted is committed, since others have
-/// their renewals in the same connection: asks again, for about 5 s, with the runtime's `sleep` in between.
+/// Retries a fence check for about 5 s while the store refuses it temporarily, calling the
+/// runtime's `sleep` between attempts.
+///
+/// A fence check has to wait until an admitted write is committed. Adapters use this function when
+/// that wait must be short on the server, because renewals share the connection.
 ///
 /// # Errors
 ///
-/// The last answer's.
+/// The error of the last attempt.
 pub async fn until_committed<A, S>(
     ask: impl Fn() -> A,
     sleep: impl Fn(Duration) -> S,
@@ -52,13 +64,14 @@ where
     }
 }
 
-/// Why a fence did not let a token through.
+/// The error of a fence check.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum FenceError {
-    /// A newer holder was here.
+    /// The fence has seen a higher token.
     Stale(StaleToken),
-    /// The store gave no answer, or would not: nothing was admitted, though a token may be installed.
+    /// The store did not answer, or refused the request. No write was admitted, but the token may
+    /// have been installed.
     Store(StoreError),
 }
 

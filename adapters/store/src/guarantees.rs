@@ -2,24 +2,25 @@ use std::{error::Error, fmt};
 
 use tenure_core::Assurance;
 
-/// What a lease in this store is worth, as the self-check at connect found it.
+/// What a store guarantees, as determined by its self-check when it connected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Guarantees {
-    /// What the fencing token survives.
+    /// How durable the fencing tokens are.
     pub fencing: Fencing,
-    /// What a holding rests on.
+    /// Whether a lock has a TTL or lasts for a session.
     pub tenancy: Tenancy,
-    /// What a failover does to leases.
+    /// What a failover does to held locks.
     pub failover: Failover,
-    /// In which order waiters are served.
+    /// The order in which waiters acquire the lock.
     pub fairness: Fairness,
-    /// What the self-check saw that a person should know.
+    /// The self-check's warnings.
+    #[doc(alias = "warnings")]
     pub findings: Vec<Finding>,
 }
 
 impl Guarantees {
-    /// Guarantees without findings.
+    /// Creates guarantees with no findings.
     #[must_use]
     pub const fn new(
         fencing: Fencing,
@@ -30,7 +31,7 @@ impl Guarantees {
         Self { fencing, tenancy, failover, fairness, findings: Vec::new() }
     }
 
-    /// Whether they meet what the caller requires.
+    /// Checks that these guarantees satisfy `required`.
     ///
     /// # Errors
     ///
@@ -65,22 +66,22 @@ impl fmt::Display for Guarantees {
     }
 }
 
-/// The least that a caller accepts. Empty accepts everything.
+/// The minimum guarantees that a caller accepts. The default accepts every store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Requirements {
-    /// The least fencing.
+    /// The weakest acceptable [`Fencing`].
     pub fencing: Option<Fencing>,
-    /// The least tenancy.
+    /// The weakest acceptable [`Tenancy`].
     pub tenancy: Option<Tenancy>,
-    /// The worst that a failover may do.
+    /// The weakest acceptable [`Failover`].
     pub failover: Option<Failover>,
-    /// The least fairness.
+    /// The weakest acceptable [`Fairness`].
     pub fairness: Option<Fairness>,
 }
 
 impl Requirements {
-    /// Both of them. Where both name a guarantee, `other` counts.
+    /// Combines two sets of requirements. If both set the same field, `other` takes precedence.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -116,15 +117,16 @@ impl From<Fairness> for Requirements {
     }
 }
 
-/// What the fencing token survives. Ordered: later is stronger.
+/// How durable a store's fencing tokens are. Variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Fencing {
-    /// There is no token that rises.
+    /// The store has no increasing token.
     None,
-    /// It rises until the store loses its data (a flush, a restart without persistence).
+    /// Tokens increase until the store loses its data, as in a flush or a restart without
+    /// persistence.
     LostWithData,
-    /// It rises as long as the store's disk is intact.
+    /// Tokens increase as long as the store's disk is intact.
     Durable,
 }
 
@@ -138,13 +140,15 @@ impl fmt::Display for Fencing {
     }
 }
 
-/// What a holding rests on. Ordered: later is stronger.
+/// Whether a lock has a TTL or lasts for a session. Variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Tenancy {
-    /// A session, whose end the holder learns later than the store.
+    /// The lock lasts as long as a session, such as a connection or an open file. The holder learns
+    /// that the session has ended later than the store does.
     Session,
-    /// A term that the store keeps to; the holder stops before it ends.
+    /// The lock has a TTL that the store honours. The holder stops before it expires.
+    #[doc(alias = "ttl")]
     Term,
 }
 
@@ -166,15 +170,15 @@ impl fmt::Display for Tenancy {
     }
 }
 
-/// What a failover does to leases. Ordered: later is stronger.
+/// What a failover does to held locks. Variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Failover {
-    /// It may lose a lease that is held, and give it to another.
+    /// A failover may lose a held lock, so that another client can acquire it.
     MayLose,
-    /// There is none: one server, or this machine alone.
+    /// There is no failover: the store is a single server, or local to this machine.
     Impossible,
-    /// It keeps every lease that was granted.
+    /// A failover keeps every lease that was granted.
     Keeps,
 }
 
@@ -188,13 +192,13 @@ impl fmt::Display for Failover {
     }
 }
 
-/// In which order waiters are served. Ordered: later is stronger.
+/// The order in which waiters acquire a lock. Variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Fairness {
-    /// In no order.
+    /// Waiters acquire the lock in no particular order.
     None,
-    /// First come, first served.
+    /// Waiters acquire the lock in the order in which they arrived.
     Fifo,
 }
 
@@ -207,16 +211,17 @@ impl fmt::Display for Fairness {
     }
 }
 
-/// Something that the self-check saw, and what to do about it.
+/// A warning from a store's self-check.
+#[doc(alias = "warning")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Finding {
-    /// One sentence that names the setting, what it means for a lease, and the remedy.
+    /// One sentence that names the setting, its effect on locks, and the remedy.
     pub text: String,
 }
 
 impl Finding {
-    /// A finding.
+    /// Creates a finding with the message `text`.
     pub fn new(text: impl Into<String>) -> Self {
         Self { text: text.into() }
     }
@@ -228,15 +233,15 @@ impl fmt::Display for Finding {
     }
 }
 
-/// A requirement that a store does not meet.
+/// The error returned when a store does not meet a requirement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Unmet {
-    /// Which guarantee.
+    /// The name of the guarantee: `fencing`, `tenancy`, `failover` or `fairness`.
     pub what: &'static str,
-    /// What the caller requires.
+    /// A description of what the caller requires.
     pub required: String,
-    /// What the store gives.
+    /// A description of what the store provides.
     pub given: String,
 }
 

@@ -4,13 +4,18 @@ use tenure_core::Leader;
 
 use crate::{LockName, StoreError};
 
-/// Where whoever has a lock shows a value to everybody: what an election needs beside the lock.
+/// Storage for the value that a lock's holder publishes, which an election needs besides the lock.
 ///
-/// A value belongs to its leader: nobody sees it any more once the leader's nonce does not have the
-/// lock, whatever the store still keeps.
+/// A value is visible only while its leader's nonce holds the lock, even if the store keeps the
+/// value for longer.
 pub trait Leaders: Send + Sync {
-    /// Shows `value` as `leader`'s. Refused if the leader's nonce does not have the lock, or has shown
-    /// a later edition (S32). The same edition may be shown again.
+    /// Publishes `value` for `leader`. Publishing the same edition (version) again is allowed.
+    ///
+    /// # Errors
+    ///
+    /// The store refuses the request if the leader's nonce does not hold the lock, or has published
+    /// a later edition (invariant S32). See [`StoreError::deposed`].
+    #[doc(alias = "publish")]
     fn proclaim<'a>(
         &'a self,
         lock: &'a LockName,
@@ -18,33 +23,34 @@ pub trait Leaders: Send + Sync {
         value: &'a [u8],
     ) -> Proclaiming<'a>;
 
-    /// Who has the lock and has shown a value; `None` if nobody.
+    /// Returns the current leader, or `None` if the lock is free or its holder has published no
+    /// value.
     ///
-    /// Where the store keeps the value as other programs do, the leader's nonce and edition are made of
-    /// what it has: they differ for each time in office, and for each value.
+    /// A store that shares its layout with other programs derives the leader's nonce and edition
+    /// from its own metadata. They differ for each leadership and for each value.
     fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a>;
 }
 
-/// A value on its way to the store.
+/// The future returned by [`Leaders::proclaim`].
 pub type Proclaiming<'a> = Pin<Box<dyn Future<Output = Result<(), StoreError>> + Send + 'a>>;
 
-/// A look at a leader, under way.
+/// The future returned by [`Leaders::look`].
 pub type Looking<'a> = Pin<Box<dyn Future<Output = Result<Option<Shown>, StoreError>> + Send + 'a>>;
 
-/// What a leader shows.
+/// A leader's record, as read from the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "stores build it")]
 pub struct Shown {
-    /// Who leads.
+    /// The leader's identity.
     pub leader: Leader,
-    /// What is left of its term, where there is one.
+    /// The remaining TTL of the leader's lease, if known.
     pub remaining: Option<Duration>,
-    /// Its value.
+    /// The value that the leader published.
     pub value: Vec<u8>,
 }
 
 impl Shown {
-    /// What a dialect found.
+    /// Creates a record from a dialect's result, copying `value`.
     #[must_use]
     pub fn new(leader: Leader, remaining: Option<Duration>, value: &[u8]) -> Self {
         Self { leader, remaining, value: value.to_vec() }

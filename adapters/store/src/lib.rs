@@ -1,8 +1,4 @@
-//! What Tenure asks of a lock store.
-//!
-//! A store crate implements [`Store`]: it turns a machine's request into one exchange with its
-//! server, through its dialect and a client library, and says by its [`Guarantees`] what a lease
-//! there is worth. No runtime is assumed.
+#![doc = include_str!("../README.md")]
 
 mod clock;
 mod error;

@@ -1,22 +1,23 @@
 use std::{error::Error, fmt, sync::Arc};
 
-/// The name of a lock: any bytes, at least one. What a store makes of it (a key, a file) is the
-/// store's affair.
+/// The name of a lock: any non-empty sequence of bytes.
+///
+/// Each store decides how to map a name to a key, a row or a file.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LockName(Arc<[u8]>);
 
 impl LockName {
-    /// The lock named `name`.
+    /// Creates a lock name.
     ///
     /// # Errors
     ///
-    /// [`EmptyName`].
+    /// [`EmptyName`] if `name` is empty.
     pub fn new(name: impl AsRef<[u8]>) -> Result<Self, EmptyName> {
         let name = name.as_ref();
         if name.is_empty() { Err(EmptyName) } else { Ok(Self(name.into())) }
     }
 
-    /// The name's bytes.
+    /// Returns the name's bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
@@ -35,7 +36,7 @@ impl fmt::Debug for LockName {
     }
 }
 
-/// A lock must have a name.
+/// The error returned for an empty lock name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct EmptyName;

@@ -4,29 +4,30 @@ use tenure_core::{NodeReply, NodeRequest};
 
 use crate::{LockName, StoreError};
 
-/// Several servers that keep a lock by majority, as a driver uses them. What
-/// [`Store::execute`](crate::Store::execute) must keep to, these must too.
+/// The independent servers of a store that grants a lock by majority, as RedLock does.
+///
+/// The rules for [`Store::execute`](crate::Store::execute) also apply to [`ask`](Self::ask).
 pub trait Nodes: Send + Sync {
-    /// How many there are, from 1 to 9. Never changes.
+    /// Returns the number of nodes, from 1 to 9. It must not change.
     fn count(&self) -> u8;
 
-    /// Executes one request at one node. Nothing is sent before the future is first polled.
+    /// Executes one request on one node. Nothing is sent before the future is first polled.
     fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a>;
 }
 
-/// A request to a node under way.
+/// The future returned by [`Nodes::ask`].
 pub type Asking<'a> = Pin<Box<dyn Future<Output = Result<NodeReply, StoreError>> + Send + 'a>>;
 
-/// One request of a [`Quorum`](tenure_core::Quorum).
+/// One request from a [`Quorum`](tenure_core::Quorum) to a node.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it")]
 pub struct NodeCall<'a> {
-    /// Which node, from 0 to [`count`](Nodes::count) − 1.
+    /// The node's index, from 0 to [`count`](Nodes::count) − 1.
     pub node: u8,
-    /// The lock.
+    /// The lock's name.
     pub lock: &'a LockName,
-    /// What to ask.
+    /// The request to execute.
     pub request: NodeRequest,
-    /// How long the machine will wait for the answer.
+    /// How long the state machine will wait for the reply.
     pub time_left: Duration,
 }

@@ -2,25 +2,28 @@ use std::{fmt, sync::Arc};
 
 use tenure_core::{Input, Nonce};
 
-/// Where a store leaves what nobody asked for: a wake-up, or the end of a session. One for each
-/// lock that a driver works on; cheap to clone, and safe to use after the driver is gone.
+/// The channel through which a store tells a driver that a lock may be free or a session has ended.
+///
+/// A driver creates one for each lock that it works on. It is cheap to clone, and safe to use after
+/// the driver has been dropped.
 #[derive(Clone)]
 pub struct Notices {
     deliver: Arc<dyn Fn(Input) + Send + Sync>,
 }
 
 impl Notices {
-    /// Hands every notice to `deliver`, which must not block.
+    /// Creates a channel that passes every notice to `deliver`, which must not block.
     pub fn new(deliver: impl Fn(Input) + Send + Sync + 'static) -> Self {
         Self { deliver: Arc::new(deliver) }
     }
 
-    /// The lock may be free now.
+    /// Wakes the waiter, because the lock may be free.
+    #[doc(alias("wake", "notify"))]
     pub fn hint(&self) {
         (self.deliver)(Input::Hint);
     }
 
-    /// The session that `nonce` lived in has ended.
+    /// Reports that the session of the attempt `nonce` has ended.
     pub fn session_lost(&self, nonce: Nonce) {
         (self.deliver)(Input::SessionLost { nonce });
     }

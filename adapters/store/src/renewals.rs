@@ -4,29 +4,32 @@ use tenure_core::{Nonce, Reply};
 
 use crate::{LockName, StoreError};
 
-/// Renews many leases in one exchange.
+/// Renews many leases in one round trip.
 ///
-/// For a driver whose leases fall due together: an exchange for each would cost more than all else that
-/// is done for it.
+/// A driver uses this when several leases are due together, because a round trip for each would
+/// dominate the cost of holding them.
+#[doc(alias = "batch")]
 pub trait Renewals: Send + Sync {
-    /// Renews them all, and answers each, in the same order, as
-    /// [`Store::execute`](crate::Store::execute) answers a
-    /// [`Renew`](tenure_core::RequestKind::Renew) of a lease that is held. Nothing is sent before the future
-    /// is first polled, and it may be dropped at any time.
+    /// Renews each lease, and returns the results in the same order. Each result is what
+    /// [`Store::execute`](crate::Store::execute) would return for a
+    /// [`Renew`](tenure_core::RequestKind::Renew) of a held lease.
+    ///
+    /// Nothing is sent before the future is first polled, and the future may be dropped at any
+    /// time.
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a>;
 }
 
-/// Many renewals under way.
+/// The future returned by [`Renewals::renew`].
 pub type Renewing<'a> = Pin<Box<dyn Future<Output = Vec<Result<Reply, StoreError>>> + Send + 'a>>;
 
-/// A lease to renew.
+/// One lease in a batch of renewals.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it")]
 pub struct Renewal<'a> {
-    /// The lock.
+    /// The lock's name.
     pub lock: &'a LockName,
-    /// The attempt that has it.
+    /// The nonce of the attempt that holds the lock.
     pub nonce: Nonce,
-    /// The term to ask for.
+    /// The TTL to request.
     pub term: Duration,
 }

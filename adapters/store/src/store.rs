@@ -6,14 +6,15 @@ use crate::{Fences, Guarantees, Leaders, LockName, Nodes, Notices, Renewals, Sto
 
 /// A lock store, as a driver uses it.
 ///
-/// An implementation keeps what it must remember between two requests by the request's nonce, never
-/// by the future: a driver may drop a future at any await, and the machine then takes the outcome
-/// for unknown. It does not retry what the machine would retry.
+/// A driver may drop a request's future at any await point, and the state machine then treats the
+/// outcome as unknown. An implementation must therefore keep state between requests under the
+/// request's nonce, never in the future. It must leave retries to the state machine.
+#[doc(alias = "backend")]
 pub trait Store: fmt::Debug + Send + Sync + 'static {
-    /// How this store is to be talked to.
+    /// Returns the store's waiting mode, clock resolution and TTL range.
     fn profile(&self) -> Profile;
 
-    /// What a lease here is worth.
+    /// Returns this store's guarantees.
     fn guarantees(&self) -> &Guarantees;
 
     /// Describes the scope that this client resolved: the database, schema or folder within which a
@@ -23,31 +24,37 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// Executes one request: one exchange where the store allows it. Nothing is sent before the
+    /// Executes one request, in one round trip if the store allows it. Nothing is sent before the
     /// future is first polled.
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a>;
 
-    /// Looks, without taking part: for a person, never for a decision (S27).
+    /// Reads the state of `lock` without acquiring it.
+    ///
+    /// The result is for diagnostics only. Never base a decision on it (invariant S27).
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a>;
 
-    /// The nodes, if this store is several servers that keep a lock by majority. A driver then asks
-    /// them one by one, as a [`Quorum`](tenure_core::Quorum) wants it, and never calls
-    /// [`execute`](Self::execute).
+    /// Returns the nodes, if this store consists of several servers that grant a lock by majority.
+    /// The default is `None`.
+    ///
+    /// A driver then sends each request of a [`Quorum`](tenure_core::Quorum) to its node, and never
+    /// calls [`execute`](Self::execute).
     fn nodes(&self) -> Option<&dyn Nodes> {
         None
     }
 
-    /// The check at the resource, where data can live in this store.
+    /// Returns the store's fences, if it can protect data that it keeps. The default is `None`.
     fn fences(&self) -> Option<&dyn Fences> {
         None
     }
 
-    /// The leader's value beside each lock, where elections can be held in this store.
+    /// Returns the storage for leader values, if the store supports elections. The default is
+    /// `None`.
     fn leaders(&self) -> Option<&dyn Leaders> {
         None
     }
 
-    /// Where many leases cost less to renew together: what does it, the same for all clones of this store.
+    /// Returns the batch renewer, if renewing leases together is cheaper in this store. All clones
+    /// of a store must return the same one. The default is `None`.
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
         None
     }
@@ -91,56 +98,61 @@ impl<S: Store + ?Sized> Store for Arc<S> {
     }
 }
 
-/// A request under way.
+/// The future returned by [`Store::execute`].
 pub type Executing<'a> = Pin<Box<dyn Future<Output = Result<Answer, StoreError>> + Send + 'a>>;
 
-/// A look under way.
+/// The future returned by [`Store::inspect`].
 pub type Inspecting<'a> = Pin<Box<dyn Future<Output = Result<Inspection, StoreError>> + Send + 'a>>;
 
-/// What a look at a lock showed. Out of date when it arrives.
+/// The state of a lock, as read by [`Store::inspect`]. It may be out of date when it arrives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Inspection {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     Held {
-        /// The holder's token; `None` if the holder is not of Tenure (a plain `SET NX PX` client).
+        /// The holder's fencing token. `None` if the holder does not use Tenure, such as a plain
+        /// `SET NX PX` client.
         token: Option<Token>,
-        /// What is left of its term, where there is one.
+        /// The remaining TTL, if the lock has one.
         remaining: Option<Duration>,
-        /// What the store can say about the holder (a process, a host), for a person.
+        /// A description of the holder for people to read, such as a process or a host.
         holder: Option<String>,
     },
 }
 
-/// One request of a machine.
+/// One request from a state machine to a store.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it")]
 pub struct Call<'a> {
-    /// The lock.
+    /// The lock's name.
     pub lock: &'a LockName,
-    /// What to ask.
+    /// The request to execute.
     pub request: RequestKind,
-    /// How long the machine will wait for the answer; `None`: as long as it takes. Once a request has left, go on
-    /// listening until the future is dropped: a grant that comes later must be given back (S7).
+    /// How long the state machine will wait for the reply, or `None` for no limit.
+    ///
+    /// Once a request has been sent, keep waiting for its reply until the future is dropped,
+    /// because a late grant must be released (invariant S7).
+    #[doc(alias = "timeout")]
     pub time_left: Option<Duration>,
-    /// Where to leave hints (after `Watch`) and the end of a session.
+    /// The channel for wake-ups (after a `Watch` request) and for the end of a session.
     pub notices: &'a Notices,
 }
 
-/// A store's answer.
+/// A store's reply to a [`Call`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Answer {
-    /// What the store said.
+    /// The reply.
     pub reply: Reply,
-    /// When the exchange behind it was sent, if before this request was handed over.
+    /// When the message that produced this reply was sent, if that was before the store received
+    /// this call.
     pub as_of: Option<Instant>,
 }
 
 impl Answer {
-    /// The answer to an exchange that was sent at `as_of` on behalf of many requests.
+    /// Creates the answer from a message that was sent at `as_of` on behalf of several requests.
     #[must_use]
     pub const fn shared(reply: Reply, as_of: Instant) -> Self {
         Self { reply, as_of: Some(as_of) }
@@ -153,26 +165,28 @@ impl From<Reply> for Answer {
     }
 }
 
-/// What a machine must be told about a store, beside its [tenancy](crate::Guarantees::tenancy).
+/// The properties of a store that a state machine needs, besides its
+/// [tenancy](crate::Guarantees::tenancy).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Profile {
-    /// How one waits there.
+    /// How a waiter waits for a held lock.
     pub waiting: Waiting,
-    /// The store's clock tick.
+    /// The resolution of the store's clock.
+    #[doc(alias = "resolution")]
     pub quantum: Duration,
-    /// The shortest and the longest term that it grants.
+    /// The shortest and the longest TTL that the store grants.
     pub terms: (Duration, Duration),
 }
 
 impl Profile {
-    /// That of a store which grants every term.
+    /// Creates the profile of a store that grants any TTL.
     #[must_use]
     pub const fn new(waiting: Waiting, quantum: Duration) -> Self {
         Self { waiting, quantum, terms: (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM) }
     }
 
-    /// The same, where the store makes a shorter or longer term one between these.
+    /// Sets the range of TTLs that the store grants. A requested TTL is clamped to this range.
     #[must_use]
     pub const fn with_terms(self, shortest: Duration, longest: Duration) -> Self {
         Self { terms: (shortest, longest), ..self }

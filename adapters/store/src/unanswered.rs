@@ -4,9 +4,13 @@ use tenure_core::Instant;
 
 use crate::{Clock as _, SystemClock};
 
-/// For adapters: a request that has left, in a connection which many share. If it is dropped when its time was up, and not
-/// because nobody wants the answer any more, then the connection may be half open, and is given up: nobody shall
-/// wait for it again.
+/// A drop guard that detects a half-open connection, for adapters that share one connection among
+/// many requests.
+///
+/// Create it when a request is sent, and call [`over`](Self::over) when the reply arrives. If it is
+/// dropped after 90% of the request's timeout, and at least 50 ms, the request has timed out. The
+/// guard then discards the connection, so that no other request waits on it. An earlier drop counts
+/// as a cancellation and has no effect.
 #[derive(Debug)]
 #[must_use = "dropped at once, it says nothing of the connection"]
 pub struct Unanswered<G: FnOnce()> {
@@ -16,8 +20,8 @@ pub struct Unanswered<G: FnOnce()> {
 }
 
 impl<G: FnOnce()> Unanswered<G> {
-    /// Of a request that is sent now, and whose machine waits for so long. `give_up` sees to it that the connection
-    /// is not used again.
+    /// Creates the guard for a request that is being sent with the timeout `time_left`. `give_up`
+    /// must ensure that the connection is not used again.
     pub fn new(time_left: Duration, give_up: G) -> Self {
         /// However soon a machine gives up: less says nothing of a connection.
         const LEAST: Duration = Duration::from_millis(50);
@@ -25,7 +29,7 @@ impl<G: FnOnce()> Unanswered<G> {
         Self { sent: SystemClock.now(), patience, give_up: Some(give_up) }
     }
 
-    /// The answer is there.
+    /// Disarms the guard, because the reply has arrived.
     pub fn over(mut self) {
         self.give_up = None;
     }

@@ -1,4 +1,4 @@
-//! A job that runs once at a time. Start it twice, and end the first with ctrl-C.
+//! Runs a job under a lock. Start it twice, and stop the first with Ctrl-C to see the hand-off.
 //!
 //!     cargo run -p tenure --example nightly
 

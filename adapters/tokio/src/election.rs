@@ -5,7 +5,8 @@ use tenure_store::StoreError;
 
 use crate::{AcquireError, Guard, Lock, LockError, Observer, Released};
 
-/// An election: whoever has the lock leads, and shows a value (an address, a version) to everybody.
+/// A leader election. The holder of a lock is the leader, and publishes a value such as its
+/// address.
 ///
 /// ```
 /// # #[cfg(feature = "memory")]
@@ -30,11 +31,11 @@ pub struct Election {
 }
 
 impl Election {
-    /// The election of whoever has `lock`.
+    /// Creates an election that is decided by `lock`.
     ///
     /// # Errors
     ///
-    /// [`LockError::NoElections`] if the store has no place for a leader's value.
+    /// [`LockError::NoElections`] if the store cannot keep a leader's value.
     pub fn new(lock: Lock) -> Result<Self, LockError> {
         match lock.store().leaders() {
             Some(_) => Ok(Self { lock }),
@@ -42,60 +43,70 @@ impl Election {
         }
     }
 
-    /// Waits until elected, and then shows `value` to everybody. Cancel-safe, as [`Lock::acquire`] is.
+    /// Waits until this candidate is elected, and then publishes `value`.
+    ///
+    /// This method is cancel-safe, like [`Lock::acquire`].
     ///
     /// # Errors
     ///
-    /// As [`Lock::acquire`].
+    /// The same as [`Lock::acquire`].
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled.
+    #[doc(alias = "elect")]
     pub async fn campaign(&self, value: impl AsRef<[u8]>) -> Result<Leadership, AcquireError> {
         let value = Arc::from(value.as_ref());
         let guard = self.lock.acquire_while(Wait::Forever, Some(value)).await?;
         Ok(Leadership { guard })
     }
 
-    /// Follows who leads, without taking part.
+    /// Returns a stream of leader changes, without campaigning.
+    #[doc(alias = "watch")]
     #[must_use]
     pub fn observe(&self) -> Observer {
         Observer::new(self.lock.setup())
     }
 
-    /// Who leads now, asked once.
+    /// Reads the current leader from the store once. Returns `None` if there is no leader.
     ///
     /// # Errors
     ///
-    /// The store did not answer, or would not.
+    /// [`StoreError`] if the store does not answer, or refuses the request.
     pub async fn leader(&self) -> Result<Option<Leader>, StoreError> {
         let Some(leaders) = self.lock.store().leaders() else { return Ok(None) };
         let shown = leaders.look(self.lock.name()).await?;
         Ok(shown.map(|shown| Leader::new(shown.leader.token, shown.value)))
     }
 
-    /// The lock that decides it.
+    /// Returns the lock that decides the election.
     #[must_use]
     pub const fn lock(&self) -> &Lock {
         &self.lock
     }
 }
 
-/// A time in office: a [`Guard`] that can also [show another value](Self::proclaim).
-/// [`token`](Guard::token) names it, and [`lost`](Guard::lost), [`stopping`](Guard::stopping) and
-/// [`run`](Guard::run) say when it is over.
+/// The leader's [`Guard`], which can also [publish a new value](Self::proclaim).
+///
+/// [`token`](Guard::token) identifies this leadership. Use [`run`](Guard::run),
+/// [`stopping`](Guard::stopping) or [`lost`](Guard::lost) to stop the leader's work when it ends.
+/// Dropping a `Leadership` resigns in the background.
 #[must_use = "a leadership that is dropped at once is resigned"]
 pub struct Leadership {
     guard: Guard,
 }
 
 impl Leadership {
-    /// Shows another value from now on. Returns at once; it is shown as soon as the store can be reached.
+    /// Publishes a new value. This method returns immediately, and the value is written as soon as
+    /// the store is reachable.
+    #[doc(alias = "publish")]
     pub fn proclaim(&self, value: impl AsRef<[u8]>) {
         self.guard.proclaim(Arc::from(value.as_ref()));
     }
 
-    /// Gives the office up, as [`Guard::release`] does: it is not held from the call on.
+    /// Gives up the leadership and releases the lock, like [`Guard::release`]. The leadership ends
+    /// as soon as this method is called.
+    #[doc(alias = "step_down")]
     pub fn resign(self) -> impl Future<Output = Released> + Send {
         self.guard.release()
     }
@@ -115,14 +126,14 @@ impl fmt::Debug for Leadership {
     }
 }
 
-/// Who leads, as the others see it.
+/// A leader, as other clients see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Leader {
-    /// The fencing token of its time in office. Send it with every request: whoever was deposed
-    /// meanwhile has another.
+    /// The fencing token of this leadership. Send it with every request to the leader, which can
+    /// compare it with its own to detect that the leadership has changed.
     pub token: Token,
-    /// What it shows.
+    /// The value that the leader published.
     pub value: Vec<u8>,
 }
 

@@ -5,17 +5,18 @@ use tenure_store::{EmptyName, StoreError, Unmet};
 
 use crate::Contended;
 
-/// Why a [`Lock`](crate::Lock) cannot be made.
+/// The error of creating a [`Lock`](crate::Lock) or an [`Election`](crate::Election).
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum LockError {
     /// The name is empty.
     Name(EmptyName),
-    /// The term, the grace and the store's clock do not fit together.
+    /// The settings are invalid: for example, the TTL is too short for the grace period or for the
+    /// resolution of the store's clock.
     Config(ConfigError),
-    /// The store does not give what was required.
+    /// The store does not provide a required guarantee.
     Unmet(Unmet),
-    /// An election was asked for, and the store has no place for a leader's value.
+    /// The store does not support elections, because it cannot keep a leader's value.
     NoElections,
 }
 
@@ -34,22 +35,25 @@ impl fmt::Display for LockError {
 
 impl Error for LockError {}
 
-/// Why a lease was not given. In every case it is not held, and nothing is left behind: what the
-/// store may have granted all the same is being released in the background.
+/// The error of acquiring a lock.
+///
+/// In every case the caller does not hold the lock and has nothing to clean up. Any lease that the
+/// store may have granted is released in the background.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum AcquireError {
-    /// Somebody else has it, for as long as we were willing to wait.
+    /// The lock had another holder for as long as the caller was willing to wait.
+    #[doc(alias("timeout", "WouldBlock"))]
     Busy(Contended),
-    /// The store did not answer, or would not.
+    /// The store did not answer, or refused the request.
     Failed(StoreError),
-    /// The store granted it, but so late that too little of the term was left.
+    /// The grant arrived so late that too little of the TTL was left.
     TooLate,
-    /// The session that the acquire went through ended before the grant.
+    /// The session with the store ended before the lock was granted.
     SessionLost,
-    /// This host's clock went back, so nothing can be timed by it.
+    /// This host's clock went backwards, so it cannot time a lease.
     ClockWentBack,
-    /// This host gave no random numbers for the attempt's nonce.
+    /// The operating system provided no random bytes for the attempt's nonce.
     Entropy(io::Error),
 }
 
@@ -86,11 +90,11 @@ impl Error for AcquireError {
     }
 }
 
-/// The lease was lost, and the protected work dropped. See [`Guard::run`](crate::Guard::run).
+/// The error of [`Guard::run`](crate::Guard::run): the lease was lost, and the work was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Lost {
-    /// Why.
+    /// Why the lease was lost.
     pub reason: LossReason,
 }
 

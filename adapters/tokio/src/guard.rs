@@ -8,18 +8,20 @@ use crate::{
     Lost, Status, StatusReceiver, Stopping, driver::Driver, lock::Setup, nap::nap, status::Voice,
 };
 
-/// A lease that was granted. It is renewed in the background until it is released, dropped or lost, by
-/// the runtime that it was acquired in: one that has ended, or that nobody drives (between two
-/// `block_on` of a current-thread runtime), renews nothing.
+/// An acquired lease, which is renewed in the background until it is released, dropped or lost.
 ///
-/// That it exists does not mean that the lease is held: ask [`held`](Self::held), or put the work
-/// under [`run`](Self::run). And even a lease that is held now may be lost when the next instruction
-/// runs (the process may be stopped in between): pass [`token`](Self::token) to whatever the work
-/// writes to, and let a [`Fence`](crate::Fence) there refuse older ones.
+/// Renewals run on the runtime that acquired the lease. They stop if that runtime shuts down or is
+/// not driven, as between two `block_on` calls on a current-thread runtime.
 ///
-/// Dropping the guard releases the lease in the background. A program that ends right after leaves
-/// no time for that, and outside of a tokio runtime it cannot be done: the lease is then left to end
-/// by its term. [`release`](Self::release) waits for it.
+/// Having a guard does not prove that the lease is still held: check [`held`](Self::held), or pass
+/// the work to [`run`](Self::run). Even then, the process may be paused right after the check and
+/// resume after the lease has expired. Send [`token`](Self::token) with every write, so that a
+/// [`Fence`](crate::Fence) at the resource can reject stale ones.
+///
+/// Dropping the guard releases the lease in the background. If the program exits right afterwards,
+/// or the guard is dropped outside a tokio runtime, the lease is left to expire. Call
+/// [`release`](Self::release) to wait for the release.
+#[doc(alias = "lease")]
 #[must_use = "a guard that is dropped at once releases the lease"]
 pub struct Guard {
     token: Token,
@@ -35,42 +37,50 @@ impl Guard {
         Self { token, driver, setup, voice }
     }
 
-    /// The fencing token, the same for the whole grant. It outlives the lease: that a holder who
-    /// has lost it still sends its token is what a fence is for.
+    /// Returns the fencing token, which stays the same across renewals.
+    ///
+    /// The token remains available after the lease is lost. A fence rejects it once a newer holder
+    /// has installed its own.
+    #[doc(alias = "fencing_token")]
     #[must_use]
     pub const fn token(&self) -> Token {
         self.token
     }
 
-    /// What the lease rests on at this moment, by the clock; `None` once it is lost. No timer and no
-    /// task has to run for it to be right.
+    /// Returns the lease's current validity, or `None` once it is lost.
+    ///
+    /// This method reads the clock, so its result is correct even if no timer or task has run.
+    #[doc(alias("is_held", "is_valid"))]
     #[must_use]
     pub fn held(&self) -> Option<Held> {
         self.driver.engine().held()
     }
 
-    /// The time left to the deadline; `None` if the lease is lost, or rests on a session, which
-    /// promises no term.
+    /// Returns the time until the deadline. Returns `None` if the lease is lost, or for a session
+    /// lock, which has no TTL.
     #[must_use]
     pub fn remaining(&self) -> Option<Duration> {
         self.driver.engine().remaining()
     }
 
-    /// Resolves when the lease is lost. Cancel-safe; any number may wait.
+    /// Waits until the lease is lost, and returns the reason.
+    ///
+    /// This method is cancel-safe, and any number of tasks can wait at once.
     pub async fn lost(&self) -> LossReason {
         self.wait_for(|| self.loss(), Duration::ZERO).await
     }
 
-    /// Resolves when the lease is about to end and is not renewed any more (at deadline − grace), or
-    /// is lost: the time to stop the work in an orderly way. Cancel-safe; any number may wait.
+    /// Waits until the work should stop: when the grace period begins and renewals end, or when the
+    /// lease is lost.
     ///
-    /// A lease that the store says is gone, or whose session ended, has no such warning.
+    /// There is no advance warning if the store reports that the lease is gone, or if its session
+    /// ends. This method is cancel-safe, and any number of tasks can wait at once.
     pub async fn stopping(&self) -> Stopping {
         self.wait_for(|| self.stop(), self.setup.config.grace()).await
     }
 
-    /// How the lease stands, as a value to watch. It lags behind [`held`](Self::held) if the runtime
-    /// is busy.
+    /// Returns a receiver for changes of the lease's status. The status can lag behind
+    /// [`held`](Self::held) if the runtime is busy.
     ///
     /// ```
     /// # async fn watch(guard: tenure::Guard) {
@@ -85,22 +95,25 @@ impl Guard {
         StatusReceiver(self.driver.engine().watch())
     }
 
-    /// A token that is cancelled when the work should stop: at [`Status::Stopping`], at the loss, or
-    /// when the guard is released or dropped, whichever is first. The task that renews does it, and so
-    /// no sooner than it has its turn; [`run`](Self::run) looks at the clock itself.
+    /// Returns a token that is cancelled when the work should stop: at [`Status::Stopping`], when
+    /// the lease is lost, or when the guard is released or dropped, whichever comes first.
+    ///
+    /// The renewal task cancels the token, so a busy runtime can delay the cancellation.
+    /// [`run`](Self::run) reads the clock itself.
     #[must_use]
     pub fn cancellation_token(&self) -> CancellationToken {
         self.voice.stop().child_token()
     }
 
-    /// Runs `work`, and drops it when the lease is lost.
+    /// Runs `work`, and drops it if the lease is lost. This method does not release the lease.
     ///
-    /// The lease is asked for before each poll of `work`, so no poll starts after the deadline; what
-    /// one poll does, it can do beyond it. A result that `work` gave is never thrown away.
+    /// The lease is checked before each poll of `work`, so no poll starts after the deadline. A
+    /// poll that has already started can run past it. If `work` completes, its output is always
+    /// returned.
     ///
     /// # Errors
     ///
-    /// [`Lost`]; `work` is dropped then.
+    /// [`Lost`] if the lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
         let mut work = pin!(work);
         let mut lost = pin!(self.lost());
@@ -117,18 +130,23 @@ impl Guard {
         .await
     }
 
-    /// What the store forgot, if this grant's token is not above the highest that was seen for the
-    /// lock. A fence that was raised will refuse this holder; see
+    /// Returns both tokens if this grant's token is not higher than the highest seen for the lock,
+    /// which means that the store has lost data.
+    ///
+    /// A fence that has seen a higher token rejects this holder. See also
     /// [`Lock::remember`](crate::Lock::remember).
     #[must_use]
     pub fn token_went_back(&self) -> Option<TokenWentBack> {
         self.voice.token_went_back()
     }
 
-    /// Gives the lease back, and waits until the store has acknowledged it, or until it has lapsed.
+    /// Releases the lease, and waits until the store acknowledges the release or the lease expires.
     ///
-    /// Cancel-safe: the lease is not held from the call on, and if the future is dropped, the release
-    /// goes on in the background.
+    /// # Cancel safety
+    ///
+    /// This method is cancel-safe. The lease stops being held as soon as it is called. If the
+    /// future is dropped, the release continues in the background.
+    #[doc(alias = "unlock")]
     pub fn release(mut self) -> impl Future<Output = Released> + Send {
         self.driver.engine().give_up();
         async move {
@@ -193,22 +211,22 @@ impl fmt::Debug for Guard {
     }
 }
 
-/// What became of a release.
+/// The result of [`Guard::release`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Released {
-    /// The store has acknowledged it. Otherwise the lease was lost before, or the store was silent
-    /// until its term had passed; either way it is not held.
+    /// Whether the store acknowledged the release. If not, the lease had already been lost, or the
+    /// store did not answer before it expired. In either case, the lease is not held.
     pub confirmed: bool,
 }
 
-/// The store lost its memory: it granted a token that is not above the highest one seen.
+/// Evidence that the store lost data: it granted a token that is not higher than one seen before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TokenWentBack {
-    /// The highest token seen for the lock.
+    /// The highest token seen for the lock before this grant.
     pub seen: Token,
-    /// The token granted.
+    /// The token of this grant.
     pub got: Token,
 }
 

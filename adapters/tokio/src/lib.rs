@@ -1,6 +1,6 @@
-// The example there needs a store, which without the default features there may be none of.
+// The README's example needs the file store.
 #![cfg_attr(feature = "file", doc = include_str!("../README.md"))]
-#![cfg_attr(not(feature = "file"), doc = "Distributed locks that end on time, for tokio.")]
+#![cfg_attr(not(feature = "file"), doc = "Distributed locks and leader election for tokio.")]
 
 mod background;
 mod batch;

@@ -13,27 +13,29 @@ use tracing::Instrument;
 
 use crate::{AcquireError, Guard, LockError, driver::Driver, engine::Engine};
 
-/// A lock: a name in a store.
+/// A named lock in a store.
 ///
-/// Cheap to clone, and usable by many tasks at once. Every acquire stands for itself: two of them by
-/// the same process exclude each other like two processes.
+/// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
+/// acquires in one process exclude each other just as two processes do.
+#[doc(alias = "mutex")]
 #[derive(Clone)]
 pub struct Lock {
     setup: Arc<Setup>,
 }
 
 impl Lock {
-    /// The lock `name` (any bytes, at least one) in `store`, with the defaults of [`LockBuilder`].
+    /// Creates the lock `name` in `store`, with the defaults of [`LockBuilder`]. The name is any
+    /// non-empty sequence of bytes.
     ///
     /// # Errors
     ///
-    /// [`LockError::Name`] for an empty name, and [`LockError::Config`] where the store's clock is
-    /// too coarse for the default term.
+    /// [`LockError::Name`] if the name is empty, and [`LockError::Config`] if the store's clock is
+    /// too coarse for the default TTL.
     pub fn new(store: impl Store, name: impl AsRef<[u8]>) -> Result<Self, LockError> {
         Self::builder(store, name).build()
     }
 
-    /// Starts from the defaults.
+    /// Returns a builder for the lock `name` in `store`, with the default settings.
     pub fn builder(store: impl Store, name: impl AsRef<[u8]>) -> LockBuilder {
         LockBuilder {
             store: Arc::new(store),
@@ -46,77 +48,86 @@ impl Lock {
         }
     }
 
-    /// Waits until the lease is granted, for ever if need be. Waits out a store that cannot be
-    /// reached, too.
+    /// Acquires the lock, waiting as long as necessary. It also keeps retrying while the store is
+    /// unreachable.
     ///
-    /// Cancel-safe: a future that is dropped leaves nothing behind. What the store may have granted
-    /// meanwhile is released in the background.
+    /// # Cancel safety
+    ///
+    /// This method is cancel-safe. If the future is dropped, any lease that the store granted in
+    /// the meantime is released in the background.
     ///
     /// # Errors
     ///
-    /// Any [`AcquireError`] but `Busy`.
+    /// Any [`AcquireError`] except [`Busy`](AcquireError::Busy).
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled.
     pub async fn acquire(&self) -> Result<Guard, AcquireError> {
         self.acquire_while(Wait::Forever, None).await
     }
 
-    /// Asks once; and where no answer comes, again, for half a term at most. Cancel-safe, as
-    /// [`acquire`](Self::acquire) is.
+    /// Acquires the lock if it is free, without waiting for another holder.
+    ///
+    /// If the store does not answer, the request is retried for at most half the TTL. This method
+    /// is cancel-safe, like [`acquire`](Self::acquire).
     ///
     /// # Errors
     ///
-    /// Any [`AcquireError`]; [`AcquireError::Busy`] if somebody else has the lease.
+    /// [`AcquireError::Busy`] if the lock is held, or any other [`AcquireError`].
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled.
+    #[doc(alias = "try_lock")]
     pub async fn try_acquire(&self) -> Result<Guard, AcquireError> {
         self.acquire_while(Wait::Once, None).await
     }
 
-    /// Waits until the lease is granted, but no longer than `timeout`; with none left, it is
-    /// [`try_acquire`](Self::try_acquire). Cancel-safe, as [`acquire`](Self::acquire) is.
+    /// Acquires the lock, waiting at most `timeout`.
+    ///
+    /// With a timeout of zero, it behaves like [`try_acquire`](Self::try_acquire). This method is
+    /// cancel-safe, like [`acquire`](Self::acquire).
     ///
     /// # Errors
     ///
-    /// Any [`AcquireError`]; [`AcquireError::Busy`] if somebody else has the lease all the while.
+    /// [`AcquireError::Busy`] if the lock stays held until the timeout, or any other
+    /// [`AcquireError`].
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled.
     pub async fn acquire_timeout(&self, timeout: Duration) -> Result<Guard, AcquireError> {
         let wait = self.setup.clock.now().checked_add(timeout).map_or(Wait::Forever, Wait::Until);
         self.acquire_while(wait, None).await
     }
 
-    /// Tells the lock of a token that was seen for it elsewhere, so that a store which lost its
-    /// memory is noticed ([`Guard::token_went_back`]).
+    /// Records a token that was seen for this lock elsewhere, so that [`Guard::token_went_back`]
+    /// can detect that the store has lost its data.
     pub fn remember(&self, token: Token) {
         self.setup.remember(token);
     }
 
-    /// The highest token seen for this lock, by this `Lock` and its clones.
+    /// Returns the highest token that this `Lock` and its clones have seen.
     #[must_use]
     pub fn highest_token(&self) -> Option<Token> {
         self.setup.highest_token()
     }
 
-    /// The lock's name.
+    /// Returns the lock's name.
     #[must_use]
     pub fn name(&self) -> &LockName {
         &self.setup.name
     }
 
-    /// How leases of this lock behave; [`LeaseConfig::worst_case`] puts it in a sentence.
+    /// Returns the effective settings. [`LeaseConfig::worst_case`] gives the resulting warning and
+    /// takeover times.
     #[must_use]
     pub fn config(&self) -> &LeaseConfig {
         &self.setup.config
     }
 
-    /// The store. Its [`guarantees`](Store::guarantees) say what a lease there is worth.
+    /// Returns the lock's store, which reports its [`guarantees`](Store::guarantees).
     #[must_use]
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.setup.store
@@ -156,7 +167,7 @@ impl fmt::Debug for Lock {
     }
 }
 
-/// Builds a [`Lock`]. Each setter says its default.
+/// A builder for a [`Lock`], created by [`Lock::builder`].
 #[must_use = "does nothing until `build`"]
 pub struct LockBuilder {
     store: Arc<dyn Store>,
@@ -169,10 +180,15 @@ pub struct LockBuilder {
 }
 
 impl LockBuilder {
-    /// The term to ask the store for, up to 365 days; with the default grace, from about 350 ms on. A
-    /// holder that dies is replaced after about this long. Default 30 s. A session promises none; there, a third of it is the pause between
-    /// two looks at the session. A store that grants only some terms makes it the nearest of them, which
-    /// [`Lock::config`] tells.
+    /// Sets the TTL of the lease. The default is 30 s.
+    ///
+    /// A holder that crashes is replaced after about this long. The TTL can be up to 365 days, and
+    /// with the default grace period must be at least about 350 ms. If the store supports only a
+    /// range of TTLs, the nearest one is used, and [`Lock::config`] reports it.
+    ///
+    /// A session lock has no TTL. Its holder checks the session at intervals of a third of this
+    /// value.
+    #[doc(alias("ttl", "expiry", "lease_duration"))]
     pub fn term(mut self, term: Duration) -> Self {
         let (shortest, longest) = self.store.profile().terms;
         let valid = LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM;
@@ -181,71 +197,89 @@ impl LockBuilder {
         self
     }
 
-    /// How long before the deadline [`Guard::stopping`] resolves: at least what the protected work
-    /// needs to stop. Default a tenth of the term, but 100 ms to 5 s.
+    /// Sets the grace period: how long before the deadline [`Guard::stopping`] resolves.
+    ///
+    /// Allow at least the time that the protected work needs to stop. The default is a tenth of the
+    /// TTL, clamped to between 100 ms and 5 s.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.config = self.config.grace(grace);
         self
     }
 
-    /// The bound on the difference of the clocks' rates, this host's plus the store's. Default
-    /// 1,000 ppm.
+    /// Sets the bound on the difference between the clock rates of this host and the store, which
+    /// is the sum of both clocks' errors. The default is 1,000 ppm.
     pub fn drift(mut self, drift: Drift) -> Self {
         self.config = self.config.drift(drift);
         self
     }
 
-    /// How long to wait for one answer of the store, with a connection made anew where the last one broke.
-    /// Default a sixth of the term, at most 5 s. RedLock waits half as long for one server, so it must be more than
-    /// twice what the slowest answer takes.
+    /// Sets the timeout for one request to the store, including any reconnect. The default is a
+    /// sixth of the TTL, and at most 5 s.
+    ///
+    /// RedLock waits half of this time for each server, so the value must be more than twice the
+    /// slowest response time.
+    #[doc(alias = "request_timeout")]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.config = self.config.attempt_timeout(timeout);
         self
     }
 
-    /// The shortest and the longest pause between two polls while waiting. Default 20 ms and 1 s. It is
-    /// shorter where the store tells that the holder's term ends before.
+    /// Sets the shortest and the longest interval between a waiter's polls. The defaults are 20 ms
+    /// and 1 s.
+    ///
+    /// A waiter polls sooner if the store reports that the holder's lease expires sooner.
+    #[doc(alias("backoff", "poll_interval", "retry_interval"))]
     pub fn poll_pause(mut self, floor: Duration, ceiling: Duration) -> Self {
         self.config = self.config.poll_pause(floor, ceiling);
         self
     }
 
-    /// What the store's [`Guarantees`](crate::Guarantees) must be at least, or
-    /// [`build`](Self::build) refuses it: `require(Fencing::Durable)`. May be called once for each
-    /// guarantee. Default: nothing.
+    /// Requires a minimum guarantee of the store, as in `require(Fencing::Durable)`. By default,
+    /// nothing is required.
+    ///
+    /// [`build`](Self::build) fails if the store's [`Guarantees`](crate::Guarantees) are weaker.
+    /// Call this method once for each guarantee that you need.
     pub fn require(mut self, required: impl Into<Requirements>) -> Self {
         self.required = self.required.and(required.into());
         self
     }
 
-    /// Called whenever the store answers that somebody else has the lease, by the task that waits.
-    /// It must not block. Default: nothing.
+    /// Sets a callback that runs whenever the store replies that the lock is held. By default,
+    /// there is none.
+    ///
+    /// The callback runs in the waiting task and must not block.
     pub fn on_contended(mut self, callback: impl Fn(Contended) + Send + Sync + 'static) -> Self {
         self.on_contended = Some(Box::new(callback));
         self
     }
 
-    /// Called whenever the store, or a server of a [quorum](tenure_core::Quorum), is asked for the lease or its
-    /// renewal and gives neither that nor a holder; by the task that asks. It must not block, nor call a [`Guard`] of
-    /// this lock. Default: nothing.
+    /// Sets a callback that runs whenever an acquire or renew request fails, at the store or at one
+    /// server of a [quorum](tenure_core::Quorum). By default, there is none.
+    ///
+    /// Finding the lock held is not a failure. The callback runs in the task that sent the request.
+    /// It must not block, or call a method of a [`Guard`] of this lock.
+    #[doc(alias = "on_error")]
     pub fn on_failure(mut self, callback: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
         self.on_failure = Some(Box::new(callback));
         self
     }
 
-    /// The clock that leases are timed by. Default [`SystemClock`], which counts suspend. A store that
-    /// counts from an instant of its own must read the same one: `EtcdStore::connect_with` takes it, and
-    /// ZooKeeper and the fair queue of Redis read [`SystemClock`].
+    /// Sets the clock that times leases. The default is [`SystemClock`], which includes suspend.
+    ///
+    /// A store that takes its own timestamps must read the same clock. Pass it to
+    /// `EtcdStore::connect_with` for etcd. ZooKeeper and the fair queue of Redis always read
+    /// [`SystemClock`].
     pub fn clock(mut self, clock: impl Clock) -> Self {
         self.clock = Arc::new(clock);
         self
     }
 
-    /// Checks the whole. Nothing is sent to the store.
+    /// Validates the settings and creates the lock. Nothing is sent to the store.
     ///
     /// # Errors
     ///
-    /// Any [`LockError`]; each says what to change.
+    /// A [`LockError`] if the name is empty, the settings are inconsistent, or the store does not
+    /// meet a requirement. The message says what to change.
     pub fn build(self) -> Result<Lock, LockError> {
         let name = LockName::new(&self.name).map_err(LockError::Name)?;
         let guarantees = self.store.guarantees();
@@ -283,13 +317,13 @@ impl fmt::Debug for LockBuilder {
     }
 }
 
-/// Somebody else has the lease.
+/// What the store reported about a lock that has another holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Contended {
-    /// The holder's token, where the store tells.
+    /// The holder's fencing token, if the store reports it.
     pub holder: Option<Token>,
-    /// How much of the holder's term is left unless it is renewed, where the store tells.
+    /// The time until the holder's lease expires unless it is renewed, if the store reports it.
     pub remaining: Option<Duration>,
 }
 

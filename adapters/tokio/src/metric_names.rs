@@ -1,24 +1,24 @@
-//! The names under which the feature `metrics` counts, through the facade of the same name.
+//! The names of the metrics that the feature `metrics` records through the `metrics` crate.
 //!
-//! No metric carries the name of a lock: names are unbounded, and a metric's labels must not be.
+//! No metric is labelled with a lock's name, because the number of names is unbounded.
 
-/// Counter: leases granted.
+/// Counter of leases granted.
 pub const ACQUIRED: &str = "tenure_acquired_total";
 
-/// Counter: acquires that found the lease taken, each counted once.
+/// Counter of acquires that found the lock held. Each acquire counts at most once.
 pub const CONTENDED: &str = "tenure_contended_total";
 
-/// Histogram, seconds: what was left to the deadline when a renewal succeeded.
+/// Histogram of the time left until the deadline when a renewal succeeded, in seconds.
 pub const RENEW_MARGIN: &str = "tenure_renew_margin_seconds";
 
-/// Counter: renewals that succeeded after one that had failed.
+/// Counter of renewals that succeeded after a failed one.
 pub const NEAR_MISSES: &str = "tenure_near_misses_total";
 
-/// Counter: times that an engine ran more than 100 ms after it had asked to, because the runtime was
-/// busy, the process stopped or the machine suspended.
+/// Counter of timers that fired more than 100 ms late, because the runtime was busy, the process
+/// was paused or the machine was suspended.
 pub const LATE_TICKS: &str = "tenure_late_ticks_total";
 
-/// Counter: leases lost, by [`CAUSE`].
+/// Counter of leases lost, labelled by [`CAUSE`].
 pub const LOST: &str = "tenure_lost_total";
 
 /// Label of [`LOST`]: `expired`, `gone`, `session_lost`, `session_unknown` or `clock_went_back`.

@@ -14,11 +14,14 @@ use tokio::time::{Sleep, sleep, timeout};
 
 use crate::{Leader, engine::next_instance, lock::Setup, nap::nap};
 
-/// Follows who leads. A [`Stream`] that never ends: it gives each new leader, each new value of one,
-/// and `None` when nobody is known to lead.
+/// A [`Stream`] of an election's leaders, created by
+/// [`Election::observe`](crate::Election::observe).
 ///
-/// It looks at the store about once a second, and only while it is polled. What it gives may be out of
-/// date when it is acted on; see [`Leader::token`].
+/// It yields each new leader and each new value, and `None` when no leader is known. The stream
+/// never ends.
+///
+/// It reads the store about once a second, and only while it is polled. An item may be out of date
+/// by the time the caller acts on it; see [`Leader::token`].
 pub struct Observer {
     machine: Election,
     setup: Arc<Setup>,
@@ -38,7 +41,9 @@ impl Observer {
         Self { machine, setup, looking: None, sleep: None, value: Vec::new() }
     }
 
-    /// The next change: another leader, another value, or nobody. Cancel-safe.
+    /// Waits for a new leader or a new value. Returns `None` when no leader is known.
+    ///
+    /// This method is cancel-safe.
     pub async fn changed(&mut self) -> Option<Leader> {
         poll_fn(|cx| self.poll_changed(cx)).await
     }

@@ -9,46 +9,50 @@ use tokio_util::sync::CancellationToken;
 
 use crate::TokenWentBack;
 
-/// How a lease stands, as last seen by the task that renews it. To act on, ask
-/// [`Guard::held`](crate::Guard::held): it reads the clock.
+/// The status of a lease, as last seen by its renewal task.
+///
+/// Before you act on a lease, check [`Guard::held`](crate::Guard::held), which reads the clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// Held. Told anew after every renewal.
+    /// The lease is held. This status is sent again after every renewal.
     Held {
-        /// What the holding rests on.
+        /// The lease's validity: a deadline, or a session.
         basis: Basis,
     },
-    /// Held, but a renewal failed. It is tried again, unless the store refuses for good.
+    /// The lease is held, but a renewal failed. The renewal is retried unless the store refused it
+    /// permanently.
     AtRisk,
-    /// Held until then, and not renewed any more: stop the protected work.
+    /// The lease is held until the deadline, but will not be renewed. Stop the protected work.
     Stopping {
         /// The deadline, on the lock's clock.
         until: Instant,
     },
-    /// Not held any more. Final.
+    /// The lease was lost. This status is final.
     Lost {
-        /// Why.
+        /// Why the lease was lost.
         reason: LossReason,
     },
-    /// Given back. Final.
+    /// The lease was released. This status is final.
     Released,
 }
 
-/// The status of a lease, now and from now on. See [`Guard::status`](crate::Guard::status).
+/// A receiver for a lease's status, created by [`Guard::status`](crate::Guard::status).
 // Not tokio's own receiver: whoever holds what that lends keeps the lease from being renewed.
 #[derive(Clone, Debug)]
 pub struct StatusReceiver(pub(crate) watch::Receiver<Status>);
 
 impl StatusReceiver {
-    /// The status now.
+    /// Returns the current status.
     #[must_use]
     pub fn borrow(&self) -> Status {
         *self.0.borrow()
     }
 
-    /// The next status that this receiver has not seen; `None` after a final one. Of several it gives the
-    /// latest. Cancel-safe.
+    /// Waits for a status that this receiver has not seen. Returns `None` after a final status.
+    ///
+    /// If the status has changed several times, only the latest is returned. This method is
+    /// cancel-safe.
     pub async fn changed(&mut self) -> Option<Status> {
         let ended = matches!(self.borrow(), Status::Lost { .. } | Status::Released);
         if ended && matches!(self.0.has_changed(), Ok(false)) {
@@ -59,11 +63,12 @@ impl StatusReceiver {
     }
 }
 
-/// The lease is about to end. See [`Guard::stopping`](crate::Guard::stopping).
+/// The notice that a lease is about to end, returned by
+/// [`Guard::stopping`](crate::Guard::stopping).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stopping {
-    /// What is left to stop in; zero if the lease is lost already.
+    /// The time left to stop the work. It is zero if the lease is already lost.
     pub remaining: Duration,
 }
 
