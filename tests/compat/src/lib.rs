@@ -1,0 +1,14 @@
+//! The stores and the command driver that both compatibility checks use. See the README.
+
+mod command;
+mod dump;
+mod stores;
+
+pub use command::{Running, Tenure};
+pub use stores::{Deployment, STORES, Store};
+
+/// Returns lock names that a store has to escape or hash: one with special characters, one long.
+#[must_use]
+pub fn awkward_names() -> [String; 2] {
+    ["Größe {a}/b:c %~'d'".to_owned(), "long-".repeat(52)]
+}

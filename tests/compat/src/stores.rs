@@ -1,0 +1,205 @@
+//! The stores: their servers, their URLs and how to read their raw state.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use regex::Regex;
+use tempfile::TempDir;
+use tenure_servers::{Server, azurite, cosmos, etcd, mariadb, postgres, redis, url, zookeeper};
+
+use crate::{Tenure, dump};
+
+/// One kind of store.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Store {
+    /// The name of its tests and its fixture.
+    pub name: &'static str,
+    /// Whether it supports `tenure fence`.
+    pub has_fence: bool,
+    scheme: &'static str,
+    query: &'static str,
+    needs_init: bool,
+    start: fn() -> Result<Vec<Server>>,
+    dump: fn(&Deployment) -> Result<Vec<String>>,
+    /// Patterns for what varies between runs, and their replacements.
+    masks: &'static [(&'static str, &'static str)],
+}
+
+/// The mask that applies to every store.
+const NONCE: (&str, &str) = (r"\b([0-9a-f]{32}|[0-9A-F]{32})\b", "<nonce>");
+
+/// Also the defaults for the other stores.
+const FILE: Store = Store {
+    name: "file",
+    has_fence: true,
+    scheme: "file",
+    query: "",
+    needs_init: false,
+    start: || Ok(Vec::new()),
+    dump: |at| dump::file::files(at.folder.path()),
+    masks: &[],
+};
+
+const REDIS: Store = Store {
+    name: "redis",
+    scheme: "redis",
+    start: || Ok(vec![redis::start(&[])?]),
+    dump: |at| dump::redis::keys(&at.servers),
+    masks: &[
+        (r"turn:[0-9a-f]{16}$", "turn:<client>"),
+        (r#""[0-9a-f]{48}(\d+)""#, r#""<nonce><client>$1""#),
+    ],
+    ..FILE
+};
+
+const POSTGRES: Store = Store {
+    name: "postgres",
+    scheme: "postgres",
+    needs_init: true,
+    start: || Ok(vec![postgres::start(&[])?]),
+    dump: |at| dump::sql::postgres(at.port()),
+    masks: &[(r"\\x[0-9a-f]{32}\b", "<nonce>")],
+    ..FILE
+};
+
+const MYSQL: Store = Store {
+    name: "mysql",
+    scheme: "mysql",
+    needs_init: true,
+    start: || Ok(vec![mariadb::start(&dump::sql::SHOW_USER_LOCKS)?]),
+    dump: |at| dump::sql::mysql(at.port()),
+    masks: &[(r"(connection|session):\d+", "$1:<id>")],
+    ..FILE
+};
+
+const COSMOS: Store = Store {
+    name: "cosmos",
+    scheme: "cosmos+http",
+    needs_init: true,
+    start: || Ok(vec![cosmos::start()?]),
+    dump: |at| block_on(dump::azure::items(at.port())),
+    ..FILE
+};
+
+/// Every store that a local server or emulator can run.
+pub const STORES: &[Store] = &[
+    Store { masks: &[(r"pid \d+\\nhost [^\\]*", r"pid <pid>\nhost <host>")], ..FILE },
+    REDIS,
+    Store { name: "redis_fair", query: "?queue=fair", ..REDIS },
+    Store {
+        name: "redlock",
+        scheme: "redlock",
+        has_fence: false,
+        start: || (0..3).map(|_| redis::start(&[])).collect(),
+        // An attempt that is repeated can skip a token.
+        masks: &[(r#"("\d+"),"\d+"$"#, r#"$1,"<token>""#), (r"\b([0-9a-f]{32}) \d+", "$1 <token>")],
+        ..REDIS
+    },
+    POSTGRES,
+    Store { name: "postgres_advisory", scheme: "postgres+advisory", ..POSTGRES },
+    MYSQL,
+    Store { name: "mysql_getlock", scheme: "mysql+getlock", ..MYSQL },
+    Store {
+        name: "etcd",
+        scheme: "etcd",
+        start: || Ok(vec![etcd::start(&[])?]),
+        dump: |at| dump::etcd::keys(at.port()),
+        ..FILE
+    },
+    Store {
+        name: "zookeeper",
+        scheme: "zookeeper",
+        start: start_zookeeper,
+        dump: |at| block_on(dump::zookeeper::nodes(at.port())),
+        masks: &[
+            (
+                r"_c_[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-lock-\d{10}",
+                "_c_<uuid>-lock-<number>",
+            ),
+            (r"(\(ephemeral\) =) \S+:\d+$", "$1 <host>:<pid>"),
+            (r"(%leader \(persistent\) =) \d+", "$1 <token>"),
+        ],
+        ..FILE
+    },
+    Store {
+        name: "azure_blob",
+        scheme: "azure-blob+http",
+        needs_init: true,
+        start: || Ok(vec![azurite::start_blobs()?]),
+        dump: |at| block_on(dump::azure::blobs(&at.url)),
+        ..FILE
+    },
+    COSMOS,
+    Store {
+        name: "azure_table",
+        scheme: "azure-table+http",
+        start: || Ok(vec![azurite::start_tables()?]),
+        dump: |at| block_on(dump::azure::entities(&at.url)),
+        ..COSMOS
+    },
+];
+
+impl Store {
+    /// Starts an empty store, and prepares it with the command that `build` returns.
+    pub fn deploy(&'static self, build: fn(&str) -> Result<Tenure>) -> Result<Deployment> {
+        let (servers, folder) = ((self.start)()?, TempDir::new()?);
+        let ports: Vec<_> = servers.iter().map(Server::port).collect();
+        let url = if ports.is_empty() {
+            format!("{}://{}", self.scheme, folder.path().display())
+        } else {
+            url(self.scheme, &ports) + self.query
+        };
+        let tenure = build(&url)?;
+        if self.needs_init {
+            tenure.exits(0, &["store", "init"])?;
+        }
+        Ok(Deployment { url, store: self, servers, folder })
+    }
+}
+
+/// A running store. Dropping it stops its servers.
+#[derive(Debug)]
+pub struct Deployment {
+    /// Its URL.
+    pub url: String,
+    store: &'static Store,
+    servers: Vec<Server>,
+    folder: TempDir,
+}
+
+impl Deployment {
+    /// Returns the raw state as sorted, distinct lines, with placeholders for what varies.
+    pub fn dump(&self) -> Result<Vec<String>> {
+        let mut lines = (self.store.dump)(self)?;
+        for (pattern, placeholder) in self.store.masks.iter().chain([&NONCE]) {
+            let pattern = Regex::new(pattern)?;
+            for line in &mut lines {
+                *line = pattern.replace_all(line, *placeholder).into_owned();
+            }
+        }
+        lines.sort();
+        // RedLock only promises to write to a majority of its servers.
+        let copies =
+            lines.chunk_by(|a, b| a == b).filter(|same| same.len() > self.servers.len() / 2);
+        Ok(copies.map(|same| same[0].trim_end().to_owned()).collect())
+    }
+
+    fn port(&self) -> u16 {
+        self.servers[0].port()
+    }
+}
+
+/// Allows the default TTL, and keeps empty containers for the length of a test.
+fn start_zookeeper() -> Result<Vec<Server>> {
+    let server = zookeeper::ZooKeeper::with(&["maxSessionTimeout=60000", "forceSync=no"]);
+    let server = server.option("-Dznode.container.checkIntervalMs=3600000").start()?;
+    // On a busy machine the first session can take longer than the command's connect timeout.
+    block_on(dump::zookeeper::nodes(server.port()))?;
+    Ok(vec![server])
+}
+
+fn block_on<T>(dump: impl Future<Output = Result<T>>) -> Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async { tokio::time::timeout(Duration::from_secs(60), dump).await? })
+}
