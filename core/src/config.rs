@@ -2,7 +2,9 @@ use core::{error, fmt, time::Duration};
 
 use crate::{Drift, micros::Micros};
 
-/// How a [`Lease`](crate::Lease) behaves; checked when it is built, and immutable after.
+/// The configuration of a [`Lease`](crate::Lease). It is validated when built, and immutable.
+///
+/// # Examples
 ///
 /// ```
 /// use core::time::Duration;
@@ -28,43 +30,45 @@ pub struct LeaseConfig {
     assurance: Assurance,
 }
 
-/// How one waits for a lease that somebody else has; a property of the store.
+/// How a waiter waits for a lease that another client holds. This depends on the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Waiting {
-    /// Short `Acquire`s with a jittered pause between them.
+    /// Sends non-blocking `Acquire` requests with a jittered pause between them.
     #[default]
     Poll,
-    /// The same, and a `Watch` that may wake the waiter earlier.
+    /// Polls, and also sends a `Watch` so that the store can wake the waiter earlier.
     PollAndWatch,
-    /// A place in the store's queue: `Enqueue`, `Watch`, `Claim`; polling remains as the fallback.
+    /// Joins the store's queue with `Enqueue`, `Watch` and `Claim`, and polls as a fallback.
     Queue,
-    /// One `Acquire` that the store answers when the lease is free. Sessions only: an answer's term
-    /// counts from when the request was sent.
+    /// Sends one `Acquire` that the store answers when the lease is free. Only for session locks,
+    /// because a TTL counts from when the request was sent.
     Block,
 }
 
-/// What a store's grant rests on; a property of the store.
+/// The kind of lock that a store grants: one with a TTL, or one tied to a session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Assurance {
-    /// A term with a lower bound.
+    /// The store keeps the lease for at least its TTL.
     #[default]
     Term,
-    /// A session without one: an answer that stays away means loss.
+    /// The store keeps the lease while a session lives, with no minimum duration. A missing reply
+    /// counts as a loss.
     Session,
 }
 
 impl LeaseConfig {
-    /// The shortest term, 1 ms. Stores that count in milliseconds cannot tell less from zero.
+    /// The shortest TTL, 1 ms. Stores that count in milliseconds cannot distinguish a shorter one
+    /// from zero.
     pub const MIN_TERM: Duration = Duration::from_millis(1);
 
-    /// The longest term, 365 days.
+    /// The longest TTL, 365 days.
     pub const MAX_TERM: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-    /// Starts from the defaults: a term of 30 s.
+    /// Returns a builder with the default settings, including a TTL of 30 s.
     pub const fn builder() -> LeaseConfigBuilder {
         LeaseConfigBuilder {
             term: Duration::from_secs(30),
@@ -80,51 +84,54 @@ impl LeaseConfig {
         }
     }
 
-    /// The term asked for. Deadlines count from the term that the store grants.
+    /// Returns the requested TTL. Deadlines are computed from the TTL that the store grants.
     #[must_use]
+    #[doc(alias("ttl"))]
     pub const fn term(&self) -> Duration {
         self.term.get()
     }
 
-    /// How long before the deadline `Stopping` is told.
+    /// Returns the grace period: how long before the deadline the machine reports `Stopping`.
     #[must_use]
     pub const fn grace(&self) -> Duration {
         self.grace.get()
     }
 
-    /// The bound on the difference of the clocks' rates.
+    /// Returns the bound on the difference between clock rates.
     #[must_use]
     pub const fn drift(&self) -> Drift {
         self.drift
     }
 
-    /// How long the machine waits for one answer.
+    /// Returns how long the machine waits for a reply to one request.
     #[must_use]
     pub const fn attempt_timeout(&self) -> Duration {
         self.attempt_timeout.get()
     }
 
-    /// The shortest and the longest pause between two polls while waiting.
+    /// Returns the shortest and the longest pause between a waiter's polls.
     #[must_use]
     pub const fn poll_pause(&self) -> (Duration, Duration) {
         (self.poll_floor.get(), self.poll_ceiling.get())
     }
 
-    /// How one waits at this store.
+    /// Returns how a waiter waits on this store.
     #[must_use]
     pub const fn waiting(&self) -> Waiting {
         self.waiting
     }
 
-    /// What this store's grants rest on.
+    /// Returns the kind of lock that this store grants.
     #[must_use]
     pub const fn assurance(&self) -> Assurance {
         self.assurance
     }
 
-    /// D1: how long after a request was sent its grant of `term` may be relied on, which is
-    /// `term − ⌈term·ρ⌉ − quantum − margin`; zero if that is negative. A term above
-    /// [`MAX_TERM`](Self::MAX_TERM) counts as that.
+    /// Returns how long a grant with TTL `term` is valid, counted from when its request was sent
+    /// (D1).
+    ///
+    /// The result is `term − ⌈term·ρ⌉ − quantum − margin`, where ρ is the drift bound, or zero if
+    /// that is negative. `term` is capped at [`MAX_TERM`](Self::MAX_TERM).
     #[must_use]
     pub const fn usable(&self, term: Duration) -> Duration {
         self.usable_of(Micros::of(term)).get()
@@ -136,8 +143,8 @@ impl LeaseConfig {
         term.less(self.drift.of_micros(term)).less(self.quantum).less(self.margin)
     }
 
-    /// What this configuration costs when things go wrong, at a store that grants the term asked for; `None`
-    /// where grants rest on a session: when that ends is the server's affair.
+    /// Returns the worst-case failure timings, assuming that the store grants the requested TTL.
+    /// Returns `None` for session locks, because the server decides when a session ends.
     #[must_use]
     pub fn worst_case(&self) -> Option<WorstCase> {
         let loss = self.usable(self.term());
@@ -186,13 +193,13 @@ pub(crate) struct Spans {
 }
 
 impl Default for LeaseConfig {
-    /// The builder's defaults.
+    /// Returns the builder's default configuration.
     fn default() -> Self {
         Self::builder().unchecked()
     }
 }
 
-/// Builds a [`LeaseConfig`]. Each setter says its default.
+/// A builder for [`LeaseConfig`]. Each setter documents its default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use = "does nothing until `build`"]
@@ -210,73 +217,87 @@ pub struct LeaseConfigBuilder {
 }
 
 impl LeaseConfigBuilder {
-    /// The term to ask the store for, up to 365 days; with the default grace, from about 350 ms on. A
-    /// holder that dies is replaced after about this long. Default 30 s. A session promises none; there, a third of it is the pause between
-    /// two looks at the session.
+    /// Sets the TTL to request from the store. The default is 30 s.
+    ///
+    /// A holder that crashes is replaced after about this long. The maximum is 365 days. With the
+    /// default grace period, the minimum is about 350 ms.
+    ///
+    /// A session lock has no TTL. For it, a third of this value is the interval between checks of
+    /// the session.
+    #[doc(alias("ttl", "lease_duration"))]
     pub const fn term(mut self, term: Duration) -> Self {
         self.term = term;
         self
     }
 
-    /// How long before the deadline `Stopping` is told: at least what the protected work needs to
-    /// stop. Default a tenth of the term, but 100 ms to 5 s.
+    /// Sets the grace period: how long before the deadline the machine reports `Stopping`. Allow at
+    /// least the time that the protected work needs to stop. The default is a tenth of the TTL,
+    /// clamped to between 100 ms and 5 s.
+    #[doc(alias("grace_period"))]
     pub const fn grace(mut self, grace: Duration) -> Self {
         self.grace = Some(grace);
         self
     }
 
-    /// The bound on the difference of the clocks' rates, client plus store. Default 1,000 ppm.
+    /// Sets the bound on the difference between the client's and the store's clock rates. The
+    /// default is 1,000 ppm.
     pub const fn drift(mut self, drift: Drift) -> Self {
         self.drift = drift;
         self
     }
 
-    /// The store's clock tick: Redis 1 ms, Azure Blob Storage 1 s. Default 1 ms.
+    /// Sets the resolution of the store's clock, such as 1 ms for Redis or 1 s for Azure Blob
+    /// Storage. The default is 1 ms.
+    #[doc(alias("clock_resolution"))]
     pub const fn quantum(mut self, quantum: Duration) -> Self {
         self.quantum = quantum;
         self
     }
 
-    /// What else to take off every term: the host clock's tick, and a margin of your choice.
-    /// Default 1 ms.
+    /// Sets the extra time to subtract from every TTL. It should cover the resolution of the host's
+    /// clock, plus any safety margin that you want. The default is 1 ms.
     pub const fn margin(mut self, margin: Duration) -> Self {
         self.margin = margin;
         self
     }
 
-    /// How long to wait for one answer. Default a sixth of the term, at most 5 s. A quorum waits half as long for one
-    /// node, so it must be more than twice what the slowest answer takes.
+    /// Sets how long to wait for a reply to one request. The default is a sixth of the TTL, up to
+    /// 5 s. A quorum waits half as long for each node, so there the timeout must be more than twice
+    /// the slowest reply time.
+    #[doc(alias("request_timeout"))]
     pub const fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = Some(timeout);
         self
     }
 
-    /// The shortest and the longest pause between two polls while waiting. Default 20 ms and 1 s. It is
-    /// shorter where the store tells that the holder's term ends before.
+    /// Sets the shortest and the longest pause between a waiter's polls. The defaults are 20 ms and
+    /// 1 s. The waiter polls sooner if the store reports that the holder's TTL ends earlier.
+    #[doc(alias("poll_interval", "backoff"))]
     pub const fn poll_pause(mut self, floor: Duration, ceiling: Duration) -> Self {
         self.poll_floor = floor;
         self.poll_ceiling = ceiling;
         self
     }
 
-    /// How one waits at this store. Default [`Waiting::Poll`].
+    /// Sets how a waiter waits on this store. The default is [`Waiting::Poll`].
     pub const fn waiting(mut self, waiting: Waiting) -> Self {
         self.waiting = waiting;
         self
     }
 
-    /// What this store's grants rest on. Default [`Assurance::Term`].
+    /// Sets the kind of lock that this store grants. The default is [`Assurance::Term`].
     pub const fn assurance(mut self, assurance: Assurance) -> Self {
         self.assurance = assurance;
         self
     }
 
-    /// Checks the whole.
+    /// Validates the settings and builds the configuration.
     ///
     /// # Errors
     ///
-    /// Any [`ConfigError`]; each says what to change. Above all, two renewal attempts must fit
-    /// between a third of the term and `deadline − grace` (D7), so that one lost packet loses no lease.
+    /// Returns a [`ConfigError`] that says what to change. In particular, two renewal attempts must
+    /// fit between a third of the TTL and `deadline − grace` (D7), so that one lost packet does not
+    /// lose the lease.
     pub fn build(self) -> Result<LeaseConfig, ConfigError> {
         let Self { term, drift, poll_floor, poll_ceiling, .. } = self;
         if term < LeaseConfig::MIN_TERM {
@@ -372,16 +393,17 @@ impl From<LeaseConfig> for LeaseConfigBuilder {
     }
 }
 
-/// What a [`LeaseConfig`] costs at worst. [`Display`](fmt::Display) puts it in a sentence.
+/// The worst-case failure timings of a [`LeaseConfig`]. [`Display`](fmt::Display) formats them as a
+/// sentence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WorstCase {
-    /// From the last renewal that the store answered to `Stopping`.
+    /// The time from the last acknowledged renewal to `Stopping`.
     pub warning: Duration,
-    /// From the last renewal that the store answered to `Lost`.
+    /// The time from the last acknowledged renewal to `Lost`.
     pub loss: Duration,
-    /// From a holder's last renewal to its successor's grant, if the holder dies and the successor
-    /// is already waiting; plus one round trip, of a quorum two.
+    /// The time from a crashed holder's last renewal to the grant to a client that is already
+    /// waiting. Add one round trip, or two for a quorum.
     pub takeover: Duration,
 }
 
@@ -396,41 +418,42 @@ impl fmt::Display for WorstCase {
     }
 }
 
-/// Why a [`LeaseConfig`] was refused, and what to change.
+/// The error for an invalid [`LeaseConfig`]. Its message says what to change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The term is zero, or less than 1 ms.
+    /// The TTL is less than 1 ms.
     TermTooShort {
-        /// The term asked for.
+        /// The requested TTL.
         term: Duration,
     },
-    /// The term is more than 365 days.
+    /// The TTL is more than 365 days.
     TermTooLong {
-        /// The term asked for.
+        /// The requested TTL.
         term: Duration,
     },
-    /// A bound of 100 % or more leaves no term to use.
+    /// The drift bound is 100% or more, which leaves none of the TTL usable.
     DriftTooLarge {
-        /// The bound asked for.
+        /// The requested bound.
         drift: Drift,
     },
-    /// No time to answer.
+    /// The attempt timeout is zero.
     NoAttemptTimeout,
-    /// The shortest pause is under 1 ms, or longer than the longest.
+    /// The shortest poll pause is less than 1 ms, or exceeds the longest.
     PollPause {
-        /// The shortest pause asked for.
+        /// The requested shortest pause.
         floor: Duration,
-        /// The longest pause asked for.
+        /// The requested longest pause.
         ceiling: Duration,
     },
-    /// [`Waiting::Block`] with [`Assurance::Term`].
+    /// [`Waiting::Block`] was combined with [`Assurance::Term`].
     BlockingNeedsSession,
     /// Two renewal attempts do not fit before `deadline − grace` (D7).
     NoRoomToRenew {
-        /// A third of the term, two attempts, the pause between them, and the grace.
+        /// The time needed: a third of the TTL, two attempts, the pause between them, and the grace
+        /// period.
         needed: Duration,
-        /// The term less drift, quantum and margin.
+        /// The time available: the TTL minus drift, quantum and margin.
         available: Duration,
     },
 }

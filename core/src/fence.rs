@@ -2,15 +2,18 @@ use core::{error, fmt};
 
 use crate::Token;
 
-/// The check at the resource: no older holder's write after a newer holder was installed (T2).
+/// A resource-side check that rejects an older holder's writes once a newer holder is installed
+/// (T2).
 ///
-/// It holds without any assumption about time. Keep it where the data are, and change it in the same
-/// transaction as the data (S17): a fence that forgets its highest token fences nothing.
+/// The guarantee makes no timing assumptions. Store the fence with the data and update both in the
+/// same transaction (S17). A fence that loses its highest token provides no protection.
 ///
-/// A new holder calls [`install`](Self::install) before it first *reads*, and
-/// [`admit`](Self::admit) with every write. Without `install`, token 33 is still welcome until 34
-/// first shows up (S18). Whoever may call `install` can lock everybody else out: let holders of the
-/// lease do so, and nobody else.
+/// A new holder calls [`install`](Self::install) before its first *read*, and
+/// [`admit`](Self::admit) with every write. Without `install`, the fence accepts token 33 until it
+/// first sees token 34 (S18). Any caller of `install` can lock out all other clients, so allow only
+/// holders of the lease to call it.
+///
+/// # Examples
 ///
 /// ```
 /// use tenure_core::{Fence, Token};
@@ -31,50 +34,53 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// A fence that has seen no token.
+    /// Creates a fence that has seen no token.
     #[must_use]
     pub const fn new() -> Self {
         Self { highest: None, last_write: None }
     }
 
-    /// A fence that has seen `highest`, as read back from where the resource keeps it. The numbers of the writes
-    /// are not kept: [`admit_in_order`](Self::admit_in_order) takes any number first.
+    /// Restores a fence from the `highest` token that the resource stored. Write numbers are not
+    /// restored, so the next [`admit_in_order`](Self::admit_in_order) accepts any number.
     #[must_use]
     pub const fn restored(highest: Token) -> Self {
         Self { highest: Some(highest), last_write: None }
     }
 
-    /// The highest token seen: what to store beside the data.
+    /// Returns the highest token seen. Store this value with the data.
     #[must_use]
     pub const fn highest(&self) -> Option<Token> {
         self.highest
     }
 
-    /// Raises the bar to `token`, so that no lower one is admitted from now on. The same token may be
-    /// installed again.
+    /// Raises the fence to `token`, so that it rejects all lower tokens. Installing the same token
+    /// again succeeds.
     ///
     /// # Errors
     ///
-    /// [`StaleToken`] if a higher one was seen: the caller does not hold the lease any more.
+    /// Returns [`StaleToken`] if the fence has seen a higher token, which means that the caller has
+    /// lost the lease.
     pub fn install(&mut self, token: Token) -> Result<(), StaleToken> {
         self.raise(token)
     }
 
-    /// Accepts a write under `token`. One holder writes many times with the same token.
+    /// Checks a write made with `token`, and installs the token. A holder can write many times with
+    /// the same token.
     ///
     /// # Errors
     ///
-    /// [`StaleToken`] if a higher one was seen: do not apply the write.
+    /// Returns [`StaleToken`] if the fence has seen a higher token. Do not apply the write.
     pub fn admit(&mut self, token: Token) -> Result<(), StaleToken> {
         self.raise(token)
     }
 
-    /// Accepts write number `write` of the holder of `token`; numbers must rise within one token, so
-    /// that the holder's own duplicates and reordered writes are refused as well (S19).
+    /// Checks write number `write` from the holder of `token`. Numbers must increase within a
+    /// token, so the fence also rejects the holder's own duplicated and reordered writes (S19).
     ///
     /// # Errors
     ///
-    /// [`WriteRefused`]: do not apply the write.
+    /// Returns [`WriteRefused`] if the token is stale or the number is out of order. Do not apply
+    /// the write.
     pub fn admit_in_order(&mut self, token: Token, write: u64) -> Result<(), WriteRefused> {
         self.raise(token)?;
         match self.last_write {
@@ -98,12 +104,12 @@ impl Fence {
     }
 }
 
-/// A token below the highest that the fence has seen.
+/// The error for a token that is lower than the highest that the fence has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct StaleToken {
-    /// The token offered.
+    /// The rejected token.
     pub offered: Token,
     /// The highest token seen.
     pub highest: Token,
@@ -117,12 +123,12 @@ impl fmt::Display for StaleToken {
 
 impl error::Error for StaleToken {}
 
-/// A write number that is not above the holder's last one.
+/// The error for a write number that is not higher than the holder's previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct OutOfOrder {
-    /// The number offered.
+    /// The rejected write number.
     pub offered: u64,
     /// The last number admitted under this token.
     pub last: u64,
@@ -136,14 +142,14 @@ impl fmt::Display for OutOfOrder {
 
 impl error::Error for OutOfOrder {}
 
-/// Why [`Fence::admit_in_order`] refused a write.
+/// The error returned by [`Fence::admit_in_order`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum WriteRefused {
-    /// A newer holder was seen.
+    /// The fence has seen a newer holder's token.
     Stale(StaleToken),
-    /// The holder itself has written this, or something later, already.
+    /// The fence has already admitted this write, or a later one, from the same holder.
     OutOfOrder(OutOfOrder),
 }
 

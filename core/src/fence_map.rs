@@ -4,47 +4,46 @@ use heapless::index_map::FnvIndexMap;
 
 use crate::{Fence, StaleToken, Token};
 
-/// Many [`Fence`]s in a fixed table of `N` places (a power of two), one for each key.
+/// A fixed-capacity map of up to `N` [`Fence`]s, one per key. `N` must be a power of two.
 ///
-/// A full table refuses a new key and never evicts an old one: an evicted fence would admit a stale
-/// holder. Forget a key with [`remove`](Self::remove) only when no older holder of it can write any
-/// more.
+/// A full map rejects new keys. It never evicts a key, because that would admit a stale holder.
+/// Call [`remove`](Self::remove) only when no older holder of the key can still write.
 #[derive(Debug)]
 pub struct FenceMap<K: Eq + Hash, const N: usize> {
     fences: FnvIndexMap<K, Fence, N>,
 }
 
 impl<K: Eq + Hash, const N: usize> FenceMap<K, N> {
-    /// An empty table.
+    /// Creates an empty map.
     #[must_use]
     pub const fn new() -> Self {
         Self { fences: FnvIndexMap::new() }
     }
 
-    /// How many keys the table holds.
+    /// Returns the number of keys in the map.
     #[must_use]
     pub fn len(&self) -> usize {
         self.fences.len()
     }
 
-    /// Whether the table holds no key.
+    /// Returns `true` if the map has no keys.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.fences.is_empty()
     }
 
-    /// The highest token seen for `key`.
+    /// Returns the highest token seen for `key`.
     #[must_use]
     pub fn highest(&self, key: &K) -> Option<Token> {
         self.fences.get(key)?.highest()
     }
 
-    /// Puts back the fence of `key`, as read from where the resource keeps it. A higher token that
-    /// was already seen stays.
+    /// Restores the fence for `key` from the token that the resource stored. If the map has already
+    /// seen a higher token, it keeps that one.
     ///
     /// # Errors
     ///
-    /// [`FenceMapError::Full`] if the key is new and there is no place.
+    /// Returns [`FenceMapError::Full`] if the key is new and the map is full.
     pub fn restore(&mut self, key: K, highest: Token) -> Result<(), FenceMapError> {
         match self.install(key, highest) {
             Ok(()) | Err(FenceMapError::Stale(_)) => Ok(()),
@@ -52,25 +51,28 @@ impl<K: Eq + Hash, const N: usize> FenceMap<K, N> {
         }
     }
 
-    /// [`Fence::install`] for `key`.
+    /// Calls [`Fence::install`] on the fence for `key`.
     ///
     /// # Errors
     ///
-    /// [`FenceMapError`]; nothing was changed.
+    /// Returns [`FenceMapError`] if the token is stale or a new key does not fit. The map is
+    /// unchanged.
     pub fn install(&mut self, key: K, token: Token) -> Result<(), FenceMapError> {
         Ok(self.fence(key)?.install(token)?)
     }
 
-    /// [`Fence::admit`] for `key`.
+    /// Calls [`Fence::admit`] on the fence for `key`.
     ///
     /// # Errors
     ///
-    /// [`FenceMapError`]; do not apply the write.
+    /// Returns [`FenceMapError`] if the token is stale or a new key does not fit. Do not apply the
+    /// write.
     pub fn admit(&mut self, key: K, token: Token) -> Result<(), FenceMapError> {
         Ok(self.fence(key)?.admit(token)?)
     }
 
-    /// Forgets `key`, and with it the protection against its older holders.
+    /// Removes and returns the fence for `key`. This ends the protection against the key's older
+    /// holders.
     pub fn remove(&mut self, key: &K) -> Option<Fence> {
         self.fences.swap_remove(key)
     }
@@ -90,13 +92,13 @@ impl<K: Eq + Hash, const N: usize> Default for FenceMap<K, N> {
     }
 }
 
-/// Why a [`FenceMap`] refused.
+/// The error returned by [`FenceMap`] operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum FenceMapError {
-    /// A newer holder was seen.
+    /// The fence has seen a newer holder's token.
     Stale(StaleToken),
-    /// The key is new and every place is taken.
+    /// The key is new and the map is full.
     Full,
 }
 

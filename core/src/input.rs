@@ -2,148 +2,163 @@ use core::time::Duration;
 
 use crate::{Instant, Nonce, OpId, Token};
 
-/// What happened, or what the application wants. Given to a machine's `handle`, which never refuses.
+/// An input to a [`Lease`](crate::Lease): a command from the application, or something that
+/// happened. `handle` accepts any input in any state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum Input {
-    /// The application wants the lease. On a closed machine this starts a new generation; on a live
-    /// one it is answered `Denied { InUse }` and changes nothing.
+    /// Starts acquiring the lease. On a closed machine, this starts a new generation. Otherwise the
+    /// machine reports `Denied { InUse }` and changes nothing.
     Acquire {
-        /// 128 bits that no other call on any host was ever given (an assumption of T1, S12). The
-        /// nonces and the jitter of this generation are made from it.
+        /// 128 bits that are unique among all calls on all hosts (T1 assumes this; see S12). The
+        /// generation's nonces and jitter are derived from them.
         entropy: [u8; 16],
-        /// How long to go on asking while somebody else holds it.
+        /// How long to keep trying while another client holds the lease.
         wait: Wait,
     },
-    /// The application gives the lease up, or stops waiting for it.
+    /// Releases the lease, or stops waiting for it.
     Release,
-    /// The same as [`Release`](Self::Release): what was begun is undone, what was granted is released.
+    /// Equivalent to [`Release`](Self::Release): undoes an attempt in progress and releases any
+    /// grant.
     Cancel,
-    /// The store answered the request `op`.
+    /// The store replied to the request `op`.
     Reply {
-        /// The request.
+        /// The request's ID.
         op: OpId,
-        /// The store's answer.
+        /// The store's reply.
         reply: Reply,
-        /// When the exchange behind this answer was sent, if that was before `op` was polled (a
-        /// keep-alive shared by many leases). Only ever moves a deadline earlier.
+        /// The send time of the exchange that produced this reply, if that was before `op` was
+        /// polled (for example, a keep-alive shared by many leases). It can only move a deadline
+        /// earlier.
         as_of: Option<Instant>,
     },
-    /// The request `op` brought no answer.
+    /// The request `op` failed.
     Failed {
-        /// The request.
+        /// The request's ID.
         op: OpId,
-        /// Whether the store may have executed it.
+        /// The kind of failure, which says whether the store may have executed the request.
         failure: Failure,
     },
-    /// A wake-up: it may be worth asking now. Never grants anything (S27), and may be lost,
-    /// repeated or late.
+    /// A wake-up indicating that the lock may be free. A hint never grants the lease (S27), and may
+    /// be lost, duplicated or late.
     Hint,
-    /// The session that `nonce` lived in has ended (a closed connection, an expired session).
+    /// The session that `nonce` used has ended, for example because its connection closed or it
+    /// expired.
     SessionLost {
-        /// The attempt whose session ended; of any other attempt, nothing changes.
+        /// The attempt whose session ended. Other attempts are unaffected.
         nonce: Nonce,
     },
-    /// Only time has passed.
+    /// Advances time without any other input.
     Tick,
 }
 
-/// How long an [`Input::Acquire`] goes on while somebody else holds the lease.
+/// How long an [`Input::Acquire`] keeps trying while another client holds the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Wait {
-    /// One answer: granted, or denied.
+    /// Tries once, without waiting for the holder.
     Once,
-    /// Until this instant, then denied. One that has passed is [`Once`](Self::Once).
+    /// Waits until this instant, then reports `Denied`. An instant that has already passed is
+    /// equivalent to [`Once`](Self::Once).
     Until(Instant),
-    /// Until granted, or cancelled.
+    /// Waits until the lease is granted or the application cancels.
     Forever,
 }
 
-/// A store's answer, as its dialect read it.
+/// A reply from the store, as decoded by its dialect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Reply {
-    /// The store gave the lease to `nonce`; answers `Acquire`, `Enqueue` and `Claim`. Asked again
-    /// with the same nonce it answers the same, without lengthening the term.
+    /// The store granted the lease to `nonce`. Answers `Acquire`, `Enqueue` and `Claim`. Repeating
+    /// the request with the same nonce returns the same reply and does not extend the TTL.
     Granted {
-        /// The attempt that has it.
+        /// The attempt that holds the lease.
         nonce: Nonce,
-        /// The grant's fencing token, durable before it is handed out (S15).
+        /// The grant's fencing token. The store makes it durable before returning it (S15).
         token: Token,
-        /// What the store promises to keep it for.
+        /// How long the store promises to keep the lease.
         promise: Promise,
     },
-    /// Somebody else has the lease, and this request left nothing behind; answers `Acquire`.
+    /// Another client holds the lease, and this request left nothing in the store. Answers
+    /// `Acquire`.
     Busy {
-        /// How much of the holder's term is left, where the store tells.
+        /// The holder's remaining TTL, if the store reports it.
         retry_after: Option<Duration>,
-        /// The holder's token, where the store tells: a later grant must exceed it.
+        /// The holder's token, if the store reports it. A later grant must have a higher one.
         holder: Option<Token>,
     },
-    /// The attempt has a place in the store's queue; answers `Enqueue`.
+    /// The attempt has an entry in the store's queue. Answers `Enqueue`.
     Enqueued {
-        /// The attempt that has it.
+        /// The attempt that owns the entry.
         nonce: Nonce,
-        /// How long the place is kept without a renewal.
+        /// How long the store keeps the entry without a renewal.
         term: Duration,
-        /// As in [`NotYet`](Self::NotYet).
+        /// See [`NotYet`](Self::NotYet).
         retry_after: Option<Duration>,
     },
-    /// The attempt is in the queue, but it is not its turn; answers `Claim`.
+    /// The attempt is in the queue, but its turn has not come. Answers `Claim`.
     NotYet {
-        /// When to ask again at the latest: the store hints by itself when the turn comes, but a hint may
-        /// be lost. `None`: it does not, so the machine watches it, and polls.
+        /// The longest time to wait before asking again. `Some` means that the store sends a hint
+        /// unprompted when the turn comes, although the hint may be lost. `None` means that it does
+        /// not, so the machine watches and polls.
         retry_after: Option<Duration>,
     },
-    /// The lease, or the place, is kept for another `term`; answers `Renew`.
+    /// The lease or the queue entry was extended for another `term`. Answers `Renew`.
     Renewed {
-        /// The term that the store granted, counted from when this request was sent.
+        /// The TTL that the store granted, counted from when this request was sent.
         term: Duration,
     },
-    /// The store knows no lease and no place of this nonce; answers `Renew`, `Claim` and `Release`.
+    /// The store has no lease or queue entry for this nonce. Answers `Renew`, `Claim` and
+    /// `Release`.
     Gone,
-    /// The lease, or the place, is free; answers `Release`. Answers `Disconnect`: the connection is closed.
+    /// In reply to `Release`, the lease or the queue entry was removed. In reply to `Disconnect`,
+    /// the connection was closed.
     Released,
-    /// Hints will come; answers `Watch`.
+    /// The subscription to hints is active. Answers `Watch`.
     Watching,
 }
 
-/// How long a grant is good for.
+/// The validity that a store promises for a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Promise {
-    /// At least this long from when the request was sent, on the store's clock. In answer to `Claim` it
-    /// counts from the last acknowledged renewal of the place, or from `as_of` if that is earlier. A store
-    /// that hands the lease on may promise only a moment, and says with `as_of` from when on; if little of
-    /// that is left, the machine claims once more, for the whole term.
+    /// The grant lasts at least this long on the store's clock, counted from when the request was
+    /// sent.
+    ///
+    /// In reply to `Claim`, it counts from the last acknowledged renewal of the queue entry, or
+    /// from `as_of` if that is earlier. A store that hands the lease to the next waiter may promise
+    /// only a short time, and uses `as_of` to say when that time began. If little of it remains,
+    /// the machine claims again to get the full TTL.
     Term(Duration),
-    /// As long as the session lives; the store may give it to another the moment it ends. No term.
+    /// The grant lasts as long as the session and has no TTL. The store may grant the lease to
+    /// another client as soon as the session ends.
     Session,
-    /// As long as the place in the queue, from its last acknowledged renewal (or the `Enqueue`).
-    /// Only in answer to `Claim`: elsewhere it names no term, and is taken for no answer.
+    /// The grant lasts as long as the queue entry, counted from the entry's last acknowledged
+    /// renewal (or from the `Enqueue`). Valid only in reply to `Claim`. In any other reply it
+    /// specifies no TTL, and the machine treats the request as unanswered.
     Place,
 }
 
-/// Why a request brought no answer, by the question that a lock must ask: may the store have
-/// executed it?
+/// A request failure, classified by whether the store may have executed the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Failure {
-    /// No: it never left this host.
+    /// The request never left this host, so the store did not execute it.
     NotSent,
-    /// Perhaps: it left, and no answer came. A state, not an error (S10, S11).
+    /// The request was sent but no reply arrived, so the store may have executed it. The machine
+    /// treats this as an unresolved outcome, not as an error (S10, S11).
     Unknown,
-    /// No: the store said that it did not.
+    /// The store reported that it did not execute the request.
     Refused {
-        /// Asking again cannot help (a wrong password, a value of another kind under the key).
+        /// Whether retrying is pointless, for example because the password is wrong or the key
+        /// holds a value of another type.
         permanent: bool,
-        /// When asking again may help, where the store tells.
+        /// How long to wait before retrying, if the store reports it.
         retry_after: Option<Duration>,
     },
 }

@@ -1,28 +1,31 @@
 use core::fmt;
 
-/// The identity of one attempt to take a lease: 128 bits, fresh for every attempt, never per process.
+/// A 128-bit identifier of one attempt to acquire a lease. Each attempt has its own nonce, even
+/// within one process.
 ///
-/// A store keeps it as the lease's owner. Renewal and release name it, so that neither can touch
-/// anybody else's lease (S8), and a lost answer is resolved by asking again with the same nonce (S10).
+/// The store records the nonce as the lease's owner. Renewals and releases include it, so they
+/// cannot affect another client's lease (S8). When a reply is lost, the machine learns the outcome
+/// by retrying with the same nonce (S10).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(transparent))]
 pub struct Nonce([u8; 16]);
 
 impl Nonce {
-    /// The nonce with these bytes.
+    /// Creates a nonce from its bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
 
-    /// The bytes, as a store keeps them.
+    /// Returns the bytes that a store records.
     #[must_use]
     pub const fn to_bytes(self) -> [u8; 16] {
         self.0
     }
 
-    /// Reads the form that [`Display`](fmt::Display) writes: 32 hexadecimal digits.
+    /// Parses the 32 hexadecimal digits that [`Display`](fmt::Display) writes. Returns `None` for
+    /// any other input.
     #[must_use]
     pub fn from_hex(hex: &[u8]) -> Option<Self> {
         let (pairs, []) = hex.as_chunks::<2>() else { return None };

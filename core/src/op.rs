@@ -1,18 +1,20 @@
 use core::fmt;
 
-/// The name of one request, and of the answer to it. Never used twice by one machine.
+/// The ID that matches a reply to its request. A machine never reuses one.
 ///
-/// An answer whose `OpId` is not that of an outstanding request changes nothing, except that a grant
-/// in it is released (S6, S7).
+/// A reply whose `OpId` matches no outstanding request is ignored, except that the machine releases
+/// any grant in it (S6, S7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "bindings build it from its three numbers")]
+#[doc(alias("request_id"))]
 pub struct OpId {
-    /// The machine: the number that the host gave to `new`. An answer for another instance is ignored.
+    /// The number that the host passed to the machine's `new`. A machine ignores replies for other
+    /// instances.
     pub instance: u32,
-    /// Counts the machine's generations, from 1.
+    /// The machine's generation number, starting at 1.
     pub generation: u32,
-    /// Counts the machine's requests over all generations, from 1.
+    /// The request number, starting at 1 and continuing across generations.
     pub sequence: u32,
 }
 

@@ -2,202 +2,213 @@ use core::time::Duration;
 
 use crate::{Failure, Instant, Nonce, OpId, Token};
 
-/// What a machine has to say. `poll` is called until it returns [`Wait`](Self::Wait).
+/// An output of a [`Lease`](crate::Lease). Call `poll` until it returns [`Wait`](Self::Wait).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]
 pub enum Output {
-    /// Tell the application.
+    /// An event to deliver to the application.
     Event {
-        /// The generation that it belongs to: an `Acquire` starts a new one.
+        /// The generation that the event belongs to. Each accepted `Acquire` starts a new one.
         generation: u32,
-        /// What to tell.
+        /// The event.
         event: Event,
     },
-    /// Send this to the store. It counts as sent at the instant of the last `handle`.
+    /// A request to send to the store. It counts as sent at the time of the last `handle`.
     Request {
-        /// Hand it back with the answer.
+        /// The request's ID. Pass it back with the reply.
         op: OpId,
-        /// What to ask.
+        /// The operation to perform.
         kind: RequestKind,
-        /// From here on the machine takes silence for [`Failure::Unknown`], told or not. Hand in a grant that
-        /// comes later all the same: it is then released (S7).
+        /// The request's timeout. From this instant, the machine treats a missing reply as
+        /// [`Failure::Unknown`], whether or not the driver reports it. Still deliver a grant that
+        /// arrives later, so that the machine can release it (S7).
         respond_by: Instant,
     },
-    /// Nothing more to say. Call `handle` when something happens, and at this instant at the latest
-    /// (`None`: no limit). It is always later than the last `handle`.
+    /// There is no more output. Call `handle` when something happens, and no later than this
+    /// instant (`None` means no limit). The instant is always later than the last `handle`.
     Wait(Option<Instant>),
 }
 
-/// What the application must know.
+/// A change in the state of a lease, reported to the application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Event {
-    /// The lease is held.
+    /// The lease was acquired.
     Acquired {
         /// The fencing token to pass to every resource.
         token: Token,
-        /// What the holding rests on.
+        /// The current validity of the lease.
         basis: Basis,
     },
-    /// A renewal failed. It is tried again, unless the store refuses for good. Followed by `Recovered`, `Stopping` or an
-    /// end.
+    /// A renewal failed. The machine retries unless the store refused permanently. `Recovered`,
+    /// `Stopping` or the end of the lease follows.
     AtRisk,
     /// A renewal succeeded after `AtRisk`.
     Recovered {
-        /// What the holding now rests on.
+        /// The new validity of the lease.
         basis: Basis,
     },
-    /// Final: renewals have stopped. Stop the protected work before `until`.
+    /// The grace period has begun and renewals have stopped permanently. Stop the protected work
+    /// before `until`.
     Stopping {
         /// The deadline.
         until: Instant,
     },
-    /// The lease is not held any more. Once a generation, before anything else that is queued.
+    /// The lease was lost. Reported at most once per generation, ahead of any other queued event.
     Lost {
-        /// Why.
+        /// The cause of the loss.
         reason: LossReason,
     },
-    /// The release that the application asked for is over.
+    /// The release that the application requested has finished.
     Released {
-        /// The store acknowledged it. Otherwise the lease lapses by itself.
+        /// Whether the store acknowledged the release. If not, the lease expires on its own.
         confirmed: bool,
     },
-    /// The lease was not given.
+    /// The lease was not acquired.
     Denied {
-        /// Why.
+        /// The cause of the denial.
         reason: DenyReason,
     },
-    /// A grant's token is not above the highest that this machine has seen for the lock: the store
-    /// lost its memory. A fence that was raised will refuse the new holder.
+    /// A grant's token is not higher than the highest that this machine has seen for the lock,
+    /// which means that the store lost data. A fence that has seen a higher token will reject the
+    /// new holder.
     TokenWentBack {
-        /// The highest token seen. It stays.
+        /// The highest token seen. The machine keeps this value.
         seen: Token,
         /// The token granted.
         got: Token,
     },
-    /// Nothing is owed to the store any more. The last event of a generation.
+    /// All cleanup in the store has finished. This is the last event of a generation.
     Closed,
 }
 
-/// What a holding rests on.
+/// The current validity of a held lease: a deadline or a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Basis {
-    /// The store's term: nobody else is given the lease before `until`, while the drift bound holds.
+    /// The lease has a TTL. While the drift bound holds, the store grants it to no other client
+    /// before `until`.
     Term {
-        /// The deadline, by D1 to D4.
+        /// The deadline, computed by rules D1 to D4.
         until: Instant,
     },
-    /// A session, which promises no term: it may have ended already, unknown to us.
+    /// The lease is tied to a session and has no TTL. The session may already have ended without
+    /// the holder knowing.
     Session {
-        /// When the last request that the session answered was sent.
+        /// The send time of the last request that was answered on the session.
         last_ok: Instant,
     },
 }
 
-/// Why a lease was lost.
+/// The reason why a lease was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum LossReason {
     /// The deadline passed without a renewal.
     Expired,
-    /// The store does not know the lease any more: it expired there, was broken, or its data are gone.
+    /// The store has no record of the lease: it expired there, it was forcibly released, or the
+    /// store lost its data.
     Gone,
     /// The session that held the lease has ended.
     SessionLost,
-    /// A request on the session brought no answer; what the session is worth cannot be known (S10).
+    /// A request on the session got no reply, so the state of the session is unknown (S10).
     SessionUnknown,
-    /// The host's clock went back, so no deadline can be trusted (S23).
+    /// The host's clock went backwards, so no deadline can be trusted (S23).
     ClockWentBack,
 }
 
-/// Why a lease was not given.
+/// The reason why a lease was not acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum DenyReason {
-    /// This machine's last generation is not closed yet. Ends nothing.
+    /// The machine's previous generation is not closed yet. That generation is unaffected.
     InUse,
-    /// Somebody else has it, for as long as we were willing to wait.
+    /// Another client held the lease for as long as the caller was willing to wait.
     Busy,
-    /// The store did not answer, or would not.
+    /// The store did not reply, or refused the request.
     Failed(Failure),
-    /// The store granted it, but too little of the term was left to use.
+    /// The store granted the lease, but too little of the TTL remained to use it.
     TooLate,
     /// The application stopped waiting.
     Cancelled,
     /// The session was lost before the grant.
     SessionLost,
-    /// The host's clock went back.
+    /// The host's clock went backwards.
     ClockWentBack,
 }
 
-/// What to ask of the store. The store's dialect turns it into bytes.
+/// An operation to perform on the store. The store's dialect encodes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum RequestKind {
-    /// Take the lease, if it is free or already `nonce`'s. Answered `Granted` or `Busy`.
+    /// Acquires the lease if it is free or already belongs to `nonce`. The reply is `Granted` or
+    /// `Busy`.
     Acquire {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted.
+        /// The requested TTL.
         term: Duration,
-        /// The store may hold its answer back until `respond_by` while somebody else has the lease.
+        /// Whether the store may delay its reply until `respond_by` while another client holds the
+        /// lease.
         block: bool,
     },
-    /// Take a place in the queue. Answered `Enqueued`, or `Granted` where the queue was empty.
+    /// Joins the queue of waiters. The reply is `Enqueued`, or `Granted` if the queue was empty.
     Enqueue {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted for the place, and for the lease after it.
+        /// The requested TTL of the queue entry, and of the lease that follows it.
         term: Duration,
     },
-    /// Take the lease, if the place is the first. Answered `Granted`, `NotYet` or `Gone`.
+    /// Acquires the lease if the attempt is first in the queue. The reply is `Granted`, `NotYet` or
+    /// `Gone`.
     Claim {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted for the lease, where the store counts it apart from the place's. The deadline
-        /// counts from the place's last renewal all the same.
+        /// The requested TTL of the lease, for stores that track it separately from the queue
+        /// entry's. The deadline still counts from the entry's last renewal.
         term: Duration,
     },
-    /// Keep the lease, or the place. Never creates one. Answered `Renewed` or `Gone`.
+    /// Extends the lease or the queue entry, but never creates one. The reply is `Renewed` or
+    /// `Gone`.
     Renew {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted, from now.
+        /// The requested TTL, counted from now.
         term: Duration,
     },
-    /// Undo whatever `nonce` left in the store: lease, place or a part of either. Never touches
-    /// anybody else's (S8). Answered `Released` or `Gone`.
+    /// Removes whatever `nonce` left in the store: a lease, a queue entry or part of either. Never
+    /// affects another client's (S8). The reply is `Released` or `Gone`.
     Release {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
     },
-    /// Close the connection that `nonce` used, and never use it again. Answered `Released`.
+    /// Closes the connection that `nonce` used, which must never be reused. The reply is
+    /// `Released`.
     Disconnect {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
     },
-    /// Start to give [`Hint`](crate::Input::Hint)s for this lock. Answered `Watching`.
+    /// Subscribes to [`Hint`](crate::Input::Hint)s for this lock. The reply is `Watching`.
     Watch {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
     },
-    /// Hints are not wanted any more. Not answered.
+    /// Unsubscribes from hints. There is no reply.
     Unwatch {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
     },
 }
 
 impl RequestKind {
-    /// The attempt that the request is about.
+    /// Returns the nonce of the attempt that the request belongs to.
     #[must_use]
     pub const fn nonce(&self) -> Nonce {
         match *self {

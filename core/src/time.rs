@@ -2,16 +2,18 @@ use core::{fmt, time::Duration};
 
 use crate::micros::Micros;
 
-/// A reading of the host's clock, in whole microseconds since an origin of the host's choice.
+/// A reading of the host's clock, in whole microseconds since an origin that the host chooses.
 ///
-/// The core never reads a clock; every call is given one. The host's clock must
+/// The core never reads a clock. The caller passes the time in, from a clock that must:
 ///
-/// - never go back ([`Lease`](crate::Lease) ends with [`LossReason::ClockWentBack`](crate::LossReason::ClockWentBack)
-///   if it does, S23);
-/// - keep counting while the machine is suspended (Linux: `CLOCK_BOOTTIME`; not `std::time::Instant`);
-/// - have one origin for the whole life of one machine.
+/// - never go backwards (if it does, a [`Lease`](crate::Lease) ends with
+///   [`LossReason::ClockWentBack`](crate::LossReason::ClockWentBack); see S23);
+/// - keep counting while the host is suspended (on Linux, use `CLOCK_BOOTTIME`, not
+///   `std::time::Instant`);
+/// - keep the same origin for the lifetime of a state machine.
 ///
-/// Synchronisation with other hosts is not needed: only the clock's *rate* matters, see [`Drift`].
+/// The clock does not need to be synchronised with other hosts. Only its *rate* matters; see
+/// [`Drift`].
 ///
 /// All arithmetic saturates towards an earlier instant (S24).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,25 +24,25 @@ pub struct Instant {
 }
 
 impl Instant {
-    /// The host's origin.
+    /// The origin of the host's clock.
     pub const ZERO: Self = Self { micros: 0 };
 
-    /// An instant that no clock reaches: "no limit" where an `Instant` is required.
+    /// An instant that no clock reaches. Use it to mean "no limit" where an `Instant` is required.
     pub const NEVER: Self = Self { micros: u64::MAX };
 
-    /// The instant `micros` microseconds after the origin.
+    /// Creates the instant `micros` microseconds after the origin.
     #[must_use]
     pub const fn from_micros(micros: u64) -> Self {
         Self { micros }
     }
 
-    /// Microseconds since the origin.
+    /// Returns the number of microseconds since the origin.
     #[must_use]
     pub const fn as_micros(self) -> u64 {
         self.micros
     }
 
-    /// `self + span`, or `None` where a `u64` of microseconds cannot hold it.
+    /// Returns `self + span`, or `None` if the result overflows a `u64` of microseconds.
     #[must_use]
     pub fn checked_add(self, span: Duration) -> Option<Self> {
         Some(Self { micros: self.micros.checked_add(Micros::of(span).0)? })
@@ -67,18 +69,19 @@ impl Instant {
         Micros(self.micros.saturating_sub(earlier.micros))
     }
 
-    /// The time from `earlier` to `self`; zero if `earlier` is later.
+    /// Returns the time from `earlier` to `self`, or zero if `earlier` is later.
     #[must_use]
     pub const fn saturating_since(self, earlier: Self) -> Duration {
         self.since(earlier).get()
     }
 }
 
-/// The bound on how far two clocks' *rates* may differ: client plus store, in parts per million.
+/// A bound on the difference between the client's and the store's clock *rates*, in parts per
+/// million. It covers the errors of both clocks together.
 ///
-/// The first of Tenure's two theorems (T1: no two clients are locally valid at once) holds while the
-/// real difference stays within this bound. Quartz is within 100 ppm; a clock that NTP slews is
-/// within 500 ppm, so the default allows for two slewed clocks.
+/// The time guarantee (T1: no two clients are locally valid at once) holds while the actual
+/// difference stays within this bound. A quartz clock is accurate to 100 ppm, and NTP slews a clock
+/// by up to 500 ppm. The default allows for two slewed clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(transparent))]
@@ -87,23 +90,25 @@ pub struct Drift {
 }
 
 impl Drift {
-    /// 1,000 ppm: both clocks slewed by NTP's 500 ppm in opposite directions.
+    /// The default of 1,000 ppm, which covers NTP slewing both clocks by 500 ppm in opposite
+    /// directions.
     pub const DEFAULT: Self = Self::from_ppm(1_000);
 
-    /// A bound of `ppm` parts per million. At 1,000,000 and above no term is left to use, and
-    /// [`LeaseConfig`](crate::LeaseConfig) refuses it.
+    /// Creates a bound of `ppm` parts per million. A bound of 1,000,000 or more leaves none of the
+    /// TTL usable, and [`LeaseConfig`](crate::LeaseConfig) rejects it.
     #[must_use]
     pub const fn from_ppm(ppm: u32) -> Self {
         Self { ppm }
     }
 
-    /// The bound, in parts per million.
+    /// Returns the bound in parts per million.
     #[must_use]
     pub const fn ppm(self) -> u32 {
         self.ppm
     }
 
-    /// ⌈span · ρ⌉: what the bound may take off a span, or add to it.
+    /// Returns ⌈span · ρ⌉, the most that drift within this bound (ρ) can shorten or lengthen
+    /// `span`.
     #[must_use]
     pub const fn of(self, span: Duration) -> Duration {
         self.of_micros(Micros::of(span)).get()

@@ -1,12 +1,14 @@
 use core::{error, fmt, num::NonZeroU64};
 
-/// A fencing token: rises with every grant of the same lock (S13), the same for the whole grant (S14).
+/// A fencing token. It increases with every grant of a lock (S13) and stays the same for the
+/// duration of a grant (S14).
 ///
-/// Between 1 and [`i64::MAX`], so that SQL and every signed runtime can hold it. Tokens of different
-/// locks, or of a store that lost its data, are not comparable (S20).
+/// Tokens range from 1 to [`i64::MAX`], so they fit SQL columns and languages that have only signed
+/// integers. Tokens are not comparable across locks, or across a store's loss of data (S20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "u64", into = "u64"))]
+#[doc(alias("fencing_token"))]
 pub struct Token(NonZeroU64);
 
 impl Token {
@@ -16,7 +18,7 @@ impl Token {
     /// The highest token, [`i64::MAX`].
     pub const MAX: Self = Self(NonZeroU64::new(i64::MAX as u64).unwrap());
 
-    /// The token `value`, or `None` if it is 0 or above [`i64::MAX`].
+    /// Creates a token, or returns `None` if `value` is 0 or above [`i64::MAX`].
     #[must_use]
     pub const fn new(value: u64) -> Option<Self> {
         match NonZeroU64::new(value) {
@@ -29,7 +31,7 @@ impl Token {
         Self::new(self.0.get().saturating_add(1))
     }
 
-    /// The token as a number.
+    /// Returns the token as a number.
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0.get()
@@ -56,11 +58,11 @@ impl TryFrom<u64> for Token {
     }
 }
 
-/// A number that is no fencing token: 0, or above [`i64::MAX`].
+/// The error for a number that is not a valid fencing token: 0, or above [`i64::MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TokenOutOfRange {
-    /// The number offered.
+    /// The rejected number.
     pub value: u64,
 }
 

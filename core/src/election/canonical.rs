@@ -2,7 +2,7 @@ use super::*;
 use crate::lease::relative;
 
 impl Election {
-    /// As [`Lease::canonical`].
+    /// Returns a copy normalised relative to `now`, for model checkers. See [`Lease::canonical`].
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let slot = |slot: Slot| slot.relative(self.lease.sequence(), now);

@@ -12,15 +12,21 @@ use crate::{
     lease::slot::Slot, micros::Micros,
 };
 
-/// One host's side of an election: a candidate, the leader, an observer, or several of these at once.
+/// The client-side state machine for leader election. A host can be a candidate, the leader, an
+/// observer, or several of these at once.
 ///
-/// Whoever has the lease leads, and its fencing token names the time in office, so that there is at most
-/// one leader for each token (S28). It is driven as a [`Lease`] is, and has a value besides (an
-/// address, a version), which the store shows to everybody for as long as the leader has the lease. The
-/// value stays with the host; the machine says when to show it, and when to look.
+/// The holder of the lease is the leader. Its fencing token identifies its period of leadership, so
+/// there is at most one leader per token (S28). Drive the machine like a [`Lease`].
 ///
-/// An observer may always be wrong by the time it acts: the leader may have resigned since. Send the
-/// leader's token with every request, and let the leader compare it with its own.
+/// The leader also has a value, such as an address or a version, which the store publishes for as
+/// long as the leader holds the lease. The host keeps the value. The machine only says when to
+/// publish it and when to read the current leader.
+///
+/// An observer's view can always be out of date by the time it acts, because the leader may have
+/// resigned. Send the leader's token with every request, and have the leader compare it with its
+/// own.
+///
+/// # Examples
 ///
 /// ```
 /// use tenure_core::{
@@ -30,7 +36,7 @@ use crate::{
 ///
 /// let (config, now) = (LeaseConfig::default(), Instant::from_micros(1));
 ///
-/// // A candidate asks for the lease, as anybody who wants a lock, and the store grants it.
+/// // The candidate requests the lease like any other lock, and the store grants it.
 /// let mut candidate = Election::new(config, 1);
 /// candidate.handle(now, Input::Acquire { entropy: [7; 16], wait: Wait::Forever }.into());
 /// let ElectionOutput::Lease(Output::Request { op, kind, .. }) = candidate.poll() else { panic!() };
@@ -38,13 +44,13 @@ use crate::{
 /// let reply = Reply::Granted { nonce, token: Token::MIN, promise: Promise::Term(term) };
 /// candidate.handle(now, Input::Reply { op, reply, as_of: None }.into());
 ///
-/// // It is elected, and says what to show to the others.
+/// // It is elected and publishes its value.
 /// let ElectionOutput::Lease(Output::Event { event, .. }) = candidate.poll() else { panic!() };
 /// assert!(matches!(event, Event::Acquired { token: Token::MIN, .. }));
 /// let ElectionOutput::Proclaim { op, leader, .. } = candidate.poll() else { panic!() };
 /// candidate.handle(now, ElectionInput::Proclaimed { op });
 ///
-/// // An observer asks the store who leads.
+/// // An observer reads the current leader from the store.
 /// let mut observer = Election::new(config, 2);
 /// observer.handle(now, ElectionInput::Observe);
 /// let ElectionOutput::Look { op, .. } = observer.poll() else { panic!() };
@@ -53,6 +59,7 @@ use crate::{
 /// assert_eq!(observer.leader(now), Some(leader));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(alias("leader_election"))]
 pub struct Election {
     lease: Lease,
     now: Instant,
@@ -74,7 +81,8 @@ struct Sighting {
 }
 
 impl Election {
-    /// A machine that neither campaigns nor observes yet; `instance` as in [`Lease::new`].
+    /// Creates a machine that is not yet campaigning or observing. See [`Lease::new`] for
+    /// `instance`.
     #[must_use]
     pub const fn new(config: LeaseConfig, instance: u32) -> Self {
         Self {
@@ -89,38 +97,40 @@ impl Election {
         }
     }
 
-    /// As [`Lease::remember`].
+    /// Records a token seen elsewhere. See [`Lease::remember`].
     pub fn remember(&mut self, token: Token) {
         self.lease.remember(token);
     }
 
-    /// As [`Lease::highest_token`].
+    /// Returns the highest token seen for this election. See [`Lease::highest_token`].
     #[must_use]
     pub const fn highest_token(&self) -> Option<Token> {
         self.lease.highest_token()
     }
 
-    /// The configuration.
+    /// Returns the configuration.
     #[must_use]
     pub const fn config(&self) -> &LeaseConfig {
         self.lease.config()
     }
 
-    /// Whether this host leads at its time `now`; as [`Lease::held`].
+    /// Returns the token and validity if this host is the leader at `now`. See [`Lease::held`].
     #[must_use]
     pub fn held(&self, now: Instant) -> Option<Held> {
         self.lease.held(now)
     }
 
-    /// Whom the observer takes for the leader at the host's time `now`. Where the store promises a term,
-    /// nobody else is elected before this is `None`, unless the leader gives up (S31).
+    /// Returns the leader as known to the observer at the host's time `now`.
+    ///
+    /// If the store grants leases with a TTL, no other candidate is elected before this returns
+    /// `None`, unless the leader resigns (S31).
     #[must_use]
     pub fn leader(&self, now: Instant) -> Option<Leader> {
         let seen = self.sighting.filter(|seen| self.now <= now && now < seen.until)?;
         Some(seen.leader)
     }
 
-    /// Takes one input at the host's time `now`; as [`Lease::handle`].
+    /// Processes one input at the host's time `now`. See [`Lease::handle`].
     pub fn handle(&mut self, now: Instant, input: ElectionInput) {
         if now < self.now {
             self.clock_went_back();
@@ -148,7 +158,7 @@ impl Election {
         }
     }
 
-    /// What the machine has to say next; as [`Lease::poll`].
+    /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> ElectionOutput {
         let lease_alarm = match self.lease.poll() {
             Output::Wait(alarm) => alarm.unwrap_or(Instant::NEVER),

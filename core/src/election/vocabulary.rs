@@ -2,46 +2,47 @@ use core::time::Duration;
 
 use crate::{Input, Instant, Nonce, OpId, Output, Token};
 
-/// A leader, as the store shows it to everybody.
+/// A leader, as published by the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it from what the store keeps")]
 pub struct Leader {
-    /// The attempt that has the lease: another one for each time in office.
+    /// The attempt that holds the lease. It differs for each period of leadership.
     pub nonce: Nonce,
-    /// The fencing token, which names the time in office and orders it. Pass it on with whatever is
-    /// sent to the leader: one that was deposed meanwhile has another.
+    /// The fencing token, which identifies and orders periods of leadership. Include it in every
+    /// message to the leader: a leader that was deposed in the meantime has a different token.
     pub token: Token,
-    /// Which of the leader's values this is; rises with each [`ElectionInput::Proclaim`]. The value
-    /// itself never comes here: the host has it.
+    /// The version of the leader's value. It increases with each [`ElectionInput::Proclaim`]. The
+    /// host keeps the value itself, and the machine never sees it.
     pub edition: u32,
 }
 
-/// What happened, or what the application wants. Given to [`Election::handle`](crate::Election::handle).
+/// An input to [`Election::handle`](crate::Election::handle).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum ElectionInput {
-    /// Whatever a [`Lease`](crate::Lease) is told. `Acquire` campaigns, `Release` resigns; `Failed` may
-    /// be about any request of the election.
+    /// An input to the underlying [`Lease`](crate::Lease). `Acquire` campaigns and `Release`
+    /// resigns. `Failed` can refer to any of the election's requests.
     Lease(Input),
-    /// The host has a new value. It is shown at once, or as soon as this candidate is elected.
+    /// Announces that the host has a new value. It is published immediately, or as soon as this
+    /// candidate is elected.
     Proclaim,
-    /// The application wants to know who leads, from now on. A candidate need not observe, and an
-    /// observer need not be a candidate.
+    /// Starts observing the leader. A candidate does not have to observe, and an observer does not
+    /// have to be a candidate.
     Observe,
-    /// The store shows the value; answers [`ElectionOutput::Proclaim`].
+    /// The store published the value. Answers [`ElectionOutput::Proclaim`].
     Proclaimed {
-        /// The request.
+        /// The request's ID.
         op: OpId,
     },
-    /// Answers [`ElectionOutput::Look`].
+    /// The store reported the current leader. Answers [`ElectionOutput::Look`].
     Seen {
-        /// The request.
+        /// The request's ID.
         op: OpId,
-        /// Who has the lease and has shown a value.
+        /// The client that holds the lease and has published a value, if any.
         leader: Option<Leader>,
-        /// How much of the leader's term is left, where the store tells.
+        /// The leader's remaining TTL, if the store reports it.
         remaining: Option<Duration>,
     },
 }
@@ -52,33 +53,34 @@ impl From<Input> for ElectionInput {
     }
 }
 
-/// What an [`Election`](crate::Election) has to say.
+/// An output of an [`Election`](crate::Election).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]
 pub enum ElectionOutput {
-    /// Whatever a [`Lease`](crate::Lease) says. `Acquired` means elected, and `Lost` deposed. A drain ends
-    /// with its `Wait`, which is for the whole election.
+    /// An output of the underlying [`Lease`](crate::Lease). `Acquired` means elected and `Lost`
+    /// means deposed. Poll until its `Wait`, which applies to the whole election.
     Lease(Output),
-    /// Show the host's value as this leader's, in place of an earlier edition. The store refuses it if
-    /// the nonce does not have the lease (any more), or has shown a later edition (S32).
+    /// A request to publish the host's value for this leader, replacing any earlier edition. The
+    /// store refuses if the nonce does not hold the lease or has published a later edition (S32).
     Proclaim {
-        /// Hand it back with the answer.
+        /// The request's ID. Pass it back with the reply.
         op: OpId,
-        /// Whose value it is, and which.
+        /// The leader that the value belongs to, and the value's edition.
         leader: Leader,
-        /// As in [`Output::Request`].
+        /// The request's timeout. See [`Output::Request`].
         respond_by: Instant,
     },
-    /// Ask the store who leads, and for the value that it shows.
+    /// A request to read the current leader and its value from the store.
     Look {
-        /// Hand it back with the answer.
+        /// The request's ID. Pass it back with the reply.
         op: OpId,
-        /// As in [`Output::Request`].
+        /// The request's timeout. See [`Output::Request`].
         respond_by: Instant,
     },
-    /// Tell the application who leads now, and with which value: the one of the last
-    /// [`ElectionInput::Seen`]. `None`: nobody that the observer knows of.
+    /// A change of the leader or its value, to deliver to the application. The value is the one
+    /// read for the last [`ElectionInput::Seen`]. `None` means that the observer knows of no
+    /// leader.
     LeaderChanged(Option<Leader>),
 }

@@ -11,9 +11,11 @@ pub(crate) const fn relative(at: Instant, now: Instant) -> Instant {
 }
 
 impl Lease {
-    /// The machine as it stands relative to `now`: two machines that can do the same from here on
-    /// are equal, and hash alike, whatever the clock and however many requests came before. For
-    /// model checkers; time and sequence numbers in it mean nothing else.
+    /// Returns a copy of the machine normalised relative to `now`, for model checkers.
+    ///
+    /// Two machines with the same future behaviour have equal copies with equal hashes, regardless
+    /// of the clock reading and the number of earlier requests. The times and sequence numbers in
+    /// the copy have no other meaning.
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let shift = |at| relative(at, now);

@@ -24,16 +24,19 @@ use crate::{
     Output, Promise, Reply, RequestKind, Token, Wait, Waiting, micros::Micros,
 };
 
-/// One holder's side of one lock, for as many generations as the host likes.
+/// The client-side state machine for one lock. It acquires, renews and releases a lease, and can be
+/// reused any number of times.
 ///
-/// The host calls [`handle`](Self::handle) whenever something happens and then drains
-/// [`poll`](Self::poll) until it says [`Output::Wait`]. Before any protected step it asks
-/// [`held`](Self::held). The crate's first page has the whole loop.
+/// The host calls [`handle`](Self::handle) whenever something happens, then calls
+/// [`poll`](Self::poll) until it returns [`Output::Wait`]. Before each protected step, it checks
+/// [`held`](Self::held). The [crate documentation](crate) describes the full loop.
 ///
-/// A generation starts with `Acquire` and ends with [`Event::Closed`](crate::Event::Closed). In it
-/// the application hears either `Denied`, or `Acquired` and then exactly one of `Lost` and
-/// `Released` (which come alone, if they came before `Acquired` was polled).
+/// Each use is a *generation*, which starts with `Acquire` and ends with
+/// [`Event::Closed`](crate::Event::Closed). Within a generation, the application receives either
+/// `Denied`, or `Acquired` followed by exactly one of `Lost` and `Released`. If the lease ends
+/// before `Acquired` is polled, the application receives `Lost` or `Released` without it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(alias("lock", "mutex"))]
 pub struct Lease {
     config: LeaseConfig,
     instance: u32,
@@ -64,20 +67,20 @@ enum Phase {
     Ending,
 }
 
-/// What [`Lease::held`] answers.
+/// A currently held lease, as returned by [`Lease::held`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Held {
     /// The fencing token to pass to every resource.
     pub token: Token,
-    /// What the holding rests on.
+    /// The current validity of the lease.
     pub basis: Basis,
 }
 
 impl Lease {
-    /// A closed machine. `instance` tells this machine's requests from those of the host's other
-    /// machines: give each a number of its own.
+    /// Creates a machine in the closed state. `instance` distinguishes this machine's requests from
+    /// those of the host's other machines, so give each machine a different number.
     #[must_use]
     pub const fn new(config: LeaseConfig, instance: u32) -> Self {
         Self {
@@ -99,19 +102,19 @@ impl Lease {
         }
     }
 
-    /// Tells the machine of a token that was seen for this lock elsewhere (by another machine of the
-    /// host, or in an earlier run), so that a store that lost its memory is noticed.
+    /// Records a token that was seen for this lock elsewhere (by another machine on the host, or in
+    /// an earlier run), so that the machine can detect a store that lost its data.
     pub fn remember(&mut self, token: Token) {
         self.highest = self.highest.max(Some(token));
     }
 
-    /// The highest token seen for this lock.
+    /// Returns the highest token seen for this lock.
     #[must_use]
     pub const fn highest_token(&self) -> Option<Token> {
         self.highest
     }
 
-    /// The configuration.
+    /// Returns the configuration.
     #[must_use]
     pub const fn config(&self) -> &LeaseConfig {
         &self.config
@@ -142,10 +145,11 @@ impl Lease {
         matches!(self.establish, Slot::Flying { sequence, .. } if sequence == op.sequence)
     }
 
-    /// Takes one input at the host's time `now`. Never refuses and never fails: time is advanced
-    /// first, so that a reply that comes at the deadline finds the lease lost.
+    /// Processes one input at the host's time `now`. This never fails or rejects an input.
     ///
-    /// A `now` below an earlier one ends the lease, or the waiting for it (S23).
+    /// Time advances before the input is applied, so a reply that arrives at the deadline is too
+    /// late to save the lease. A `now` that is earlier than a previous one ends the lease, or the
+    /// wait for it (S23).
     pub fn handle(&mut self, now: Instant, input: Input) {
         if now < self.now {
             self.clock_went_back(now);
@@ -164,7 +168,7 @@ impl Lease {
         self.advance();
     }
 
-    /// What the machine has to say next. Drain it until [`Output::Wait`] after every `handle`.
+    /// Returns the next output. After every `handle`, call this until it returns [`Output::Wait`].
     pub fn poll(&mut self) -> Output {
         self.close_if_settled();
         if self.events.any()
@@ -175,8 +179,10 @@ impl Lease {
         self.next_request().unwrap_or_else(|| Output::Wait(self.alarm()))
     }
 
-    /// Whether the lease is held at the host's time `now`, asked from the clock and not from a timer
-    /// (S21). `None` also where `now` is before the last `handle`.
+    /// Returns the token and validity if the lease is held at the host's time `now`.
+    ///
+    /// The result is computed from `now` and does not depend on a timer firing (S21). It is `None`
+    /// if `now` is earlier than the last `handle`.
     #[must_use]
     pub fn held(&self, now: Instant) -> Option<Held> {
         let Phase::Held(holding) = &self.phase else { return None };

@@ -1,7 +1,7 @@
 use super::*;
 
 impl<const N: usize> Quorum<N> {
-    /// As [`Lease::canonical`].
+    /// Returns a copy normalised relative to `now`, for model checkers. See [`Lease::canonical`].
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let mut relative = self.clone();

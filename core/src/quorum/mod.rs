@@ -15,32 +15,44 @@ use crate::{
     micros::Micros,
 };
 
-/// One holder's side of one lock that `N` independent stores keep together: held while a majority
-/// keeps it (S25).
+/// The client-side state machine for a lock kept on `N` independent stores (nodes), as in RedLock.
+/// The lease is held while a majority of the nodes keeps it (S25).
 ///
-/// The cycle is [`Lease`]'s, with answers from single nodes. A request of the lease inside is put
-/// to all nodes at once and decided as soon as no open answer can change the outcome; a tie is a
-/// failure, an error is no vote, and whatever is not kept is released on its node.
+/// Drive it like a [`Lease`], but deliver each node's reply separately. The machine wraps a
+/// `Lease`, sends each of its requests to all nodes at once, and decides as soon as no outstanding
+/// reply can change the outcome. A tie is a failure, and an error does not count as a vote. Any
+/// grant that the machine does not keep is released on its node.
 ///
-/// The deadline counts from the send of the first request of the round, on the least term granted, which
-/// is no later than D5 allows. It is checked again after the last phase.
+/// The deadline counts from when the round's first request was sent and uses the shortest TTL
+/// granted, so it is never later than D5 allows. It is checked again after the last phase.
 ///
-/// **A node that was away** for longer than a term gets the lock again when the lease is renewed, and keeps it
-/// from the next renewal on. So a lease outlives the restart of one node after another.
+/// # Unavailable nodes
 ///
-/// **Waiters** ask one node first, and the others only if it does not say that somebody else has the lock.
-/// Otherwise each look takes what is free for a moment, and in a crowd nobody would ever find a majority. So does
-/// whoever asks only once, if rivals have a part of the nodes each.
+/// A node that was unavailable for longer than the TTL is locked again at the next renewal, and is
+/// renewed normally after that. A lease therefore survives a rolling restart of the nodes.
 ///
-/// **A node that is silent** holds nobody up for long: once a majority has answered, it gets an eighth of the time, and
-/// the next attempts do not wait for it until it has said something.
+/// An unresponsive node causes only a short delay. Once a majority has replied, the node gets an
+/// eighth of the time, and later attempts do not wait for it until it responds.
 ///
-/// **Tokens** need no consensus, only a counter on each node that a majority keeps: a read of the
-/// highest, then set-if-greater on a majority. Two majorities meet in a node that was read after it
-/// was written, so tokens rise; a node accepts a token once, so they are unique. The first round
-/// carries a guess, which saves the second if a majority accepts it. A node that lost its data breaks
-/// this, however long it stays away: it must refuse to vote until it is seeded again.
+/// # Contention
+///
+/// A waiter asks one node first, and asks the others only if that node does not report another
+/// holder. Otherwise, every poll would briefly lock the free nodes, and under heavy contention no
+/// client would ever reach a majority. A caller that tries only once does the same if competing
+/// clients have split the nodes between them.
+///
+/// # Fencing tokens
+///
+/// Tokens need no consensus, only a counter on each node that a majority retains. The machine reads
+/// the highest counter, then performs a set-if-greater on a majority. Tokens increase because any
+/// two majorities share a node, which is read after it was written. They are unique because a node
+/// accepts each token only once. The first round carries a guess, and the second round is skipped
+/// if a majority accepts it.
+///
+/// A node that lost its data breaks this guarantee, however long it stays offline. It must refuse
+/// to vote until it is seeded again.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(alias("redlock"))]
 pub struct Quorum<const N: usize> {
     lease: Lease,
     now: Instant,
@@ -70,7 +82,7 @@ struct Releasing<const N: usize> {
 }
 
 impl<const N: usize> Quorum<N> {
-    /// More than half.
+    /// The number of nodes that form a majority: more than half of `N`.
     pub const MAJORITY: usize = N / 2 + 1;
 
     /// How often an attempt that is to be the only one is made again, since each rival got a part of the nodes. One
@@ -82,10 +94,10 @@ impl<const N: usize> Quorum<N> {
     /// Requests are counted modulo this and one: a power of two, so that nine times it fits.
     const SEQUENCES: u32 = (1 << 28) - 1;
 
-    /// A closed machine; `instance` as in [`Lease::new`]. Nodes are polled, and promise a term,
-    /// whatever the configuration says.
+    /// Creates a machine in the closed state. See [`Lease::new`] for `instance`. The machine always
+    /// polls the nodes and expects grants with a TTL, regardless of the configuration.
     ///
-    /// `N` is from 1 to 9; anything else does not compile.
+    /// `N` must be from 1 to 9. Any other value fails to compile.
     #[must_use]
     pub const fn new(config: LeaseConfig, instance: u32) -> Self {
         const { assert!(N >= 1 && N <= 9, "a quorum has 1 to 9 nodes") }
@@ -105,30 +117,31 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// As [`Lease::remember`]. The next attempt raises the nodes' counters above it.
+    /// Records a token seen elsewhere, like [`Lease::remember`]. The next attempt raises the nodes'
+    /// counters above it.
     pub fn remember(&mut self, token: Token) {
         self.lease.remember(token);
     }
 
-    /// As [`Lease::highest_token`].
+    /// Returns the highest token seen for this lock. See [`Lease::highest_token`].
     #[must_use]
     pub const fn highest_token(&self) -> Option<Token> {
         self.lease.highest_token()
     }
 
-    /// The configuration.
+    /// Returns the configuration.
     #[must_use]
     pub const fn config(&self) -> &LeaseConfig {
         self.lease.config()
     }
 
-    /// As [`Lease::held`].
+    /// Returns the token and validity if the lease is held at `now`. See [`Lease::held`].
     #[must_use]
     pub fn held(&self, now: Instant) -> Option<Held> {
         self.lease.held(now)
     }
 
-    /// Takes one input at the host's time `now`; as [`Lease::handle`].
+    /// Processes one input at the host's time `now`. See [`Lease::handle`].
     pub fn handle(&mut self, now: Instant, input: QuorumInput) {
         if now < self.now {
             self.clock_went_back(now);
@@ -162,7 +175,7 @@ impl<const N: usize> Quorum<N> {
         self.advance();
     }
 
-    /// What the machine has to say next; as [`Lease::poll`].
+    /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> QuorumOutput {
         let lease_alarm = loop {
             match self.lease.poll() {

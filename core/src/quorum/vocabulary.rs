@@ -2,149 +2,156 @@ use core::time::Duration;
 
 use crate::{Event, Failure, Instant, Nonce, OpId, Token, Wait};
 
-/// What happened to a [`Quorum`](crate::Quorum), or what the application wants. The same as
-/// [`Input`](crate::Input), but for the answers, which come from one node.
+/// An input to a [`Quorum`](crate::Quorum). It mirrors [`Input`](crate::Input), except that each
+/// reply comes from one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum QuorumInput {
-    /// The application wants the lease.
+    /// Starts acquiring the lease.
     Acquire {
-        /// As in [`Input::Acquire`](crate::Input::Acquire).
+        /// See [`Input::Acquire`](crate::Input::Acquire).
         entropy: [u8; 16],
-        /// How long to go on asking while somebody else holds it.
+        /// How long to keep trying while another client holds the lease.
         wait: Wait,
     },
-    /// The application gives the lease up, or stops waiting for it.
+    /// Releases the lease, or stops waiting for it.
     Release,
-    /// The same as [`Release`](Self::Release).
+    /// Equivalent to [`Release`](Self::Release).
     Cancel,
-    /// A node answered the request `op`.
+    /// A node replied to the request `op`.
     Reply {
-        /// The request.
+        /// The request's ID.
         op: OpId,
-        /// The node's answer.
+        /// The node's reply.
         reply: NodeReply,
     },
-    /// The request `op` brought no answer: no vote.
+    /// The request `op` failed, so it does not count as a vote.
     Failed {
-        /// The request.
+        /// The request's ID.
         op: OpId,
-        /// Whether the node may have executed it.
+        /// The kind of failure, which says whether the node may have executed the request.
         failure: Failure,
     },
     /// A wake-up from any node.
     Hint,
-    /// Only time has passed.
+    /// Advances time without any other input.
     Tick,
 }
 
-/// What a [`Quorum`](crate::Quorum) has to say. The same as [`Output`](crate::Output), but a request
-/// goes to one node.
+/// An output of a [`Quorum`](crate::Quorum). It mirrors [`Output`](crate::Output), except that each
+/// request goes to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]
 pub enum QuorumOutput {
-    /// Tell the application.
+    /// An event to deliver to the application.
     Event {
-        /// The generation that it belongs to.
+        /// The generation that the event belongs to.
         generation: u32,
-        /// What to tell.
+        /// The event.
         event: Event,
     },
-    /// Send this to the node.
+    /// A request to send to one node.
     Request {
-        /// Which node, from 0.
+        /// The node's index, starting at 0.
         node: u8,
-        /// Hand it back with the answer.
+        /// The request's ID. Pass it back with the reply.
         op: OpId,
-        /// What to ask.
+        /// The operation to perform.
         kind: NodeRequest,
-        /// From here on the machine takes silence for [`Failure::Unknown`].
+        /// The request's timeout. From this instant, the machine treats a missing reply as
+        /// [`Failure::Unknown`].
         respond_by: Instant,
     },
-    /// Nothing more to say; see [`Output::Wait`](crate::Output::Wait).
+    /// There is no more output. See [`Output::Wait`](crate::Output::Wait).
     Wait(Option<Instant>),
 }
 
-/// What to ask of one node. A node keeps, for each lock, an owner with a term, and a counter: the
-/// highest token that it has seen, which never goes back and outlives every owner.
+/// An operation to perform on one node of a quorum.
+///
+/// For each lock, a node stores an owner with a TTL, and a counter. The counter is the highest
+/// token that the node has seen. It never decreases, and it persists after the owner is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum NodeRequest {
-    /// Make `nonce` the owner, if there is none or it is already (then without lengthening the term);
-    /// and if `guess` is above the counter, raise the counter to it. Answered `Locked` or `Busy`.
+    /// Makes `nonce` the owner if the lock is free, and raises the counter to `guess` if `guess` is
+    /// higher. If `nonce` is already the owner, this succeeds without extending the TTL. The reply
+    /// is `Locked` or `Busy`.
     Lock {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted.
+        /// The requested TTL.
         term: Duration,
-        /// The token that the lease will have if a majority accepts it in this one round; to a node that
-        /// was away, the one that it has.
+        /// The token that the lease will have if a majority accepts it in this round. For a node
+        /// that is rejoining a held lease, this is the lease's existing token.
         guess: Token,
     },
-    /// If `nonce` is the owner and `token` is *above* the counter, raise the counter to it. Answered
-    /// `Raised`, `Higher` or `Gone`.
+    /// Raises the counter to `token` if `nonce` is the owner and `token` is *strictly higher* than
+    /// the counter. The reply is `Raised`, `Higher` or `Gone`.
     Raise {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
         /// The token that the lease will have if a majority accepts it.
         token: Token,
     },
-    /// Keep the owner for another term, if it is `nonce`. Never makes it one. Answered `Renewed` or `Gone`.
+    /// Extends the TTL if `nonce` is the owner, but never makes it the owner. The reply is
+    /// `Renewed` or `Gone`.
     Renew {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term wanted, from now.
+        /// The requested TTL, counted from now.
         term: Duration,
     },
-    /// Make the lock free, if `nonce` is its owner. Answered `Released` or `Gone`.
+    /// Frees the lock if `nonce` is the owner. The reply is `Released` or `Gone`.
     Release {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
     },
 }
 
-/// A node's answer. A node that has lost its data does not answer, but refuses
-/// ([`Failure::Refused`]): it must not vote before it was seeded again.
+/// A reply from one node of a quorum.
+///
+/// A node that has lost its data must not vote until it is seeded again. It refuses requests with
+/// [`Failure::Refused`] instead of replying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum NodeReply {
-    /// `nonce` is the owner; answers `Lock`.
+    /// `nonce` is the owner. Answers `Lock`.
     Locked {
-        /// The attempt.
+        /// The attempt's nonce.
         nonce: Nonce,
-        /// The term granted.
+        /// The granted TTL.
         term: Duration,
-        /// The guess was above the counter, which is now the guess.
+        /// Whether the guess was higher than the counter, in which case the counter was set to it.
         accepted: bool,
-        /// The counter as it is now; `None`: no token was ever seen.
+        /// The counter after the request, or `None` if the node has never seen a token.
         counter: Option<Token>,
     },
-    /// Somebody else is the owner; answers `Lock`.
+    /// Another client is the owner. Answers `Lock`.
     Busy {
-        /// How much of the owner's term is left, where the node tells.
+        /// The owner's remaining TTL, if the node reports it.
         retry_after: Option<Duration>,
-        /// The counter.
+        /// The node's counter.
         counter: Option<Token>,
     },
-    /// The counter is the token; answers `Raise`.
+    /// The counter was raised to the token. Answers `Raise`.
     Raised,
-    /// The counter is not below the token that was offered; answers `Raise`.
+    /// The counter is already at or above the offered token. Answers `Raise`.
     Higher {
-        /// The counter.
+        /// The node's counter.
         counter: Token,
     },
-    /// Kept for another `term`; answers `Renew`.
+    /// The lock was extended for another `term`. Answers `Renew`.
     Renewed {
-        /// The term granted.
+        /// The granted TTL.
         term: Duration,
     },
-    /// `nonce` is not the owner; answers `Raise`, `Renew` and `Release`.
+    /// `nonce` is not the owner. Answers `Raise`, `Renew` and `Release`.
     Gone,
-    /// The lock is free; answers `Release`.
+    /// The lock was freed. Answers `Release`.
     Released,
 }
