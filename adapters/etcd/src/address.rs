@@ -159,7 +159,7 @@ mod tests {
         let credentials = Address::parse("etcd://a%3Ap:s%40c:ret@a").unwrap().credentials.unwrap();
         assert_eq!((&*credentials.user, credentials.password.expose()), ("a:p", "s@c:ret"));
         for password in ["p#w", "p/w", "1/w@x", ""] {
-            let address = Address::parse(&format!("etcd://root:{password}@a")).unwrap();
+            let address = Address::parse(&format!("etcd://user:{password}@a")).unwrap();
             assert_eq!(address.to_string(), "a:2379");
             assert_eq!(address.credentials.unwrap().password.expose(), password);
         }
