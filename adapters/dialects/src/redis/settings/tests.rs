@@ -7,8 +7,12 @@ use super::{super::resp, *};
 const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n\
                     role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\ncluster_enabled:0\r\n";
 
+fn decode(reply: &str) -> Value<'_> {
+    resp::decode(reply.as_bytes()).unwrap().unwrap().0
+}
+
 fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), Trouble> {
-    settings.read(query, resp::decode(reply.as_bytes()).unwrap().unwrap().0)
+    settings.read(query, decode(reply))
 }
 
 /// Reads `info` and good replies to the other queries in every form, which must agree.
