@@ -229,6 +229,7 @@ async fn a_database_number_and_a_unix_socket_are_honoured() {
         let store = RedisStore::connect(&url).await.unwrap();
         assert!(matches!(ask(&store, &lock, acquire(1)).await, Ok(Reply::Granted { .. })));
         assert!(!server.raw::<bool>(&["EXISTS", "nightly"]).await, "that is database 0");
+        assert!(store.scope().unwrap().starts_with("database 3 on "), "{:?}", store.scope());
         ask(&store, &lock, release(1)).await.unwrap();
     }
     let error = RedisStore::connect(&format!("{}/99", server.url())).await.unwrap_err();
@@ -263,6 +264,24 @@ async fn the_self_check_tells_what_the_server_is_worth() {
 }
 
 #[tokio::test]
+async fn the_eviction_policy_is_checked_again_on_reconnect() {
+    let server = Server::start(&[]);
+    let proxy = server.proxy().await;
+    let (store, lock) = (RedisStore::connect(&proxy.url()).await.unwrap(), name("nightly"));
+    server.raw::<()>(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).await;
+    server.raw::<()>(&["CLIENT", "KILL", "TYPE", "NORMAL"]).await;
+    proxy.hung_up().await;
+    for _ in 0..2 {
+        let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+        assert_eq!(error.failure(), NOT_SENT, "{error}");
+        assert!(error.to_string().contains("allkeys-lru"), "{error}");
+    }
+    assert_eq!(server.raw::<u64>(&["DBSIZE"]).await, 0);
+    server.raw::<()>(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]).await;
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+}
+
+#[tokio::test]
 async fn a_server_that_a_replica_may_take_the_place_of_is_found() {
     let server = Server::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let port = server.port().to_string();
@@ -280,6 +299,31 @@ async fn a_server_that_a_replica_may_take_the_place_of_is_found() {
     assert!(finding.text.contains("RedLock"), "{finding}");
     let refused = Lock::builder(store, "nightly").require(Failover::Impossible).build();
     assert!(matches!(refused, Err(LockError::Unmet(_))), "{refused:?}");
+}
+
+#[tokio::test]
+async fn a_lossy_failover_repeats_a_token_and_a_fence_admits_both_holders() {
+    let primary = Server::start(&["--repl-diskless-sync-delay", "0"]);
+    let (old, lock) = (primary.store().await, name("nightly"));
+    ask(&old, &lock, acquire(1)).await.unwrap();
+    ask(&old, &lock, release(1)).await.unwrap();
+    let replica = Server::start(&["--replicaof", "127.0.0.1", &primary.port().to_string()]);
+    let follows = async {
+        while !replica.raw::<String>(&["INFO"]).await.contains("master_link_status:up") {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), follows).await.unwrap();
+
+    // The next grant never reaches the replica.
+    replica.raw::<()>(&["REPLICAOF", "NO", "ONE"]).await;
+    let new = replica.store().await;
+    for (store, holder) in [(&old, 2), (&new, 3)] {
+        let reply = ask(store, &lock, acquire(holder)).await.unwrap();
+        assert_eq!(reply, granted(holder, 2));
+        let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+        new.write(b"orders", token, b"total", &[holder]).await.unwrap();
+    }
 }
 
 #[tokio::test]
