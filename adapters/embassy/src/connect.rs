@@ -1,9 +1,9 @@
 use embedded_io_async::{Read, Write};
 
-/// The way to the Redis server.
+/// Opens connections to the Redis server.
 ///
-/// A serial line, or whatever else can be read and written and is simply there, is one by itself. For
-/// a network, implement it:
+/// Any type that implements [`Read`] and [`Write`], such as a UART, already implements this trait.
+/// For a network, implement it yourself:
 ///
 /// ```ignore
 /// impl Connect for Server {
@@ -12,20 +12,21 @@ use embedded_io_async::{Read, Write};
 ///     async fn connect(&mut self) -> Option<TcpSocket<'_>> {
 ///         let mut socket = TcpSocket::new(self.stack, &mut self.received, &mut self.to_send);
 ///         socket.connect(self.address).await.ok()?;
-///         // Only where the server wants a password. What it answers need not be read.
+///         // Only if the server requires a password. You need not read the reply.
 ///         socket.write_all(b"AUTH hunter2\r\n").await.ok()?;
 ///         Some(socket)
 ///     }
 /// }
 /// ```
 pub trait Connect {
-    /// What the server can be talked to through. Dropped when it fails, or when an answer is late.
+    /// A connection to the server. It is dropped after an I/O error or a timeout.
     type Connection<'c>: Read + Write
     where
         Self: 'c;
 
-    /// Connects, or says that it cannot at the moment: it is asked again. Dropped if it takes nearly as long
-    /// as [`attempt_timeout`](tenure_core::LeaseConfigBuilder::attempt_timeout).
+    /// Opens a connection, or returns `None` if that fails, in which case the runner retries. The
+    /// future is dropped shortly before
+    /// [`attempt_timeout`](tenure_core::LeaseConfigBuilder::attempt_timeout) elapses.
     #[expect(async_fn_in_trait, reason = "embassy's executors do not ask for `Send`")]
     async fn connect(&mut self) -> Option<Self::Connection<'_>>;
 }

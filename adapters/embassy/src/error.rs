@@ -2,12 +2,12 @@ use core::{error::Error, fmt};
 
 use tenure_core::{DenyReason, Failure, LossReason};
 
-/// The lease was not given. Nothing is left behind: what the server may have granted all the same is
-/// being released.
+/// The error returned when a lock was not acquired. If the server may have granted it anyway, the
+/// runner releases it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Denied {
-    /// Why.
+    /// The reason why the lock was not acquired.
     pub reason: DenyReason,
 }
 
@@ -33,11 +33,12 @@ impl fmt::Display for Denied {
 
 impl Error for Denied {}
 
-/// The lease was lost, and the protected work dropped. See [`Guard::run`](crate::Guard::run).
+/// The error returned by [`Guard::run`](crate::Guard::run) when the lease was lost and the work was
+/// dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Lost {
-    /// Why.
+    /// The reason why the lease was lost.
     pub reason: LossReason,
 }
 

@@ -8,11 +8,11 @@ use crate::{
     slot::{State, Told},
 };
 
-/// A lease that was granted. The [`Runner`](crate::Runner) renews it until it is released, dropped or lost.
+/// A granted lease. The [`Runner`](crate::Runner) renews it until it is released, dropped or lost.
 ///
-/// That it exists does not mean that the lease is held: ask [`held`](Self::held), or put the work under
-/// [`run`](Self::run). Pass [`token`](Self::token) to whatever the work commands, and let a
-/// [`Fence`](tenure_core::Fence) there refuse older ones.
+/// A guard can outlive its lease: check [`held`](Self::held), or pass the work to
+/// [`run`](Self::run). Send the [`token`](Self::token) with every command to the protected
+/// resource, where a [`Fence`](tenure_core::Fence) can reject older tokens.
 #[must_use = "a guard that is dropped at once releases the lease"]
 pub struct Guard<'a> {
     attempt: Attempt<'a>,
@@ -24,43 +24,44 @@ impl<'a> Guard<'a> {
         Self { attempt, token }
     }
 
-    /// The fencing token, the same for the whole grant.
+    /// Returns the fencing token, which stays the same for the whole lease.
     #[must_use]
     pub const fn token(&self) -> Token {
         self.token
     }
 
-    /// The highest token seen for the lock, if this grant's is not above it: the server lost its memory,
-    /// and a fence that was raised will refuse this holder.
+    /// Returns the highest token seen for this lock, if this lease's token is not above it. That
+    /// means that the server lost data, and a fence that has seen a higher token will reject this
+    /// holder.
     #[must_use]
     pub fn token_went_back(&self) -> Option<Token> {
         self.attempt.0.read(|state| state.went_back)
     }
 
-    /// What the lease rests on at this moment, by the clock; `None` once it is lost. Nothing has to run
-    /// for it to be right.
+    /// Returns the lease's current validity, or `None` once it is lost. It reads the clock, so the
+    /// result is correct even if the runner has not been polled.
     #[must_use]
     pub fn held(&self) -> Option<Held> {
         self.attempt.0.read(State::held)
     }
 
-    /// Resolves a [grace](tenure_core::LeaseConfigBuilder::grace) before the deadline, when the lease is not
-    /// renewed any more, or when it is lost: the time to bring the work to a safe end.
+    /// Completes when the work should stop: one [grace](tenure_core::LeaseConfigBuilder::grace)
+    /// period before the deadline of a lease that could not be renewed, or when the lease is lost.
     pub async fn stopping(&self) {
         let over = |state: &State| matches!(state.told, Told::Stopping) || state.loss().is_some();
         self.attempt.0.until(|state| over(state).then_some(())).await;
     }
 
-    /// Resolves when the lease is lost.
+    /// Completes when the lease is lost, and returns the reason.
     pub async fn lost(&self) -> LossReason {
         self.attempt.0.until(State::loss).await
     }
 
-    /// Runs `work`, and drops it when the lease is lost. No poll of it starts after the deadline.
+    /// Runs `work`, and drops it if the lease is lost. No poll of `work` starts after the deadline.
     ///
     /// # Errors
     ///
-    /// [`Lost`]; `work` is dropped then.
+    /// [`Lost`] if the lease was lost before `work` completed.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
         let mut work = pin!(work);
         poll_fn(|cx| match self.attempt.0.poll_until(cx, State::loss) {
@@ -70,9 +71,9 @@ impl<'a> Guard<'a> {
         .await
     }
 
-    /// Gives the lease back, and waits until the server has acknowledged it, or until it has lapsed.
+    /// Releases the lease, and waits until the server confirms the release or the lease expires.
     ///
-    /// Cancel-safe: the lease is not held from the call on, and the runner goes on with the release.
+    /// This method is cancel-safe: the runner completes the release if the future is dropped.
     pub async fn release(self) -> Released {
         self.attempt.0.handle(Input::Release);
         let confirmed = self.attempt.0.until(|state| match state.told {
@@ -93,11 +94,11 @@ impl fmt::Debug for Guard<'_> {
     }
 }
 
-/// What became of a release.
+/// The outcome of a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Released {
-    /// The server has acknowledged it. Otherwise the lease was lost before, or the server was silent until
-    /// its term had passed; either way it is not held.
+    /// Whether the server confirmed the release. If not, the lease was already lost, or it expired
+    /// before the server replied. In every case it is not held.
     pub confirmed: bool,
 }

@@ -4,18 +4,20 @@ use tenure_core::{Assurance, ConfigError, LeaseConfigBuilder, Waiting};
 
 use crate::{Lock, Runner, slot::Slot};
 
-/// The memory of `N` locks that share one way to the server. It lives as long as they do: in a static.
+/// The state of `N` locks that share one connection. It must outlive them, so it is usually stored
+/// in a static.
 pub struct Leases<'a, const N: usize> {
     slots: [Slot<'a>; N],
 }
 
 impl<'a, const N: usize> Leases<'a, N> {
-    /// Locks of these names (the keys in Redis), all with this configuration.
+    /// Creates one lock for each name (its key in Redis), all with the same configuration. The
+    /// configuration's waiting mode and assurance are overridden: waiters poll, and leases have a
+    /// TTL.
     ///
     /// # Errors
     ///
-    /// What [`LeaseConfigBuilder::build`] says. How one waits, and what a grant rests on, is Redis's affair
-    /// and set here.
+    /// [`ConfigError`] if [`LeaseConfigBuilder::build`] rejects the configuration.
     pub fn new(config: LeaseConfigBuilder, names: [&'a str; N]) -> Result<Self, ConfigError> {
         let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).build()?;
         let mut instance = 0;
@@ -26,8 +28,8 @@ impl<'a, const N: usize> Leases<'a, N> {
         Ok(Self { slots })
     }
 
-    /// The locks, in the order of their names, and what keeps them: nothing is sent, and nobody is told
-    /// anything, while the runner does not [run](Runner::run).
+    /// Returns the locks, in the order of their names, and their runner. The locks make progress
+    /// only while [`Runner::run`] is being polled.
     pub fn split(&mut self) -> ([Lock<'_>; N], Runner<'_, N>) {
         let slots = &self.slots;
         (array::from_fn(|index| Lock::new(&slots[index])), Runner::new(slots))

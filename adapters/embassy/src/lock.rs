@@ -7,7 +7,7 @@ use crate::{
     slot::{Slot, Told},
 };
 
-/// A lock: a key in Redis.
+/// A distributed lock, stored as a key in Redis.
 pub struct Lock<'a> {
     slot: &'a Slot<'a>,
 }
@@ -17,30 +17,29 @@ impl<'a> Lock<'a> {
         Self { slot }
     }
 
-    /// Waits until the lease is granted, for ever if need be; a server that cannot be reached is waited out,
-    /// too.
+    /// Acquires the lock, waiting indefinitely for the current holder or for an unreachable server.
     ///
-    /// What is still owed of this lock's last lease is given back first. That takes a term at most, if the
-    /// server is silent.
+    /// If this lock's previous lease is still being released, that finishes first. It takes at most
+    /// one TTL.
     ///
-    /// `entropy` are 16 bytes that no other call on any device was ever given, restarts included: from the
-    /// chip's random number generator, or from its serial number and a counter that is kept in flash.
+    /// `entropy` must be unique across all calls, devices and restarts. Take it from the chip's
+    /// random number generator, or combine its serial number with a counter in flash.
     ///
-    /// Cancel-safe: a future that is dropped leaves nothing behind. So a limit is put on it by
-    /// [`with_timeout`](embassy_time::with_timeout).
+    /// This method is cancel-safe: dropping the future abandons the attempt and releases any grant.
+    /// Use [`with_timeout`](embassy_time::with_timeout) to limit the wait.
     ///
     /// # Errors
     ///
-    /// [`Denied`], if the server refuses for good, or granted it too late to be of use.
+    /// [`Denied`] if the server refuses permanently, or the grant arrives too late to be used.
     pub async fn acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
         self.acquire_while(entropy, Wait::Forever).await
     }
 
-    /// Asks once. In all else as [`acquire`](Self::acquire).
+    /// Like [`acquire`](Self::acquire), but does not wait for the current holder.
     ///
     /// # Errors
     ///
-    /// [`Denied`]; its reason is [`DenyReason::Busy`] if somebody else has the lease.
+    /// [`Denied`], with the reason [`DenyReason::Busy`] if another client holds the lock.
     pub async fn try_acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
         self.acquire_while(entropy, Wait::Once).await
     }

@@ -14,7 +14,9 @@ use crate::{
     slot::{Request, Slot, Want},
 };
 
-/// What talks to the server and keeps the time, for `N` locks.
+/// Sends the requests and drives the timers of `N` locks.
+///
+/// It does not check the server's settings. Run `tenure doctor` against the server for that.
 pub struct Runner<'a, const N: usize> {
     slots: &'a [Slot<'a>; N],
     /// Where to look first for a request, so that no lock waits behind a busier one for ever.
@@ -26,8 +28,8 @@ impl<'a, const N: usize> Runner<'a, N> {
         Self { slots, first: 0 }
     }
 
-    /// Runs for ever, in a task of its own. It connects when there is something to ask, and anew when the
-    /// connection fails or an answer is late.
+    /// Drives the locks, and never returns. Run it in its own task. It connects when it has a
+    /// request to send, and reconnects after an I/O error or a timeout.
     pub async fn run(&mut self, mut server: impl Connect) -> ! {
         let mut buffer = [0; LONGEST_ANSWER];
         loop {
