@@ -5,13 +5,14 @@ use tenure_store::{Admitting, FenceError, Fences};
 use crate::{RedisStore, converse::Begun};
 
 impl RedisStore {
-    /// `SET key value` unless a token above `token` was installed for `resource`, in one step (S17).
-    /// In a cluster, `key` must hash to the slot of `resource`, as `resource` itself does.
+    /// Sets `key` to `value` unless a token higher than `token` has been installed for `resource`.
+    /// The check and the write are atomic. In a cluster, `key` must be in the hash slot of
+    /// `resource`, as `{orders}:total` is for `orders`.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`]: nothing was written. [`FenceError::Store`]: by its class, nothing was
-    /// written, or it may have been.
+    /// - [`FenceError::Stale`] if a higher token was installed. Nothing was written.
+    /// - [`FenceError::Store`] if the request failed. It tells whether the write may have happened.
     pub async fn write(
         &self,
         resource: &[u8],
@@ -23,9 +24,9 @@ impl RedisStore {
         self.offer(&fence, fence::write(&fence, token, key, value)).await
     }
 
-    /// The key of the fence of `resource`, for a script of one's own:
-    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE) shows the lines to put before the
-    /// writes. It hashes to the slot of `resource`.
+    /// Returns the key of the fence of `resource`, which is in the resource's hash slot. To use it
+    /// in your own script, start with the check from
+    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE).
     #[must_use]
     pub fn fence_key(resource: &[u8]) -> Vec<u8> {
         [fence::key_prefix(resource).as_bytes(), resource].concat()

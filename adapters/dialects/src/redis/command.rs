@@ -7,7 +7,7 @@ use super::Script;
 /// The most keys and arguments of a script.
 const MOST: usize = 7;
 
-/// One command to the server: an array of byte strings, the first of which is its name.
+/// A Redis command: an array of byte strings, starting with the command's name.
 #[derive(Clone)]
 pub struct Command<'a> {
     verb: Verb,
@@ -35,7 +35,7 @@ enum Verb {
 }
 
 impl<'a> Command<'a> {
-    /// Its arguments, the name first.
+    /// Returns the command's name, followed by its arguments.
     pub fn args(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
         let (head, size) = match self.verb {
             Verb::Run { script, keys } => (["EVALSHA", script.sha1, keys], 3),
@@ -78,7 +78,7 @@ impl<'a> Command<'a> {
     }
 }
 
-/// The name and the number of arguments: among these may be what the user writes.
+/// Shows only the name and the number of arguments, because arguments may contain user data.
 impl fmt::Debug for Command<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self.args().next().unwrap_or_default();
@@ -104,7 +104,7 @@ struct Made {
 }
 
 impl<'a> Word<'a> {
-    /// Its bytes.
+    /// Returns the argument's bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
@@ -170,7 +170,7 @@ impl From<&'static str> for Word<'_> {
 }
 
 impl From<Nonce> for Word<'_> {
-    /// As [`Nonce`] displays itself.
+    /// Formats the nonce as its `Display` implementation does.
     fn from(nonce: Nonce) -> Self {
         Self::hex(nonce.to_bytes())
     }

@@ -5,10 +5,10 @@ use tenure_core::{Promise, Reply, RequestKind, Token};
 use super::resp::Value;
 use super::{CHANNEL, Command, ErrorReply, Layout, RESERVED, Script, Trouble, Word};
 
-/// Starts to ask for what a machine requests of `lock`.
+/// Starts a state machine's `request` for `lock`.
 ///
-/// `Watch` subscribes to [`CHANNEL`]: it goes to a connection that may be pushed to, and need not be
-/// asked again on that connection. `Unwatch` is `Done` at once, since other locks may still need the
+/// `Watch` subscribes to [`CHANNEL`]. Send it once for each connection, on one that can receive
+/// pushed messages. `Unwatch` is `Done` immediately, because other locks may still need the
 /// subscription.
 #[must_use]
 pub fn start(
@@ -23,24 +23,25 @@ pub fn start(
     }
 }
 
-/// Starts to look at `lock` without taking part.
+/// Starts reading the state of `lock`, without changing it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Conversation<'_, Look>, Step<'_, Sight>) {
     Conversation::run(Command::run(Script::INSPECT, [Word::given(lock)], []), Look)
 }
 
-/// What to do next.
+/// The caller's next action in a [`Conversation`].
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box a command with")]
 pub enum Step<'a, R> {
-    /// Send this, and give the answer to [`Conversation::next`].
+    /// Send this command, and pass the reply to [`Conversation::next`].
     Send(Command<'a>),
-    /// It is over. A [`Trouble`] says whether the server may have executed the request.
+    /// The request has finished. A [`Trouble`] tells whether the server may have executed it.
     Done(Result<R, Trouble>),
 }
 
-/// One request under way: a script by its hash and, if the server does not have it, by its text.
+/// A request in progress. It runs a script with `EVALSHA`, and falls back to `EVAL` if the server
+/// has not cached the script.
 #[derive(Clone, Debug)]
 pub struct Conversation<'a, A> {
     /// What to send if the server does not have the script.
@@ -49,7 +50,7 @@ pub struct Conversation<'a, A> {
 }
 
 impl<'a, A: Ask> Conversation<'a, A> {
-    /// Takes the server's answer to the last command.
+    /// Processes the server's reply to the last command, and returns the next step.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, A::Reply> {
         let Answer::Error(line) = answer else {
@@ -74,17 +75,17 @@ impl<'a, A: Ask> Conversation<'a, A> {
     }
 }
 
-/// What the server said, as a conversation takes it.
+/// A server reply, in the form that a [`Conversation`] reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Answer<'v> {
     /// A string.
     Text(&'v [u8]),
-    /// An error, without the `-`.
+    /// An error, without the leading `-`.
     Error(&'v [u8]),
-    /// The subscription stands.
+    /// The confirmation of a subscription.
     Subscribed,
-    /// What is none of these.
+    /// Any other reply.
     Other,
 }
 
@@ -109,12 +110,13 @@ impl<'v> From<Value<'v>> for Answer<'v> {
     }
 }
 
-/// What can be asked, and how its answer reads.
+/// A kind of request, with the parser for its reply.
 pub trait Ask {
-    /// The answer, read.
+    /// The parsed reply.
     type Reply;
 
-    /// Reads an answer that is no error; `None` if no script of ours returns it.
+    /// Parses a reply that is not an error. Returns `None` if the script never returns such a
+    /// reply.
     fn read(&self, answer: Answer<'_>) -> Option<Self::Reply>;
 }
 
@@ -164,23 +166,23 @@ impl Ask for RequestKind {
     }
 }
 
-/// A look at a lock.
+/// The request that [`inspect`] starts.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Look;
 
-/// What a look at a lock showed.
+/// The state of a lock, as [`inspect`] reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Sight {
-    /// Nobody has it.
+    /// The lock is free.
     Free,
-    /// Somebody has it.
+    /// The lock is held.
     #[non_exhaustive]
     Held {
-        /// The holder's token; `None` if the holder is not of Tenure.
+        /// The holder's token, or `None` if the key has none, as with a client other than Tenure.
         token: Option<Token>,
-        /// What is left of its term; `None` if the key has no time to live.
+        /// The remaining TTL, or `None` if the key does not expire.
         remaining: Option<Duration>,
     },
 }

@@ -2,12 +2,12 @@ use core::{error, fmt};
 
 use tenure_core::Failure;
 
-/// An error that the server answered with, and what it means for a lock.
+/// An error reply from the server, classified by what it means for a lock request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ErrorReply(&'static Sign);
 
 impl ErrorReply {
-    /// Reads an error reply, without its leading `-`.
+    /// Parses an error reply, given without its leading `-`.
     #[must_use]
     pub fn read(line: &[u8]) -> Self {
         let mut words = line.split(|&byte| byte == b' ');
@@ -27,13 +27,13 @@ impl ErrorReply {
         Self(known.unwrap_or(&UNKNOWN))
     }
 
-    /// Its code, `READONLY` for example; empty if the error is not known here.
+    /// Returns the error code, such as `READONLY`, or an empty string for an unrecognised error.
     #[must_use]
     pub const fn code(self) -> &'static str {
         self.0.code
     }
 
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request, and whether a retry can help.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self.0.meaning {
@@ -48,8 +48,8 @@ impl ErrorReply {
     }
 }
 
-/// What happened and what to do, in our words: the server's may hold what the client sent, a password
-/// among it.
+/// Describes the error and its remedy. The server's own text is omitted, because it may repeat what
+/// the client sent, including a password.
 impl fmt::Display for ErrorReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match RULES.iter().find(|(sign, _)| sign == self.0) {

@@ -1,32 +1,35 @@
-//! The check for data that live in Redis: no older holder's write after a newer holder was installed.
+//! Fencing for data in Redis: rejects an older holder's writes once a newer holder is installed.
 //!
-//! A fence is a key that keeps the highest token seen, without a time to live. In a cluster it must
-//! hash to the slot of the data. That of the resource `orders` is [`key_prefix`] and `orders`; any other
-//! key that is no lock's will do, such as `{orders}:fence` beside `{orders}:total`. A new holder [`install`]s its token before it first reads, and [`write`](write())s under it. In the user's own
-//! script, [`Script::WRITE`] shows the few lines to put before the writes.
+//! A fence is a key without a TTL that stores the highest token seen. In a cluster it must be in
+//! the same hash slot as the data. The standard key for the resource `orders` is [`key_prefix`]
+//! followed by `orders`. Any other key that is not a lock also works, such as `{orders}:fence` for
+//! `{orders}:total`.
+//!
+//! A new holder calls [`install`] before its first read, and then writes with [`write`](write()).
+//! For other writes, start your own script with the check from [`Script::WRITE`].
 
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, number};
 use super::{Command, Script, Word, layout::beside};
 
-/// What the key of a resource's fence begins with; the resource's own bytes follow. No lock has such a
-/// key, no two resources share one, and it hashes to the slot of the resource.
+/// Returns the prefix of a fence's key. Append `resource` to get the key, which is unique to the
+/// resource, is in its hash slot, and cannot be a lock's name.
 #[must_use]
 pub fn key_prefix(resource: &[u8]) -> Word<'static> {
     beside(resource, "fence", ":")
 }
 
-/// Starts to raise `fence` to `token`, so that no lower one is admitted from now on. Whoever may do
-/// this can lock everybody else out.
+/// Starts raising `fence` to `token`, after which lower tokens are rejected. Any client that may do
+/// this can lock out all others by installing a high token.
 #[must_use]
 pub fn install(fence: &[u8], token: Token) -> (Conversation<'_, Offer>, Step<'_, Verdict>) {
     let command = Command::run(Script::INSTALL, [Word::given(fence)], [Word::number(token.get())]);
     Conversation::run(command, Offer { token, accepted: b"installed" })
 }
 
-/// Starts to `SET key value` under `token`, in one step with the check. It drops a time to live that
-/// `key` had, as `SET` does.
+/// Starts `SET key value`, atomically with the check of `token` against `fence`. Like `SET`, it
+/// removes any TTL from `key`.
 #[must_use]
 pub fn write<'a>(
     fence: &'a [u8],
@@ -42,10 +45,10 @@ pub fn write<'a>(
     Conversation::run(command, Offer { token, accepted: b"written" })
 }
 
-/// What a fence says.
+/// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
-/// A token offered to a fence.
+/// The request that checks a token against a fence.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     token: Token,

@@ -1,27 +1,27 @@
 use super::Word;
 
-/// What every key begins with that is not a lock.
+/// The prefix of Tenure's own keys. Lock names must not start with it.
 pub const RESERVED: &str = "__tenure:";
 
 /// The one counter of a standalone server.
 const COUNTER: &str = "__tenure:1:token";
 
-/// How many hash slots a cluster has.
+/// The number of hash slots in a cluster.
 pub const SLOTS: u16 = 16_384;
 
-/// Where the token counters are.
+/// The placement of the token counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Layout {
     /// One counter for all locks.
     Standalone,
-    /// One counter for all locks of a hash slot, in that slot, since a script may only touch keys
-    /// that live together.
+    /// One counter in each hash slot, for all locks of that slot, because a script may only access
+    /// keys of one slot.
     Cluster,
 }
 
 impl Layout {
-    /// The key of the counter that `lock` takes its tokens from.
+    /// Returns the key of the counter that issues the tokens of `lock`.
     #[must_use]
     pub fn counter(self, lock: &[u8]) -> Word<'static> {
         match self {
@@ -37,18 +37,18 @@ pub(super) fn beside(key: &[u8], kind: &str, end: &str) -> Word<'static> {
     Word::joined(&[RESERVED.as_bytes(), b"1:", kind, b":{", &tag, b"}", end.as_bytes()])
 }
 
-/// The hash slot of `key`: CRC16 modulo 16384 of what is between the first `{` and the first `}`
-/// after it, or of the whole key if nothing is. See
+/// Returns the hash slot of `key`: the CRC16, modulo 16384, of the text between the first `{` and
+/// the next `}`, or of the whole key if there is no such text. See
 /// <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>.
 #[must_use]
 pub const fn slot(key: &[u8]) -> u16 {
     crc16(hashed_part(key)) % SLOTS
 }
 
-/// A text of four letters, from `` `abcdefghijklmno ``, that hashes to `slot` (taken modulo 16384).
+/// Returns a four-character hash tag, from `` `abcdefghijklmno ``, for `slot` modulo 16384.
 ///
-/// CRC16 is linear: flipping one bit of a text flips the same bits of its sum, whatever the rest of
-/// the text is. So the tag is put together from one pattern for each bit of the slot.
+/// CRC16 is linear: flipping one input bit always flips the same checksum bits. The tag is
+/// therefore built from one pattern for each bit of the slot.
 #[must_use]
 pub const fn tag(slot: u16) -> [u8; 4] {
     let mut wanted = (slot ^ crc16(&spell(0))) % SLOTS;

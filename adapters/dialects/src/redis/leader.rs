@@ -1,11 +1,11 @@
-//! The value that the holder of a lock shows to everybody: what an election has beside its lock.
+//! Leader election: the value that a lock's holder publishes to observers.
 //!
-//! It is kept in a key of its own, as `nonce edition value`, without a time to live: what a leader has
-//! shown is worth nothing once its nonce does not have the lock. In a cluster the key must hash to the slot
-//! of the lock, as [`key_prefix`] and the lock's name together do.
+//! The value is stored as `nonce edition value` in a separate key without a TTL. It counts only
+//! while its nonce holds the lock. In a cluster the key must be in the lock's hash slot, as
+//! [`key_prefix`] followed by the lock's name is.
 //!
-//! On the nodes of a [`quorum`](super::quorum) the lock has no token: there the value begins with it, and a
-//! space.
+//! On the nodes of a [`quorum`](super::quorum) the lock's key has no token, so the value starts
+//! with the token and a space.
 
 use core::time::Duration;
 
@@ -14,14 +14,14 @@ use tenure_core::{Leader, Nonce, Token};
 use super::conversation::{Answer, Ask, Conversation, Step, number, time_left};
 use super::{Command, Script, Word, layout::beside};
 
-/// What the key of a leader's value begins with; the lock's own bytes follow.
+/// Returns the prefix of the key of a leader's value. Append `lock` to get the key.
 #[must_use]
 pub fn key_prefix(lock: &[u8]) -> Word<'static> {
     beside(lock, "leader", ":")
 }
 
-/// Writes the key of a leader's value into `room`, where there is no allocator: 32 bytes and the lock's own.
-/// `None` if there is less room.
+/// Writes the key of a leader's value into `room`, without allocating. Returns `None` if `room` is
+/// too short; 32 bytes more than `lock` are enough.
 #[must_use]
 pub fn key<'r>(lock: &[u8], room: &'r mut [u8]) -> Option<&'r [u8]> {
     let prefix = key_prefix(lock);
@@ -32,8 +32,8 @@ pub fn key<'r>(lock: &[u8], room: &'r mut [u8]) -> Option<&'r [u8]> {
     room.get(..prefix.len().checked_add(lock.len())?)
 }
 
-/// Starts to show `value` in `key` as `leader`'s. Answered `false` if its nonce does not have `lock`, or has
-/// shown a later edition (S32).
+/// Starts publishing `value` in `key` for `leader`. The reply is `false` if the leader's nonce does
+/// not hold `lock`, or has already published a later edition.
 #[must_use]
 pub fn proclaim<'a>(
     lock: &'a [u8],
@@ -49,8 +49,8 @@ pub fn proclaim<'a>(
     )
 }
 
-/// Starts to look who has `lock` and shows a value in `key`. `ask` takes what it wants of the answer, by
-/// [`Sight::read`]: the value is only borrowed there.
+/// Starts reading the holder of `lock` and the value that it published in `key`. `ask` parses the
+/// reply with [`Sight::read`], which only borrows the value, and copies what it needs.
 #[must_use]
 pub fn look<'a, A: Ask>(
     lock: &'a [u8],
@@ -60,7 +60,7 @@ pub fn look<'a, A: Ask>(
     Conversation::run(Command::run(Script::LOOK, [Word::given(lock), Word::given(key)], []), ask)
 }
 
-/// A value offered.
+/// The request that publishes a leader's value.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Proclaim;
@@ -78,20 +78,21 @@ impl Ask for Proclaim {
     }
 }
 
-/// What a leader shows.
+/// The current leader and its published value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Sight<'v> {
-    /// Who leads.
+    /// The leader.
     pub leader: Leader,
-    /// What is left of its term; `None` if the lock has no time to live.
+    /// The lock's remaining TTL, or `None` if it does not expire.
     pub remaining: Option<Duration>,
-    /// Its value.
+    /// The published value.
     pub value: &'v [u8],
 }
 
 impl<'v> Sight<'v> {
-    /// Reads the answer to a [`look()`]: `Some(None)` if nobody leads, `None` if it is none.
+    /// Parses the reply to [`look()`]. Returns `Some(None)` if there is no leader, and `None` if
+    /// the reply is malformed.
     #[must_use]
     pub fn read(answer: Answer<'v>) -> Option<Option<Self>> {
         let Answer::Text(text) = answer else { return None };

@@ -1,20 +1,21 @@
-//! The dialect of Redis and of what speaks as it does.
+//! The dialect for Redis and compatible servers, such as Valkey.
 //!
-//! # What is kept
+//! Check a server with [`settings`] before taking locks on it.
 //!
-//! | key | value |
+//! # Storage layout
+//!
+//! | Key | Value |
 //! | --- | --- |
-//! | the lock's name, as given | `nonce:token`, 32 hexadecimal digits and a decimal number, with a time to live |
-//! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without one |
+//! | the lock's name | `nonce:token` (32 hexadecimal digits and a decimal number), with a TTL |
+//! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
 //!
-//! A lock that is handed on in the order of waiting has a queue besides: see [`queue`]. Where its holder leads, a
-//! value is shown beside it: see [`leader`]. Several servers that keep a lock by majority (RedLock) speak the part in [`quorum`].
+//! See [`queue`] for FIFO locks, [`leader`] for elections, and [`quorum`] for RedLock.
 //!
-//! A client that takes a lock with `SET name value NX PX ms` and frees it by compare-and-delete
-//! excludes Tenure and is excluded by it. Keys that begin with [`RESERVED`] are no locks. The `1` is
-//! the version of the layout; two versions can run side by side.
+//! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
+//! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
+//! version, so that two versions can run side by side.
 //!
-//! # A conversation
+//! # Example
 //!
 //! ```
 //! use core::time::Duration;
@@ -31,11 +32,11 @@
 //! assert!(bytes.starts_with(b"*7\r\n$7\r\nEVALSHA\r\n"));
 //!
 //! let received = b"-NOSCRIPT No matching script.\r\n"; // from the socket
-//! let (value, _) = resp::decode(received)?.expect("a whole answer");
-//! let Step::Send(command) = conversation.next(Answer::from(value)) else { panic!("no second try") };
+//! let (value, _) = resp::decode(received)?.expect("a complete reply");
+//! let Step::Send(command) = conversation.next(Answer::from(value)) else { panic!("no retry") };
 //! assert_eq!(command.args().next(), Some(&b"EVAL"[..]));
 //!
-//! let Step::Done(reply) = conversation.next(Answer::Text(b"granted 34")) else { panic!("no end") };
+//! let Step::Done(reply) = conversation.next(Answer::Text(b"granted 34")) else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! let promise = Promise::Term(Duration::from_secs(30));
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));

@@ -1,21 +1,20 @@
-/// Where a cluster sends a client to that asked the wrong node. The request was not executed there.
+/// A cluster's redirection to another node. The request was not executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Moved<'a> {
     /// The hash slot.
     pub slot: u16,
-    /// The host of the node that has it; `None` if the node does not know, and it is the host that
-    /// was asked.
+    /// The host of the node that owns the slot, or `None` for the host that sent the redirection.
     pub host: Option<&'a str>,
-    /// Its port.
+    /// The port of that node.
     pub port: u16,
-    /// `ASK`: the slot is on its way there, and the request alone goes after it, right behind an
-    /// `ASKING`. Otherwise the slot is there to stay.
+    /// `true` for `ASK`: the slot is migrating, so send only this request there, directly after
+    /// `ASKING`. `false` for `MOVED`: the slot has moved permanently.
     pub once: bool,
 }
 
 impl<'a> Moved<'a> {
-    /// Reads an error reply, without its leading `-`: `MOVED slot host:port`, or `ASK` and the same.
+    /// Parses `MOVED slot host:port` or `ASK slot host:port`, given without the leading `-`.
     #[must_use]
     pub fn read(line: &'a [u8]) -> Option<Self> {
         let line = core::str::from_utf8(line).ok()?;

@@ -1,20 +1,20 @@
-//! A lock that is handed on to whoever has waited longest.
+//! A fair lock, which waiters acquire in FIFO order.
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! | key | value |
+//! | Key | Value |
 //! | --- | --- |
-//! | the lock's name, as given | as without a queue, so that clients of both kinds exclude each other |
-//! | [`key_prefix`] and the lock's name | who waits, in order; gone with the last, or a second later if all die |
-//! | `__tenure:1:place:{tag}:` and a nonce | that this place is kept; gone with its term |
+//! | the lock's name | the same as without a queue, so both kinds of client exclude each other |
+//! | [`key_prefix`] and the lock's name | the waiters in order; expires 1 s after the last entry |
+//! | `__tenure:1:place:{tag}:` and a nonce | marks a waiter as alive; expires with its TTL |
 //!
-//! Whoever releases the lock gives it to the first waiter in the same step, and calls that one alone, on
-//! the channel of its [`Client`]. The key of the lock never falls free between the two. Whoever was
-//! called has the lock [for a moment](HANDED), and for a term once it claims or renews it, or else the
-//! next has it; and whoever waits looks from time to time, so no lost call keeps anybody waiting for ever.
+//! A release atomically hands the lock to the first waiter, and notifies only that waiter, on the
+//! channel of its [`Client`]. The waiter holds the lock for [`HANDED`], and for a full TTL once it
+//! claims or renews it. If it does neither, the lock passes to the next waiter. Waiters also poll,
+//! so a lost notification only causes a delay.
 //!
-//! A client without a queue may win the lock only when it is free. If such a client frees it, the next
-//! in line finds out within half a second.
+//! A client without a queue can take the lock only when it is free. After such a client releases
+//! it, the first waiter notices within half a second.
 
 use core::time::Duration;
 
@@ -23,26 +23,26 @@ use tenure_core::{Nonce, Reply, RequestKind, Token};
 use super::conversation::{Conversation, Step, lock_key, number, time_to_live};
 use super::{Command, Layout, RESERVED, Script, Trouble, Word, layout::beside};
 
-/// What the key of a lock's queue begins with; the lock's own name follows. It hashes to the slot of the
-/// lock.
+/// Returns the prefix of the key of a lock's queue. Append `lock` to get the key, which is in the
+/// lock's hash slot.
 #[must_use]
 pub fn key_prefix(lock: &[u8]) -> Word<'static> {
     beside(lock, "queue", ":")
 }
 
-/// Who is called for all attempts of one process. Random: no two may share one.
+/// The ID under which all waiters of one process are notified. It must be random and unique.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client([u8; 8]);
 
 impl Client {
-    /// The client with these bytes.
+    /// Creates an ID from random bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 8]) -> Self {
         Self(bytes)
     }
 
-    /// Where it is called; [`Turn::read`] reads the payload of a message. Only who can read the queue
-    /// knows a nonce that waits, so nobody else can call in vain.
+    /// Returns the channel for this client's notifications, which [`Turn::read`] parses. Forging
+    /// one requires a waiter's nonce, and so permission to read the queue.
     #[must_use]
     pub fn channel(self) -> Word<'static> {
         Word::joined(&[RESERVED.as_bytes(), b"1:turn:", self.name().as_bytes()])
@@ -53,25 +53,25 @@ impl Client {
     }
 }
 
-/// How long whoever was called has the lock, from the call on, if it neither claims nor renews it.
+/// The time for which a waiter holds a lock handed to it, unless it claims or renews the lock.
 pub const HANDED: Duration = Duration::from_secs(5);
 
-/// What a message on the channel of a [`Client`] says: an attempt has the lock now.
+/// A notification, on the channel of a [`Client`], that the lock was handed to one of its waiters.
 ///
-/// It may be acted on without a [`Claim`](RequestKind::Claim): the answer to that is then a grant for
-/// [`HANDED`], as of when the attempt first asked for its place, since nobody can tell when the call was
-/// made.
+/// The client may act on it without sending the [`Claim`](RequestKind::Claim). It then answers the
+/// claim with a grant for [`HANDED`], counted from the waiter's first enqueue request, because the
+/// time of the hand-off is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "it is what the message says")]
 pub struct Turn {
-    /// The attempt.
+    /// The nonce of the waiter.
     pub nonce: Nonce,
-    /// Its token.
+    /// The token of the grant.
     pub token: Token,
 }
 
 impl Turn {
-    /// `None` if `payload` says nothing of the kind.
+    /// Parses a message's payload. Returns `None` if it is not a hand-off notification.
     #[must_use]
     pub fn read(payload: &[u8]) -> Option<Self> {
         let (nonce, token) = payload.split_at_checked(32)?;
@@ -80,11 +80,11 @@ impl Turn {
     }
 }
 
-/// Starts to ask for what a machine that waits in a queue ([`Waiting::Queue`](tenure_core::Waiting))
-/// requests of `lock`, whose queue has the key `queue`: the [`key_prefix`] and the name.
+/// Starts a `request` for `lock` from a state machine that uses
+/// [`Waiting::Queue`](tenure_core::Waiting). `queue` is the [`key_prefix`] followed by `lock`.
 ///
-/// The client must hear its [channel](Client::channel) before it enqueues. A lease that is held is
-/// renewed here or without a queue, as it pleases.
+/// The client must subscribe to its [channel](Client::channel) before it enqueues. A held lease can
+/// be renewed through this function or through [`redis::start`](super::start).
 #[must_use]
 pub fn start<'a>(
     layout: Layout,

@@ -1,7 +1,7 @@
-//! Many locks kept at once: one script over all of them, and an answer to each.
+//! Batched renewals: one script renews many locks, with a separate result for each.
 //!
-//! For a client that holds many locks, and gathers the renewals that are due at the same moment. All
-//! must be on one server, and in a cluster in one hash slot.
+//! This suits a client that holds many locks and collects the renewals that are due together. All
+//! locks of a batch must be on one server, and in a cluster in one hash slot.
 
 use core::time::Duration;
 
@@ -12,11 +12,10 @@ use super::{
     conversation::{lock_key, time_to_live, whole_millis},
 };
 
-/// The most locks to keep at once. The server does nothing else before the script's end, which takes
-/// about 4 µs a lock.
+/// The maximum number of locks in a batch. The script blocks the server for about 4 µs per lock.
 pub const MOST: usize = 64;
 
-/// Starts to keep all these locks. What is beyond [`MOST`] is left out.
+/// Starts renewing these locks. Renewals after the first [`MOST`] are omitted.
 #[must_use]
 pub fn renew_many<'a>(renewals: &'a [Renewal<'a>]) -> (Conversation<'a>, Command<'a>) {
     let renewals = renewals.get(..MOST).unwrap_or(renewals);
@@ -24,7 +23,7 @@ pub fn renew_many<'a>(renewals: &'a [Renewal<'a>]) -> (Conversation<'a>, Command
     (conversation, Command { name: "EVALSHA", script: Script::RENEW_MANY.sha1, renewals })
 }
 
-/// A lock to keep.
+/// One renewal in a batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Renewal<'a> {
     key: Word<'a>,
@@ -34,18 +33,18 @@ pub struct Renewal<'a> {
 }
 
 impl<'a> Renewal<'a> {
-    /// `lock` of the attempt `nonce`, for another `term`.
+    /// Creates a renewal of `lock`, held by `nonce`, for another `term`.
     ///
     /// # Errors
     ///
-    /// [`Trouble::ReservedName`] and [`Trouble::TermTooShort`].
+    /// [`Trouble::ReservedName`] or [`Trouble::TermTooShort`].
     pub fn new(lock: &'a [u8], nonce: Nonce, term: Duration) -> Result<Self, Trouble> {
         let (key, time_to_live) = (lock_key(lock)?, time_to_live(term)?);
         Ok(Self { key, nonce, term: whole_millis(term), time_to_live })
     }
 }
 
-/// One command over many locks.
+/// The command that renews a batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Command<'a> {
     name: &'static str,
@@ -54,7 +53,7 @@ pub struct Command<'a> {
 }
 
 impl<'a> Command<'a> {
-    /// Its arguments, the name first.
+    /// Returns the command's name, followed by its arguments.
     pub fn args(self) -> impl ExactSizeIterator<Item = Word<'a>> + Clone {
         // The keys come first, then two arguments to each.
         let count = self.renewals.len();
@@ -80,25 +79,25 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Many renewals under way.
+/// A batch of renewals in progress.
 #[derive(Clone, Debug)]
 pub struct Conversation<'a> {
     renewals: &'a [Renewal<'a>],
     handed_over: bool,
 }
 
-/// What to do next.
+/// The caller's next action in a [`Conversation`].
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every step")]
 pub enum Step<'a, 'v> {
-    /// Send this, and give the answer to [`Conversation::next`].
+    /// Send this command, and pass the reply to [`Conversation::next`].
     Send(Command<'a>),
-    /// It is over. A [`Trouble`] is that of every lock.
+    /// The batch has finished. A [`Trouble`] applies to every lock in it.
     Done(Result<Answers<'a, 'v>, Trouble>),
 }
 
 impl<'a> Conversation<'a> {
-    /// Takes the server's answer to the last command.
+    /// Processes the server's reply to the last command, and returns the next step.
     #[must_use]
     pub fn next<'v>(&mut self, answer: Answer<'v>) -> Step<'a, 'v> {
         let renewals = self.renewals;
@@ -127,7 +126,7 @@ impl<'a> Conversation<'a> {
     }
 }
 
-/// The answers to many renewals.
+/// The results of a batch of renewals.
 #[derive(Clone, Copy, Debug)]
 pub struct Answers<'a, 'v> {
     renewals: &'a [Renewal<'a>],
@@ -136,12 +135,12 @@ pub struct Answers<'a, 'v> {
 }
 
 impl Answers<'_, '_> {
-    /// The answer to the renewal at `index`; `None` if it was not executed, and has to be asked for
-    /// alone ([`start`](super::start)) to learn why.
+    /// Returns the result of the renewal at `index`. `None` means that it was not executed: send it
+    /// alone with [`start`](super::start) to get the reason.
     ///
     /// # Errors
     ///
-    /// [`Trouble::Garbled`]: no script of ours returns this.
+    /// [`Trouble::Garbled`] if the reply is malformed.
     pub fn get(&self, index: usize) -> Result<Option<Reply>, Trouble> {
         let Some(renewal) = self.renewals.get(index) else { return Err(Trouble::Garbled) };
         match self.letters.get(index) {

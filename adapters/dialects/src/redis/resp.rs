@@ -1,22 +1,22 @@
-//! RESP, the protocol of Redis: commands as arrays of byte strings, answers of RESP2 and RESP3.
+//! The Redis wire protocol, RESP: encodes commands, and decodes RESP2 and RESP3 replies.
 //!
-//! See <https://redis.io/docs/latest/develop/reference/protocol-spec/>. Of RESP3, values of unknown
-//! length (`$?`) are not read; no server sends them unless asked to.
+//! See <https://redis.io/docs/latest/develop/reference/protocol-spec/>. RESP3's streamed values
+//! (`$?`) are not supported. Servers do not send them unless asked to.
 
 use core::{error, fmt, str};
 
-/// Values inside of one another: an answer nested deeper is [`Malformed`].
+/// The maximum nesting depth of a reply. A deeper reply is [`Malformed`].
 pub const MAX_DEPTH: usize = 8;
 
 /// The longest string, and the most values in one, that are read: Redis's own `proto-max-bulk-len`.
 /// A receiver's buffer will set a lower bound.
 const MAX_LENGTH: i64 = 512 * 1024 * 1024;
 
-/// Writes a command at the beginning of `buffer` and returns what was written.
+/// Encodes a command at the start of `buffer`, and returns the bytes written.
 ///
 /// # Errors
 ///
-/// [`BufferTooSmall`], which says how much is needed. What the buffer then holds is of no use.
+/// [`BufferTooSmall`], with the required size. The buffer's contents are then unspecified.
 pub fn encode(
     args: impl ExactSizeIterator<Item: AsRef<[u8]>> + Clone,
     buffer: &mut [u8],
@@ -26,8 +26,8 @@ pub fn encode(
     Ok(encode_part(args, 0, target))
 }
 
-/// Writes what `buffer` holds of a command from its byte `from` on, and returns what was written:
-/// nothing once `from` is its end. So a command can be sent through a buffer that is shorter.
+/// Encodes as much of a command as fits in `buffer`, starting at byte offset `from`, so that it can
+/// be sent through a short buffer. Returns the bytes written, which are empty at the end.
 pub fn encode_part(
     args: impl ExactSizeIterator<Item: AsRef<[u8]>>,
     from: usize,
@@ -46,7 +46,7 @@ pub fn encode_part(
     buffer.get(..written).unwrap_or_default()
 }
 
-/// How many bytes [`encode`] writes.
+/// Returns the number of bytes that [`encode`] writes.
 pub fn encoded_len(args: impl ExactSizeIterator<Item: AsRef<[u8]>>) -> usize {
     args.len().checked_ilog10().map_or(0, |tens| tens as usize).saturating_add(4).saturating_add(
         args.map(|arg| {
@@ -58,12 +58,12 @@ pub fn encoded_len(args: impl ExactSizeIterator<Item: AsRef<[u8]>>) -> usize {
     )
 }
 
-/// Reads the first value of `bytes`: the value, and how many bytes it took; `None` if more bytes are
-/// needed. Call it again from the beginning of the value when more have come.
+/// Decodes the first value in `bytes`, and returns it with its encoded length. Returns `None` if
+/// the value is incomplete: call again from the start of the value when more bytes have arrived.
 ///
 /// # Errors
 ///
-/// [`Malformed`]: this is no RESP. The connection is of no use any more.
+/// [`Malformed`] if the bytes are not valid RESP. Close the connection in that case.
 pub fn decode(bytes: &[u8]) -> Result<Option<(Value<'_>, usize)>, Malformed> {
     let mut reader = Reader { rest: bytes };
     match reader.value(MAX_DEPTH) {
@@ -77,35 +77,35 @@ pub fn decode(bytes: &[u8]) -> Result<Option<(Value<'_>, usize)>, Malformed> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Value<'v> {
-    /// A simple string, a bulk string, or a verbatim string with its three letters and colon.
+    /// A simple string, a bulk string, or a verbatim string including its prefix, such as `txt:`.
     Text(&'v [u8]),
     /// An error, without the leading `-`.
     Error(&'v [u8]),
-    /// A number.
+    /// An integer.
     Integer(i64),
-    /// Nothing (all three kinds of it).
+    /// A null, in any of its three encodings.
     Null,
     /// A boolean.
     Boolean(bool),
-    /// A floating or a big number, as it was spelt.
+    /// A double or a big number, as text.
     Number(&'v [u8]),
     /// An array, or a set.
     Array(Items<'v>),
-    /// A map: keys and values by turns.
+    /// A map, as alternating keys and values.
     Map(Items<'v>),
-    /// What the server sends unasked.
+    /// A message that the server pushed without a request.
     Push(Items<'v>),
 }
 
 impl<'v> Value<'v> {
-    /// The bytes of a text.
+    /// Returns the bytes of a [`Text`](Self::Text), and `None` for any other value.
     #[must_use]
     pub const fn as_text(&self) -> Option<&'v [u8]> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 }
 
-/// The values inside of an array, a map or a push.
+/// The elements of an array, a map or a push message.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Items<'v> {
     /// Read once already, so well-formed.
@@ -114,30 +114,30 @@ pub struct Items<'v> {
 }
 
 impl<'v> Items<'v> {
-    /// How many there are; a map's keys and values count one each.
+    /// Returns the number of elements. A map's keys and values are counted separately.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no elements.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// One after the other.
+    /// Returns an iterator over the elements.
     pub fn iter(&self) -> impl Iterator<Item = Value<'v>> + use<'v> {
         let mut reader = Reader { rest: self.bytes };
         (0..self.count).map_while(move |_| reader.value(MAX_DEPTH).ok())
     }
 }
 
-/// The buffer cannot hold the command.
+/// The error returned when a command does not fit in the buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BufferTooSmall {
-    /// How many bytes the command takes.
+    /// The encoded length of the command, in bytes.
     pub needed: usize,
 }
 
@@ -149,7 +149,7 @@ impl fmt::Display for BufferTooSmall {
 
 impl error::Error for BufferTooSmall {}
 
-/// Bytes that are no RESP, or nested deeper than [`MAX_DEPTH`].
+/// The error returned for invalid RESP, or for nesting deeper than [`MAX_DEPTH`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Malformed;

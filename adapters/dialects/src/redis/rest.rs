@@ -1,19 +1,21 @@
-//! Redis over HTTP, as hosted ones offer it: a `POST` of a command as a JSON array of strings, with
-//! `Authorization: Bearer TOKEN`. The answer is `{"result": …}` or `{"error": "…"}`.
+//! Redis over HTTP, as hosted services such as Upstash offer it.
+//!
+//! A request is a `POST` of the command as a JSON array of strings, with `Authorization: Bearer
+//! TOKEN`. The response is `{"result": …}` or `{"error": "…"}`.
 
 use core::fmt;
 
 use super::{Answer, Command};
 use crate::json::{Json, write_text};
 
-/// The body to post.
+/// Returns the request body for `command`.
 #[must_use]
 pub const fn body<'c, 'a>(command: &'c Command<'a>) -> Body<'c, 'a> {
     Body(command)
 }
 
-/// The body of a request: what it displays. To display a name that is no UTF-8 fails, since JSON cannot
-/// carry it.
+/// A request body, written by its `Display` implementation. Formatting fails if an argument is not
+/// UTF-8, because JSON cannot represent it.
 #[derive(Clone, Copy, Debug)]
 pub struct Body<'c, 'a>(&'c Command<'a>);
 
@@ -27,7 +29,7 @@ impl fmt::Display for Body<'_, '_> {
     }
 }
 
-/// Reads the body of the response, whatever its status.
+/// Parses a response body. Call it whatever the HTTP status is.
 #[must_use]
 pub fn read(body: &[u8]) -> Answer<'_> {
     let member = |name| Json::read(body)?.get(name)?.text();

@@ -4,24 +4,25 @@ use tenure_core::Failure;
 
 use super::{ErrorReply, RESERVED};
 
-/// Why a conversation ended without a reply.
+/// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
     /// The lock's name begins with [`RESERVED`].
     ReservedName,
-    /// The term is under 1 ms, and Redis would delete the key at once.
+    /// The TTL is under 1 ms, so Redis would delete the key immediately.
     TermTooShort,
-    /// A request that has no answer here: Redis has no sessions, and a queue only where one is asked for.
+    /// The request is not supported: Redis has no sessions, and queue requests need
+    /// [`queue::start`](super::queue::start).
     Unsupported,
-    /// The server answered with an error.
+    /// The server replied with an error.
     Answered(ErrorReply),
-    /// The server answered with what no script of ours returns.
+    /// The reply is malformed: the script never returns it.
     Garbled,
 }
 
 impl Trouble {
-    /// May the server have executed the request?
+    /// Returns whether the server may have executed the request, and whether a retry can help.
     #[must_use]
     pub const fn failure(self) -> Failure {
         match self {

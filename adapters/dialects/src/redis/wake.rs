@@ -1,12 +1,11 @@
 use super::resp::Value;
 
-/// Where a release is told. A client subscribes once, whatever number of locks it waits for; the
-/// payload of a message is the lock's key.
+/// The channel on which releases are published, with the lock's key as the payload. A client
+/// subscribes once for all the locks that it waits for.
 pub const CHANNEL: &str = "__tenure:1:free";
 
-/// The lock that `message` wakes the waiters of, if it is a message of [`CHANNEL`]: `["message",
-/// channel, payload]`, pushed (RESP3) or as an array (RESP2). Anybody may publish there, so it is a
-/// hint and no more.
+/// Returns the released lock if `message` is `["message", CHANNEL, lock]`, as a RESP3 push or a
+/// RESP2 array. Any client can publish on [`CHANNEL`], so this is only a hint.
 #[must_use]
 pub fn woken<'v>(message: &Value<'v>) -> Option<&'v [u8]> {
     let (Value::Push(items) | Value::Array(items)) = message else { return None };

@@ -7,9 +7,9 @@ use crate::redis::conversation::{
 };
 use crate::redis::{Command, Script, Trouble, Word, slot};
 
-/// Starts to ask `node` for what a quorum requests of `lock`.
+/// Starts a quorum's `request` for `lock` on `node`.
 ///
-/// Only `Lock` and `Raise` are votes, and refused by a server that is not `node`.
+/// Only `Lock` and `Raise` are votes. A server that is not `node` refuses them.
 #[must_use]
 pub fn start(
     node: Nonce,

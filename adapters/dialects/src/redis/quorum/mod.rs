@@ -1,28 +1,27 @@
-//! One node of a quorum (RedLock): of up to nine independent servers that keep a lock by majority.
+//! RedLock: requests to one node of a quorum of up to nine independent servers.
 //!
-//! # What is kept
+//! # Storage layout
 //!
-//! | key | value |
+//! | Key | Value |
 //! | --- | --- |
-//! | the lock's name, as given | `nonce:-`, 32 hexadecimal digits, with a time to live |
-//! | [`NODE`], a hash without one | which node this server is, of which quorum and how many; its counters |
+//! | the lock's name | `nonce:-` (32 hexadecimal digits), with a TTL |
+//! | [`NODE`] | a hash without a TTL: the node's ID, the quorum's ID and size, and the counters |
 //!
-//! A counter is the highest token seen. There is one for each hash slot of a lock's name: one for each
-//! lock would grow without bound, and with one for all, locks that have nothing to do with each other
-//! would overtake one another's tokens, and cost each other rounds.
+//! A counter stores the highest token seen. There is one for each hash slot of lock names. One for
+//! each lock would grow without bound, and with a single counter, unrelated locks would cost each
+//! other extra rounds.
 //!
-//! A server that lost its data lost the counters *and* what makes it a node, since both are in one
-//! key. Every vote checks the latter, and a server without it, or with another, refuses
-//! (`TENURENODE`): it must not vote on what it does not remember.
+//! The counters and the node's ID share one key, so a server that loses its data loses both. Every
+//! vote checks the ID, and a server with a missing or different ID refuses with `TENURENODE`.
 //!
-//! # How a quorum is formed
+//! # Forming a quorum
 //!
-//! 1. Every server is marked with an id ([`form`]), while none votes.
-//! 2. Once all are marked, each is let vote ([`seat`]) in the quorum whose id comes of all those marks.
+//! 1. Mark every server with an ID ([`form`]). None votes yet.
+//! 2. Once all are marked, give each its vote ([`seat`]). The quorum's ID is derived from theirs.
 //!
-//! So whoever comes upon a half-formed quorum can go on with it, and a server that is empty beside one
-//! that votes has lost its data. That one is marked anew, and seated with counters above all others'
-//! when no attempt is alive that it had a part in.
+//! Any client can therefore complete a partly formed quorum, and an empty server next to a voting
+//! one must have lost its data. To readmit that server, mark it again, wait until every attempt
+//! that it voted in has expired, and seat it with counters above those of the others.
 
 mod ask;
 mod seating;
@@ -32,5 +31,5 @@ pub use seating::{
     Census, Change, Counting, Member, Standing, census, form, quorum_of, seat, unseat,
 };
 
-/// The key of the hash that makes a server a node.
+/// The key of the hash that stores a node's membership and counters.
 pub const NODE: &str = "__tenure:1:quorum";

@@ -4,70 +4,71 @@ use super::NODE;
 use crate::redis::conversation::{Answer, Ask, Conversation, Step, number, token};
 use crate::redis::{Command, Script, Word};
 
-/// Which node of which quorum a server is.
+/// A server's membership of a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Member {
-    /// The node; new each time that a server becomes one, so that a server which lost its data and was
-    /// seated again is not taken for the node that it was.
+    /// The node's ID. It changes on every admission, so that a readmitted server is not mistaken
+    /// for the node that it was before it lost its data.
     pub node: Nonce,
-    /// The quorum.
+    /// The quorum's ID.
     pub quorum: Nonce,
-    /// How many nodes the quorum has. Majorities of different numbers need not meet (S26).
+    /// The quorum's size. Majorities of different sizes need not overlap.
     pub nodes: u8,
 }
 
 impl Member {
-    /// The node `node` of the `nodes` of `quorum`.
+    /// Creates the membership of `node` in `quorum`, which has `nodes` nodes.
     #[must_use]
     pub const fn new(node: Nonce, quorum: Nonce, nodes: u8) -> Self {
         Self { node, quorum, nodes }
     }
 }
 
-/// What a server is to a quorum.
+/// A server's membership state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "whoever forms a quorum must know every standing")]
 pub enum Standing {
-    /// No node: it never was one, or has lost its data.
+    /// The server is not a node: it never was one, or it has lost its data.
     Vacant,
-    /// Marked as this node of a quorum that is being formed. It does not vote yet.
+    /// The server is marked with this node ID, but does not vote yet.
     Forming(Nonce),
-    /// A node that votes.
+    /// The server is a voting node.
     Seated(Member),
 }
 
-/// What a server says of itself.
+/// A server's report of its membership and counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Census {
-    /// What it is to a quorum.
+    /// The membership state.
     pub standing: Standing,
-    /// The highest of its counters.
+    /// The highest of the server's counters.
     pub highest: Option<Token>,
 }
 
-/// The quorum that is formed by these nodes: the same, whoever forms it and in whatever order.
+/// Returns the ID of the quorum formed by these nodes, regardless of their order.
 #[must_use]
 pub fn quorum_of(nodes: impl IntoIterator<Item = Nonce>) -> Nonce {
     let bits = nodes.into_iter().fold(0, |bits, node| bits ^ u128::from_be_bytes(node.to_bytes()));
     Nonce::from_bytes(bits.to_be_bytes())
 }
 
-/// Starts to ask which node a server is.
+/// Starts reading a server's membership and highest counter.
 #[must_use]
 pub fn census() -> (Conversation<'static, Counting>, Step<'static, Census>) {
     Conversation::run(Command::run(Script::CENSUS, [Word::from(NODE)], []), Counting)
 }
 
-/// Starts to mark a server as `node` of a quorum that is being formed; `false`: it is one already.
+/// Starts marking a server as `node` of a quorum that is being formed. The reply is `false` if the
+/// server is already marked or voting.
 #[must_use]
 pub fn form(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool>) {
     Conversation::run(Command::run(Script::FORM, [Word::from(NODE)], [node.into()]), Change)
 }
 
-/// Starts to let a server vote that was marked as this node; `false`: it was not. None of its counters
-/// is below `floor`.
+/// Starts giving a marked server its vote, with all its counters at `floor` or above. The reply is
+/// `false` if the server is not marked as this node.
 #[must_use]
 pub fn seat(
     member: Member,
@@ -79,13 +80,13 @@ pub fn seat(
     Conversation::run(Command::run(Script::SEAT, [Word::from(NODE)], args), Change)
 }
 
-/// Starts to take a server's vote, and its counters, away; `false`: it is not `node`.
+/// Starts removing a server's vote and counters. The reply is `false` if the server is not `node`.
 #[must_use]
 pub fn unseat(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool>) {
     Conversation::run(Command::run(Script::UNSEAT, [Word::from(NODE)], [node.into()]), Change)
 }
 
-/// The question which node a server is.
+/// The request that [`census`] starts.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Counting;
@@ -114,7 +115,7 @@ impl Ask for Counting {
     }
 }
 
-/// A change of what a server is.
+/// A request that changes a server's membership.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Change;
