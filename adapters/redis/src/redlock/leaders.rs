@@ -4,7 +4,7 @@ use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
 use super::{Redlock, Shared, majority};
 
-/// A value is shown when a majority of the servers has it from whoever has the lock there.
+/// A value is published once a majority of the servers has accepted it from the lock's holder.
 impl Leaders for Redlock {
     fn proclaim<'a>(
         &'a self,
