@@ -6,16 +6,23 @@ use std::{
 
 use rustix::fs::OFlags;
 use tenure_core::Token;
+use tenure_store::LockName;
 
 use crate::{
     failure::{Doing, Failure, attempt},
     file_name::FileName,
     folder::Folder,
-    lock_file::LastGrant,
+    lock_file::{LastGrant, LockFile},
 };
 
-/// The next fencing token, durable when it is returned (S15). Only for whoever has the lock.
-pub(crate) fn next(folder: &Folder, name: &FileName, last: &LastGrant) -> Result<Token, Failure> {
+/// Returns the next fencing token, which is durable (S15) and above `seen`. The caller must hold
+/// the lock.
+pub(crate) fn next(
+    folder: &Folder,
+    name: &FileName,
+    last: &LastGrant,
+    seen: Option<Token>,
+) -> Result<Token, Failure> {
     let path = folder.path_of(&name.counter());
     let current = read(folder, name, &path)?;
     let value = match (current, last) {
@@ -28,7 +35,7 @@ pub(crate) fn next(folder: &Folder, name: &FileName, last: &LastGrant) -> Result
         }
         (Some(current), _) => current.get(),
     };
-    let Some(token) = Token::new(value + 1) else {
+    let Some(token) = Token::new(value.max(seen.map_or(0, Token::get)) + 1) else {
         return Err(Failure::needs_repair(format!(
             "{} has reached the highest token there is; use a lock of another name",
             path.display()
@@ -36,6 +43,23 @@ pub(crate) fn next(folder: &Folder, name: &FileName, last: &LastGrant) -> Result
     };
     write(folder, name, token)?;
     Ok(token)
+}
+
+/// Raises a missing or lower counter to `token`, unless another holder has the lock.
+pub(crate) fn restore(folder: &Folder, lock: &LockName, token: Token) -> Result<(), Failure> {
+    let name = FileName::of(lock);
+    let path = folder.path_of(&name.counter());
+    let is_behind = || read(folder, &name, &path).map(|current| current < Some(token));
+    if !is_behind()? {
+        return Ok(());
+    }
+    let file = LockFile::open(folder, &name)?;
+    if !file.try_lock()? {
+        return Ok(());
+    }
+    let written =
+        is_behind().and_then(|behind| if behind { write(folder, &name, token) } else { Ok(()) });
+    file.unlock().and(written)
 }
 
 fn read(folder: &Folder, name: &FileName, path: &Path) -> Result<Option<Token>, Failure> {

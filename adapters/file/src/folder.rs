@@ -1,7 +1,7 @@
 use std::{
     fs::{self, DirBuilder, File},
     io,
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
@@ -130,12 +130,29 @@ pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
 
 /// Whether `path` still names `file`.
 pub(crate) fn names(path: &Path, file: &File) -> Result<bool, Failure> {
-    use std::os::unix::fs::MetadataExt;
+    FileId::of(path, file)?.is_at_its_path()
+}
 
-    let there = match fs::symlink_metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-        there => attempt(Doing::Look, path, || there)?,
-    };
-    let here = attempt(Doing::Look, path, || file.metadata())?;
-    Ok((there.dev(), there.ino()) == (here.dev(), here.ino()))
+/// Identifies an open file without keeping it open.
+#[derive(Debug)]
+pub(crate) struct FileId {
+    path: PathBuf,
+    device_and_inode: (u64, u64),
+}
+
+impl FileId {
+    pub(crate) fn of(path: &Path, file: &File) -> Result<Self, Failure> {
+        let metadata = attempt(Doing::Look, path, || file.metadata())?;
+        Ok(Self { path: path.to_owned(), device_and_inode: (metadata.dev(), metadata.ino()) })
+    }
+
+    pub(crate) fn is_at_its_path(&self) -> Result<bool, Failure> {
+        use io::ErrorKind::{NotADirectory, NotFound};
+
+        let there = match fs::symlink_metadata(&self.path) {
+            Err(error) if matches!(error.kind(), NotFound | NotADirectory) => return Ok(false),
+            there => attempt(Doing::Look, &self.path, || there)?,
+        };
+        Ok((there.dev(), there.ino()) == self.device_and_inode)
+    }
 }

@@ -5,9 +5,9 @@ use std::{
 };
 
 use tenure_core::{Nonce, Token};
-use tenure_store::LockName;
+use tenure_store::{LockName, Notices};
 
-use crate::lock_file::LockFile;
+use crate::{folder::FileId, lock_file::LockFile};
 
 /// What this store holds and what it is taking, by attempt. Never locked during I/O, so that a disk
 /// that hangs under one lock holds up no other.
@@ -33,13 +33,22 @@ pub(crate) struct Holding {
     pub(crate) shown: Mutex<u32>,
 }
 
+/// What the monitor needs of a holding. It has no descriptor, so it cannot keep the lock held.
+#[derive(Debug)]
+pub(crate) struct Grant {
+    pub(crate) key: Key,
+    pub(crate) token: Token,
+    pub(crate) file: FileId,
+    pub(crate) notices: Notices,
+}
+
 #[derive(Debug)]
 enum Slot {
     /// `undone`: a request waits to undo it.
     Taking {
         undone: bool,
     },
-    Held(Arc<Holding>),
+    Held(Arc<Holding>, Arc<Grant>),
 }
 
 impl Holdings {
@@ -65,14 +74,14 @@ impl Holdings {
     pub(crate) fn undo(&self, key: &Key) -> bool {
         match self.slots().get_mut(key) {
             Some(Slot::Taking { undone }) => !mem::replace(undone, true),
-            Some(Slot::Held(_)) | None => true,
+            Some(Slot::Held(..)) | None => true,
         }
     }
 
     /// What the attempt holds. Waits for the outcome of an acquire under way.
     pub(crate) fn get(&self, key: &Key) -> Option<Arc<Holding>> {
         match self.wait(key).get(key) {
-            Some(Slot::Held(holding)) => Some(Arc::clone(holding)),
+            Some(Slot::Held(holding, _)) => Some(Arc::clone(holding)),
             Some(Slot::Taking { .. }) | None => None,
         }
     }
@@ -80,7 +89,7 @@ impl Holdings {
     /// The same, and forgets it.
     pub(crate) fn remove(&self, key: &Key) -> Option<Arc<Holding>> {
         match self.wait(key).remove(key) {
-            Some(Slot::Held(holding)) => Some(holding),
+            Some(Slot::Held(holding, _)) => Some(holding),
             Some(Slot::Taking { .. }) | None => None,
         }
     }
@@ -88,9 +97,35 @@ impl Holdings {
     /// What any attempt holds of `lock`.
     pub(crate) fn of(&self, lock: &LockName) -> Option<Arc<Holding>> {
         self.slots().iter().find_map(|(key, slot)| match slot {
-            Slot::Held(holding) if key.lock == *lock => Some(Arc::clone(holding)),
-            Slot::Held(_) | Slot::Taking { .. } => None,
+            Slot::Held(holding, _) if key.lock == *lock => Some(Arc::clone(holding)),
+            Slot::Held(..) | Slot::Taking { .. } => None,
         })
+    }
+
+    /// Returns the grants that are held, or `None` if nothing is held or being acquired.
+    pub(crate) fn grants(&self) -> Option<Vec<Arc<Grant>>> {
+        let slots = self.slots();
+        let grants = slots.values().filter_map(|slot| match slot {
+            Slot::Held(_, grant) => Some(Arc::clone(grant)),
+            Slot::Taking { .. } => None,
+        });
+        (!slots.is_empty()).then(|| grants.collect())
+    }
+
+    /// Forgets the holding of `grant`. Returns whether it was still held.
+    pub(crate) fn revoke(&self, grant: &Arc<Grant>) -> bool {
+        let mut slots = self.slots();
+        let held =
+            matches!(slots.get(&grant.key), Some(Slot::Held(_, it)) if Arc::ptr_eq(it, grant));
+        let removed = held.then(|| slots.remove(&grant.key));
+        // Closing the file is I/O.
+        drop(slots);
+        removed.is_some()
+    }
+
+    /// Closes every lock file.
+    pub(crate) fn clear(&self) {
+        let _closed = mem::take(&mut *self.slots());
     }
 
     fn wait(&self, key: &Key) -> MutexGuard<'_, HashMap<Key, Slot>> {
@@ -113,8 +148,10 @@ pub(crate) struct Taking {
 
 impl Taking {
     /// It succeeded.
-    pub(crate) fn hold(self, holding: Holding) {
-        self.holdings.slots().insert(self.key.clone(), Slot::Held(Arc::new(holding)));
+    pub(crate) fn hold(self, holding: Holding, grant: Grant) {
+        self.holdings
+            .slots()
+            .insert(self.key.clone(), Slot::Held(Arc::new(holding), Arc::new(grant)));
     }
 }
 

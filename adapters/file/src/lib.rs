@@ -13,7 +13,9 @@ mod holdings;
 mod leaders;
 mod lock_file;
 mod medium;
+mod monitor;
 mod record;
+mod seen;
 mod store;
 
 pub use fence::FileFence;

@@ -17,7 +17,7 @@ use tenure_store::LockName;
 use crate::{
     failure::{Doing, Failure, attempt},
     file_name::FileName,
-    folder::{Folder, names},
+    folder::{FileId, Folder, names},
     record::Record,
 };
 
@@ -97,6 +97,10 @@ impl LockFile {
     pub(crate) fn is_in_force(&self) -> Result<bool, Failure> {
         attempt(Doing::Read, &self.path, || self.file.read_at(&mut [0], 0))?;
         names(&self.path, &self.file)
+    }
+
+    pub(crate) fn id(&self) -> Result<FileId, Failure> {
+        FileId::of(&self.path, &self.file)
     }
 
     pub(crate) fn last_grant(&self) -> Result<LastGrant, Failure> {

@@ -9,19 +9,22 @@ use std::{
 use tenure_core::{Promise, Reply, RequestKind, Token, Waiting};
 use tenure_store::{
     Admitting, Answer, Call, ConnectError, Executing, Failover, Fairness, Fences, Fencing, Finding,
-    Guarantees, Inspecting, Inspection, Leaders, LockName, Profile, Store, StoreError, Tenancy,
+    Guarantees, Inspecting, Inspection, Leaders, LockName, Notices, Profile, Store, StoreError,
+    Tenancy,
 };
 
 use crate::{
     FileFence, counter,
-    failure::Failure,
+    failure::{Doing, Failure, attempt},
     file_name::FileName,
     finish::finish,
-    folder::{Folder, absolute},
-    holdings::{Holding, Holdings, Key, Taking},
+    folder::{FileId, Folder, absolute},
+    holdings::{Grant, Holding, Holdings, Key, Taking},
     lock_file::{LastGrant, LockFile},
     medium::Medium,
+    monitor::Monitor,
     record::{Holder, Record},
+    seen::SeenTokens,
 };
 
 /// Locks on the files of one folder. Cheap to clone; clones share what they hold.
@@ -100,8 +103,13 @@ impl FileStoreBuilder {
         }
         let guarantees = self.guarantees(&path, folder.medium().map_err(unreachable)?)?;
         let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let resolved = attempt(Doing::Look, &path, || path.canonicalize()).map_err(unreachable)?;
+        let scope = format!("folder {} on {host}", resolved.display());
         let holdings = Arc::default();
-        Ok(FileStore { inner: Arc::new(Inner { folder: path, host, guarantees, holdings }) })
+        let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
+        let seen = SeenTokens::default();
+        let inner = Inner { folder: path, host, scope, guarantees, holdings, monitor, seen };
+        Ok(FileStore { inner: Arc::new(inner) })
     }
 
     fn guarantees(self, path: &Path, medium: Medium) -> Result<Guarantees, ConnectError> {
@@ -154,6 +162,10 @@ impl Store for FileStore {
         &self.inner.guarantees
     }
 
+    fn scope(&self) -> Option<&str> {
+        Some(&self.inner.scope)
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         let inner = Arc::clone(&self.inner);
         let request = call.request;
@@ -172,7 +184,8 @@ impl Store for FileStore {
                 RequestKind::Acquire { .. } => {
                     // Known from the first poll on, so that a release that overtakes it waits for it.
                     let taking = inner.holdings.begin(&key);
-                    finish(move || inner.acquire(&key, taking)).await
+                    let notices = call.notices.clone();
+                    finish(move || inner.acquire(&key, taking, notices)).await
                 }
                 RequestKind::Renew { term, .. } => finish(move || inner.renew(&key, term)).await,
                 RequestKind::Release { .. } => finish(move || Ok(inner.release(&key))).await,
@@ -227,13 +240,28 @@ impl Fences for FileStore {
 pub(crate) struct Inner {
     pub(crate) folder: PathBuf,
     host: String,
+    scope: String,
     guarantees: Guarantees,
     pub(crate) holdings: Arc<Holdings>,
+    monitor: Arc<Monitor>,
+    seen: SeenTokens,
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        // The monitor shares the holdings, and ends when they are empty.
+        self.holdings.clear();
+    }
 }
 
 impl Inner {
     /// `taking` is `None` if this nonce's attempt had begun before: its answer was lost.
-    fn acquire(&self, key: &Key, taking: Option<Taking>) -> Result<Reply, StoreError> {
+    fn acquire(
+        &self,
+        key: &Key,
+        taking: Option<Taking>,
+        notices: Notices,
+    ) -> Result<Reply, StoreError> {
         let taking = match taking {
             Some(taking) => taking,
             None => loop {
@@ -248,13 +276,29 @@ impl Inner {
             },
         };
         Ok(match self.take(&key.lock)? {
-            Taken::Busy { last } => Reply::Busy { retry_after: None, holder: last.token() },
+            Taken::Busy { last } => {
+                if let Some(token) = last.token() {
+                    self.seen.note(&key.lock, token);
+                }
+                Reply::Busy { retry_after: None, holder: last.token() }
+            }
             Taken::Granted(holding) => {
+                self.seen.note(&key.lock, holding.token);
+                let file = self.monitor(&holding).inspect_err(|_| drop(holding.file.unlock()))?;
+                let grant = Grant { key: key.clone(), token: holding.token, file, notices };
                 let reply = granted(key, &holding);
-                taking.hold(holding);
+                taking.hold(holding, grant);
                 reply
             }
         })
+    }
+
+    /// Starts the monitor, and returns the file that it is to check.
+    fn monitor(&self, holding: &Holding) -> Result<FileId, Failure> {
+        self.monitor.start().map_err(|error| {
+            Failure::for_now(format!("cannot start the thread that checks lock files: {error}"))
+        })?;
+        holding.file.id()
     }
 
     fn renew(&self, key: &Key, term: Duration) -> Result<Reply, StoreError> {
@@ -262,6 +306,7 @@ impl Inner {
         if in_force(&holding)? {
             return Ok(Reply::Renewed { term });
         }
+        self.monitor.restore_counters(&[(key.lock.clone(), holding.token)]);
         drop(self.holdings.remove(key));
         Ok(Reply::Gone)
     }
@@ -343,7 +388,7 @@ impl Inner {
                 path.display()
             )));
         }
-        let token = counter::next(folder, name, &file.last_grant()?)?;
+        let token = counter::next(folder, name, &file.last_grant()?, self.seen.get(lock))?;
         let holder = Holder { pid: std::process::id(), host: self.host.clone() };
         file.write(&Record { token, holder: Some(holder) }, lock)?;
         Ok(token)
@@ -377,10 +422,9 @@ mod tests {
     use futures_lite::future::{block_on, poll_once};
     use rustix::io::Errno;
     use tenure_core::Failure as Class;
-    use tenure_store::Notices;
 
     use super::*;
-    use crate::failure::{Doing, fault};
+    use crate::failure::fault;
 
     fn grant(store: &FileStore, lock: &LockName) -> u64 {
         match store.inner.take(lock) {
@@ -530,7 +574,8 @@ mod tests {
             nonce: tenure_core::Nonce::from_bytes([7; 16]),
         };
         let taking = store.inner.holdings.begin(&key);
-        assert!(matches!(store.inner.acquire(&key, taking), Ok(Reply::Granted { .. })));
+        let reply = store.inner.acquire(&key, taking, Notices::new(|_| {}));
+        assert!(matches!(reply, Ok(Reply::Granted { .. })));
         fault::inject(Doing::Read, Errno::IO);
         let error = store.inner.renew(&key, Duration::from_secs(1)).unwrap_err();
         assert_eq!(error.failure(), Class::Unknown);

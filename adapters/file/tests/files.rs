@@ -215,3 +215,16 @@ fn a_file_in_place_of_the_folder_is_refused() {
     assert!(matches!(FileStore::open(&file), Err(ConnectError::Unreachable(_))));
     assert!(matches!(FileStore::open(""), Err(ConnectError::Invalid(_))));
 }
+
+#[test]
+fn the_scope_is_the_resolved_folder() {
+    use tenure_store::Store as _;
+
+    let fixture = Fixture::new();
+    fs::create_dir(fixture.path("real")).unwrap();
+    symlink("real", fixture.path("link")).unwrap();
+    let store = FileStore::open(fixture.path("link/locks")).unwrap();
+    let real = fixture.path("real/locks").canonicalize().unwrap();
+    let scope = store.scope().unwrap();
+    assert!(scope.starts_with(&format!("folder {} on ", real.display())), "{scope}");
+}

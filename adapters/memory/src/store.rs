@@ -198,6 +198,10 @@ impl Store for MemoryStore {
         &self.shared.guarantees
     }
 
+    fn scope(&self) -> Option<&str> {
+        Some("this MemoryStore and its clones")
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             let fault = self.script().next(call.request.into());
