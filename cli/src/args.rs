@@ -1,3 +1,5 @@
+//! The command line. These types have no `Debug`: any argument may contain a password.
+
 use std::{ffi::OsString, os::fd::RawFd, path::PathBuf, time::Duration};
 
 use clap::{Args, Parser, Subcommand, ValueHint};
@@ -10,14 +12,14 @@ use crate::{duration, exit, notes};
 /// A lock here is a lease: it is held for a term, and renewed while the command runs. When it cannot
 /// be renewed, the command is stopped before the term ends, so that it never runs beside the next
 /// holder's.
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 #[command(name = "tenure", version, propagate_version = true, max_term_width = 100)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run a command while holding a lock
     #[command(after_long_help = notes::text(&notes::RUN))]
@@ -42,8 +44,8 @@ pub(crate) enum Command {
     Status(Status),
     /// Say what a lock in a store is worth
     ///
-    /// Prints the guarantees and findings of the store's self-check, the round-trip time, and how
-    /// this machine's clock behaves. Exits 69 if the store cannot be reached.
+    /// Prints the scope, the guarantees and findings of the store's self-check, the round-trip time,
+    /// and how this machine's clock behaves. Exits 69 if the store cannot be reached.
     Doctor(Doctor),
     /// Keep out what an older holder still sends, for data that live in the store
     ///
@@ -72,7 +74,7 @@ pub(crate) enum Command {
     },
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Run {
     #[command(flatten)]
     pub(crate) lease: Lease,
@@ -99,7 +101,7 @@ pub(crate) struct Run {
     pub(crate) command: Vec<OsString>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Elect {
     /// What `tenure leader` tells while this one leads: an address, a version [default: this host's
     /// name]
@@ -119,7 +121,7 @@ pub(crate) struct Elect {
 }
 
 /// How a command's lease is kept, and what is told of it.
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Lease {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
@@ -143,7 +145,7 @@ pub(crate) struct Lease {
     pub(crate) quiet: bool,
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Leader {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
@@ -161,7 +163,7 @@ pub(crate) struct Leader {
     pub(crate) name: OsString,
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Status {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
@@ -175,7 +177,7 @@ pub(crate) struct Status {
     pub(crate) name: OsString,
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Doctor {
     /// Answer with a JSON object
     #[arg(long)]
@@ -186,7 +188,7 @@ pub(crate) struct Doctor {
     pub(crate) store: Option<OsString>,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum FenceCommand {
     /// Raise the fence of a resource, so that no lower token is admitted from now on
     Install(Fence),
@@ -194,7 +196,7 @@ pub(crate) enum FenceCommand {
     Admit(Fence),
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 pub(crate) struct Fence {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
@@ -204,15 +206,16 @@ pub(crate) struct Fence {
     pub(crate) resource: OsString,
 
     /// The token of the lease
-    #[arg(value_name = "TOKEN", env = "TENURE_TOKEN")]
+    #[arg(value_name = "TOKEN", env = "TENURE_TOKEN", hide_env_values = true)]
     pub(crate) token: u64,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum StoreCommand {
     /// Create the tables that Tenure needs in a database
     ///
     /// Needs the right to create tables, which `tenure run` does not. What is there already stays as it is.
+    /// Prints the scope that the URL resolves to.
     Init {
         /// The database: postgres://[USER[:PASSWORD]@]HOST[:PORT]/DB, mysql://… or sqlserver://…
         /// [default: TENURE_STORE]
@@ -236,7 +239,7 @@ redis://HOST?queue=fair serves those who wait in order.
 
 Every user of this machine can read a command line: put a URL with a password into TENURE_STORE.";
 
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Args)]
 pub(crate) struct StoreArgs {
     /// The store, as a URL [default: TENURE_STORE, or this machine's file store]
     #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "store_file",
@@ -251,7 +254,7 @@ pub(crate) struct StoreArgs {
 /// The name by which `tenure run` starts its watchdog, which is no command for people.
 pub(crate) const WATCHDOG: &str = "tenure-watchdog";
 
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 #[command(name = WATCHDOG)]
 pub(crate) struct Watchdog {
     /// The socket to the parent
@@ -261,6 +264,10 @@ pub(crate) struct Watchdog {
     /// A descriptor to keep open until the command is gone
     #[arg(long)]
     pub(crate) lock: Option<RawFd>,
+
+    /// Stop what the command leaves behind, with a grace of this many microseconds
+    #[arg(long)]
+    pub(crate) stop_leftovers: Option<u64>,
 
     #[arg(last = true, required = true)]
     pub(crate) command: Vec<OsString>,

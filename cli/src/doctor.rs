@@ -5,7 +5,7 @@ use serde_json::json;
 use tenure::{Clock, Finding, LockName, Store, SystemClock};
 use tokio::time::sleep;
 
-use crate::{args, exit::Failure, manual::print, store::Address};
+use crate::{args, exit::Failure, leader::visible, manual::print, store::Address};
 
 /// Looks at this name to measure the round trip. Looking creates nothing.
 const PROBE: &str = "tenure-doctor";
@@ -24,6 +24,7 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         let findings: Vec<String> = guarantees.findings.iter().map(Finding::to_string).collect();
         let object = json!({
             "store": address.to_string(),
+            "scope": store.scope(),
             "fencing": guarantees.fencing.to_string(),
             "tenancy": guarantees.tenancy.to_string(),
             "failover": guarantees.failover.to_string(),
@@ -38,13 +39,19 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         });
         format!("{object}\n")
     } else {
-        let round_trip = micros(round_trip);
+        let (round_trip, scope) = (micros(round_trip), scope_line(&*store));
         format!(
-            "store:    {address}\n{guarantees}\n\
+            "store:    {address}\n{scope}{guarantees}\n\
              look:     {round_trip} µs (median of {ROUND_TRIPS})\nclock:    {clock}\n"
         )
     };
     print(text.as_bytes())
+}
+
+/// Returns the line that shows the store's scope, or nothing if the store reports none.
+pub(crate) fn scope_line(store: &dyn Store) -> String {
+    let line = |scope: &str| format!("scope:    {}\n", visible(scope.as_bytes()));
+    store.scope().map(line).unwrap_or_default()
 }
 
 async fn round_trip(store: &dyn Store) -> Result<Duration, Box<dyn std::error::Error>> {

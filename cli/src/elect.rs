@@ -6,13 +6,16 @@ use tenure::Election;
 use crate::{
     args,
     exit::{self, Failure},
-    run::{Ending, Holder, Outcome},
+    run::{Ending, Holder, Leftovers, Outcome},
+    secrets,
 };
 
 /// Runs the command whenever, and for as long as, this candidate leads. The exit code.
 pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
     let args::Elect { value, lease, name, command } = args;
-    Holder::attend(lease, name, async |holder| {
+    let screened = secrets::check_command(&command)
+        .and_then(|()| value.as_deref().map_or(Ok(()), secrets::check_value));
+    Holder::attend(lease, name, screened, async |holder| {
         let value = value.map_or_else(gethostname, Ok).map_err(Failure::system)?;
         let election = Election::new(holder.lock().clone()).map_err(Failure::usage)?;
         loop {
@@ -23,7 +26,7 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
             };
             holder.report().leading(leadership.token());
             // It keeps the command's streams, which the next command needs.
-            let ending = holder.hold(&leadership, &command, || ()).await;
+            let ending = holder.hold(&leadership, &command, Leftovers::Stop, || ()).await;
             holder.let_go(leadership.resign()).await;
             match (ending?, holder.dismissed()) {
                 (Ending::Lost, None) => {}

@@ -5,6 +5,7 @@ use tenure::{FenceError, Token};
 use crate::{
     args,
     exit::{self, Failure},
+    secrets,
     store::Address,
 };
 
@@ -14,6 +15,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     let token = Token::new(fence.token)
         .ok_or_else(|| Failure::usage("a token is a number from 1 to 9223372036854775807"))?;
     let address = Address::of(fence.store.clone())?;
+    secrets::check_resource(&fence.resource, !address.is_default())?;
     let store = address.open().await?.store();
     let fences = store.fences().ok_or_else(|| {
         Failure::usage(format_args!(

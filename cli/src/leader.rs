@@ -55,7 +55,7 @@ fn object(name: &OsStr, leader: Option<&Leader>) -> String {
 }
 
 /// It comes from the store, goes to a terminal, and is one line.
-fn visible(value: &[u8]) -> String {
+pub(crate) fn visible(value: &[u8]) -> String {
     let mut text = String::new();
     for chunk in value.utf8_chunks() {
         for letter in chunk.valid().chars() {

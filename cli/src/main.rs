@@ -7,17 +7,24 @@ mod duration;
 mod elect;
 mod exit;
 mod fence;
+mod init;
 mod leader;
 mod manual;
 mod notes;
 mod run;
+mod scheme;
+mod secrets;
 mod state;
 mod status;
 mod store;
 
 use std::{env, io::Write as _, process::ExitCode};
 
-use clap::Parser;
+use clap::{
+    Parser,
+    builder::StyledStr,
+    error::{ContextKind, ContextValue},
+};
 use nix::sys::signal::{SigHandler, Signal, signal};
 
 use args::{Cli, Command, StoreCommand};
@@ -43,7 +50,7 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
             code
         }
         Err(error) => {
-            let text = without_addresses(error.render().ansi().to_string());
+            let text = redacted::<A>(&error).ansi().to_string();
             // Help that was asked for goes to standard output, and is no error.
             if error.use_stderr() {
                 let _nobody_reads = write!(anstream::stderr(), "{text}");
@@ -56,15 +63,22 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
     }
 }
 
-/// What clap says of the arguments, without the addresses among them: they may hold passwords.
-fn without_addresses(text: String) -> String {
-    let addresses = env::args_os().filter_map(|arg| {
-        let arg = arg.into_string().ok()?;
-        let (before, secret) = arg.split_once("://")?;
-        let scheme = before.rsplit('=').next().unwrap_or_default();
-        Some((format!("{scheme}://{secret}"), format!("{scheme}://…")))
-    });
-    addresses.fold(text, |text, (address, shown)| text.replace(&address, &shown))
+/// Returns clap's message for `error` without any argument that may contain a secret.
+///
+/// The message quotes arguments in whole, in part, and through the errors of value parsers. So the
+/// arguments are parsed again, with placeholders.
+fn redacted<A: Parser>(error: &clap::Error) -> StyledStr {
+    let arguments = env::args_os().map(|argument| secrets::redact_argument(&argument));
+    let mut error = match A::try_parse_from(arguments) {
+        Err(again) if again.use_stderr() == error.use_stderr() => again,
+        Ok(_) | Err(_) => clap::Error::new(error.kind()),
+    };
+    // The value may come from the environment.
+    if let Some(ContextValue::String(value)) = error.get(ContextKind::InvalidValue) {
+        let value = secrets::redact(value.as_ref()).to_string_lossy().into_owned();
+        error.insert(ContextKind::InvalidValue, ContextValue::String(value));
+    }
+    error.render()
 }
 
 fn obey(cli: Cli) -> Result<u8, Failure> {
@@ -75,7 +89,7 @@ fn obey(cli: Cli) -> Result<u8, Failure> {
         Command::Status(args) => block_on(status::main(args)),
         Command::Doctor(args) => block_on(doctor::main(args)),
         Command::Fence(command) => block_on(fence::main(command)),
-        Command::Store(StoreCommand::Init { url }) => block_on(store::init(url)),
+        Command::Store(StoreCommand::Init { url }) => block_on(init::main(url)),
         Command::Demo => demo::main(),
         Command::Man { command } => manual::man(command.as_deref()),
         Command::Completions { shell } => manual::completions(shell),

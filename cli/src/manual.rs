@@ -11,6 +11,7 @@ use crate::{
     args::Cli,
     exit::Failure,
     notes::{self, Section},
+    secrets,
 };
 
 /// Prints the man page of `tenure`, or of its command of that name.
@@ -19,10 +20,10 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
     root.build();
     let page = match command {
         None => root,
-        Some(name) => root
-            .find_subcommand(name)
-            .cloned()
-            .ok_or_else(|| Failure::usage(format_args!("tenure has no command {name:?}")))?,
+        Some(name) => root.find_subcommand(name).cloned().ok_or_else(|| {
+            let name = secrets::redact(name.as_ref());
+            Failure::usage(format_args!("tenure has no command {name:?}"))
+        })?,
     };
     let sections = match command {
         Some("run") => notes::RUN.as_slice(),

@@ -101,8 +101,9 @@ address is not passed on, as tenure-run(1) says.",
     (
         "When the command ends",
         "\
-The candidate resigns, so that another takes over at once, and tenure
-exits with the command's code. Let a service manager start it again, and
+Any process that it left behind gets TERM, and KILL after the grace.
+Then the candidate resigns, so that another takes over, and tenure exits
+with the command's code. Let a service manager start it again, and
 it is a candidate again: restartPolicy: Always for Kubernetes, and for
 systemd, under [Service]:
 

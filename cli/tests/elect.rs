@@ -129,3 +129,19 @@ fn a_watch_tells_each_change() {
     assert_eq!(told(), ("-".to_owned(), Value::Null, Value::Null));
     assert_eq!(leader.wait().signal(), Some(2));
 }
+
+#[test]
+fn processes_left_by_the_command_are_stopped_before_the_next_leader_starts() {
+    support::check_leftovers_are_stopped(&[]);
+}
+
+#[test]
+fn a_command_that_exited_is_not_restarted_if_the_lock_is_lost_during_the_cleanup() {
+    let home = Home::new();
+    let script = "trap '' TERM; sleep 100 & echo led; exit 7";
+    let mut leader = home.start(["elect", "--grace", "2s", "office", "--", "sh", "-c", script]);
+    leader.tells("still runs");
+    depose(&home);
+    assert_eq!((leader.line(), leader.next_line()), ("led".to_owned(), None));
+    assert_eq!(leader.code(), 7);
+}

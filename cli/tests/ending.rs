@@ -226,3 +226,17 @@ fn a_command_that_handles_an_interrupt_is_believed() {
         assert_eq!(run.code(), 0, "{verb}");
     }
 }
+
+/// No renewal is due before the test gives up.
+#[test]
+fn a_deleted_lock_file_stops_the_command_whatever_the_ttl() {
+    for verb in ["run", "elect"] {
+        let home = Home::new();
+        let script = "trap 'echo TERM; exit' TERM; echo held; while :; do sleep 0.01; done";
+        let mut holder = home.start([verb, "--ttl", "1h", "--json", "n", "--", "sh", "-c", script]);
+        assert_eq!(holder.line(), "held");
+        std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
+        assert_eq!(holder.line(), "TERM");
+        holder.tells(r#""reason":"gone""#);
+    }
+}

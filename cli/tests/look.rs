@@ -55,3 +55,28 @@ fn the_demo_shows_the_three_scenes() {
     assert!(late.contains("B writes 130 with token 34, over 110"), "{late}");
     assert_eq!(told, stdout(&home.output(["demo"])), "the same at every run");
 }
+
+#[test]
+fn doctor_and_init_show_the_resolved_folder() {
+    let home = Home::new();
+    let base = home.folder.path().canonicalize().expect("the folder should exist");
+    std::os::unix::fs::symlink(&base, base.join("link")).expect("the link should be new");
+    let url = format!("file://{}/link/locks", base.display());
+    let scope = format!("folder {}/locks on ", base.display());
+    for arguments in [["doctor", &url].as_slice(), &["store", "init", &url]] {
+        let text = stdout(&home.output(arguments));
+        assert!(text.contains(&format!("scope:    {scope}")), "{text}");
+    }
+    let json: Value =
+        serde_json::from_slice(&home.output(["doctor", "--json", &url]).stdout).unwrap();
+    assert!(json["scope"].as_str().is_some_and(|text| text.starts_with(&scope)), "{json}");
+}
+
+#[test]
+fn a_file_url_with_options_or_a_fragment_is_refused() {
+    let home = Home::new();
+    for suffix in ["?prefix=a", "#2"] {
+        let url = format!("file://{}/locks{suffix}", home.folder.path().display());
+        assert_eq!(home.output(["doctor", &url]).status.code(), Some(64), "{url}");
+    }
+}

@@ -180,3 +180,13 @@ fn events_are_told_as_json() {
     assert_eq!((&released["event"], &released["confirmed"]), (&"released".into(), &true.into()));
     assert_eq!(events.next(), None);
 }
+
+#[test]
+fn tokens_that_restart_in_a_deleted_folder_cause_a_warning() {
+    // The target folder is on a disk. Counters in memory are expected to restart.
+    let home = Home { folder: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap() };
+    let run = || stderr(&home.output(["run", "--json", "n", "--", "true"]));
+    assert!(!(run() + &run()).contains("token_went_back"));
+    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    assert!(run().contains("token_went_back"));
+}

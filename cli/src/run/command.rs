@@ -15,7 +15,10 @@ use nix::{
 };
 
 use super::terminal::Terminal;
-use crate::exit::{self, Failure};
+use crate::{
+    exit::{self, Failure},
+    secrets,
+};
 
 /// Starts the command as the leader of a process group of its own, in the terminal's foreground if
 /// there is a terminal, with the signals `mask` blocked.
@@ -50,6 +53,6 @@ pub(super) fn spawn(
         } else {
             exit::NOT_EXECUTABLE
         },
-        text: format!("cannot run {program:?}: {error}"),
+        text: format!("cannot run {:?}: {error}", secrets::redact(program)),
     })
 }

@@ -1,6 +1,6 @@
 use std::{ffi::OsString, sync::Arc, time::Duration};
 
-use tenure::{AcquireError, Guard, Lock, Released};
+use tenure::{AcquireError, Fencing, Guard, Lock, Released};
 use tokio::{
     sync::{Notify, watch},
     time::timeout,
@@ -12,10 +12,12 @@ use super::{
     signals::Signals,
     supervision::{self, Ending, Plan},
     waiting,
+    wire::Leftovers,
 };
 use crate::{
     args,
     exit::{self, Failure},
+    secrets,
     state::SeenToken,
     store::{self, Address, Opened},
 };
@@ -47,12 +49,19 @@ pub(crate) enum Outcome<G> {
 
 impl<'a> Holder<'a> {
     /// Opens the store, and lets whoever wants its lock `name` do their work. The exit code.
+    ///
+    /// `screened` is the result of checking the other arguments for secrets.
     pub(crate) async fn attend(
         args: args::Lease,
         name: OsString,
+        screened: Result<(), Failure>,
         work: impl AsyncFnOnce(&mut Holder<'_>) -> Result<u8, Failure>,
     ) -> Result<u8, Failure> {
-        let report = Report { name, json: args.json, quiet: args.quiet };
+        let (json, quiet) = (args.json, args.quiet);
+        if let Err(failure) = secrets::check_name(&name).and(screened) {
+            return Report { name: secrets::redact(&name), json, quiet }.failed(failure);
+        }
+        let report = Report { name, json, quiet };
         let result = match Holder::open(args, &report).await {
             Ok(Ok(mut holder)) => {
                 let result = work(&mut holder).await;
@@ -90,7 +99,11 @@ impl<'a> Holder<'a> {
             lock = lock.grace(grace);
         }
         let lock = lock.build().map_err(Failure::usage)?;
-        let seen = address.identity().and_then(|identity| SeenToken::of(&identity, &name));
+        // The counters of a folder in memory start again at every boot, which is no news.
+        let volatile = matches!(opened, Opened::File(_))
+            && lock.store().guarantees().fencing != Fencing::Durable;
+        let identity = address.identity().filter(|_| !volatile);
+        let seen = identity.and_then(|identity| SeenToken::of(&identity, &name));
         if let Some(token) = seen.as_ref().and_then(SeenToken::recall) {
             lock.remember(token);
         }
@@ -132,6 +145,7 @@ impl<'a> Holder<'a> {
         &mut self,
         guard: &Guard,
         command: &[OsString],
+        leftovers: Leftovers,
         started: impl FnOnce(),
     ) -> Result<Ending, Failure> {
         let report = self.report;
@@ -142,17 +156,18 @@ impl<'a> Holder<'a> {
         if let Some(went_back) = guard.token_went_back() {
             report.token_went_back(went_back, self.seen.as_ref().map(SeenToken::path));
         }
+        let grace = self.lock.config().grace();
+        let plan = Plan { grace, leftovers, on_file_store: matches!(self.opened, Opened::File(_)) };
         let Some(held) = guard.held() else {
-            report.lost(guard.lost().await);
+            report.lost(plan.reported(guard.lost().await));
             return Ok(Ending::Lost);
         };
         let lock = self.opened.descriptor(self.lock.name())?;
         let (token, by_default) = (guard.token(), self.by_default);
         let grant = Grant { name: &report.name, token, lock, by_default };
-        let keeper = Keeper::start(command, grant)
+        let keeper = Keeper::start(command, grant, (leftovers == Leftovers::Stop).then_some(grace))
             .map_err(|error| Failure::system(format_args!("cannot start the watchdog: {error}")))?;
         started();
-        let plan = Plan::new(self.lock.config().grace());
         let (signals, trouble) = (&mut self.signals, &self.trouble);
         supervision::supervise(guard, held.basis, plan, keeper, signals, trouble, report).await
     }

@@ -7,6 +7,7 @@ use std::{
         unix::process::CommandExt,
     },
     process::{Child, Command},
+    time::Duration,
 };
 
 use nix::{
@@ -55,8 +56,13 @@ pub(super) enum End {
 }
 
 impl Keeper {
-    /// Starts the watchdog, which starts the command after its first order.
-    pub(super) fn start(command: &[OsString], grant: Grant<'_>) -> io::Result<Self> {
+    /// Starts the watchdog, which starts the command after its first order. With `stop_leftovers`,
+    /// it stops what the command leaves behind, with that grace.
+    pub(super) fn start(
+        command: &[OsString],
+        grant: Grant<'_>,
+        stop_leftovers: Option<Duration>,
+    ) -> io::Result<Self> {
         let spared = descendants::children()?;
         // If the watchdog dies, what it had started becomes ours to kill.
         prctl::set_child_subreaper(true)?;
@@ -65,6 +71,9 @@ impl Keeper {
         watchdog.arg0(WATCHDOG).arg("--control").arg(inherited(&theirs)?);
         if let Some(lock) = &grant.lock {
             watchdog.arg("--lock").arg(inherited(lock)?);
+        }
+        if let Some(grace) = stop_leftovers {
+            watchdog.arg("--stop-leftovers").arg(grace.as_micros().to_string());
         }
         watchdog
             .arg("--")

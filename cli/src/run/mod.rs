@@ -15,18 +15,20 @@ mod wire;
 pub(crate) use holder::{Holder, Outcome};
 pub(crate) use report::{held_by, holder_fields, say};
 pub(crate) use supervision::Ending;
+pub(crate) use wire::Leftovers;
 
 use std::fs::OpenOptions;
 
 use nix::unistd::{dup2_stdin, dup2_stdout};
 use tenure::AcquireError;
 
-use crate::{args, exit::Failure};
+use crate::{args, exit::Failure, secrets};
 
 /// Runs the command under the lock. The exit code.
 pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let args::Run { lease, wait, no_wait, conflict_exit_code, name, command } = args;
-    Holder::attend(lease, name, async |holder| {
+    let screened = secrets::check_command(&command);
+    Holder::attend(lease, name, screened, async |holder| {
         let lock = holder.lock().clone();
         let acquire = async {
             match wait {
@@ -44,7 +46,7 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
             Outcome::Denied(error) => return Err(error.into()),
             Outcome::Interrupted(code) => return Ok(code),
         };
-        let ending = holder.hold(&guard, &command, quiet_standard_streams).await;
+        let ending = holder.hold(&guard, &command, Leftovers::Await, quiet_standard_streams).await;
         holder.let_go(guard.release()).await;
         Ok(holder.code_after(ending?))
     })

@@ -14,6 +14,7 @@ use nix::{
 use serde_json::{Value, json};
 use tenure::{Inspection, LossReason, Token, TokenWentBack};
 
+use super::wire::Leftovers;
 use crate::{duration::spoken, exit::Failure};
 
 /// Tells on standard error what happens to the lease.
@@ -118,11 +119,12 @@ impl Report {
         });
     }
 
-    /// All others are refused meanwhile: for ever, if it is a daemon.
-    pub(super) fn leftovers(&self) {
-        self.warning("still_running", json!({}), || {
-            "the command has ended; something that it started still runs, and keeps the lock"
-                .to_owned()
+    /// Reports that the command has exited and left processes behind.
+    pub(super) fn leftovers(&self, leftovers: Leftovers) {
+        let stopping = leftovers == Leftovers::Stop;
+        self.warning("still_running", json!({ "stopping": stopping }), || {
+            let next = if stopping { "is being stopped" } else { "keeps the lock" };
+            format!("the command has ended; something that it started still runs, and {next}")
         });
     }
 

@@ -5,7 +5,7 @@ use nix::{
     sys::signal::{Signal, raise},
     unistd::{Pid, getpid},
 };
-use tenure::{Basis, Clock, Guard, Instant, Status, SystemClock};
+use tenure::{Basis, Clock, Guard, Instant, LossReason, Status, SystemClock};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
     report::Report,
     signals::Signals,
     terminal::suspend,
-    wire::{Limits, Note, Order},
+    wire::{Leftovers, Limits, Note, Order},
 };
 use crate::exit::Failure;
 
@@ -48,6 +48,8 @@ pub(super) async fn supervise(
     let mut limits = plan.limits(basis);
     let mut standing = Standing::Held;
     let (mut interrupted, mut done) = (false, false);
+    // Then losing the lease while the leftovers are stopped does not change the outcome.
+    let mut exited_by_itself = false;
     keeper.order(Order::Stop(limits));
     loop {
         tokio::select! {
@@ -65,7 +67,11 @@ pub(super) async fn supervise(
                 Some(Note::WantsTerminal) => {
                     let _goes_on = raise(Signal::SIGSTOP);
                 }
-                Some(Note::Leftovers) => report.leftovers(),
+                Some(Note::Leftovers) => {
+                    exited_by_itself =
+                        plan.leftovers == Leftovers::Stop && standing != Standing::Ending;
+                    report.leftovers(plan.leftovers);
+                }
                 Some(Note::Interrupted) => interrupted = true,
                 Some(Note::Done) => done = true,
                 None => break,
@@ -92,12 +98,17 @@ pub(super) async fn supervise(
                     standing = Standing::Ending;
                 }
                 Status::Lost { reason } => {
-                    let at_once = plan.at_once(SystemClock::default().now());
+                    let mut at_once = plan.at_once(SystemClock::default().now());
+                    if exited_by_itself {
+                        // The watchdog has an earlier limit of its own. Killing it for being a
+                        // moment late would lose the command's exit code.
+                        at_once.kill_at = plan.at_once(at_once.kill_at).kill_at;
+                    }
                     limits.term_at = at_once.term_at;
                     limits.kill_at = limits.kill_at.min(at_once.kill_at);
                     keeper.order(Order::Stop(limits));
                     standing = Standing::Ending;
-                    report.lost(reason);
+                    report.lost(plan.reported(reason));
                 }
                 Status::Released | _ => {}
             },
@@ -107,7 +118,7 @@ pub(super) async fn supervise(
     }
     let end = keeper.finish(done).await.map_err(Failure::system)?;
     match (standing, end) {
-        (Standing::Ending, _) => Ok(Ending::Lost),
+        (Standing::Ending, _) if !exited_by_itself => Ok(Ending::Lost),
         (_, End::Exited(_)) if interrupted => Ok(Ending::Interrupted),
         (_, End::Exited(code)) => Ok(Ending::Exited(code)),
         (_, End::WatchdogDied) => {
@@ -127,12 +138,19 @@ enum Standing {
 /// When a command is to be stopped, as its lease stands.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
-    grace: Duration,
+    pub(super) grace: Duration,
+    pub(super) leftovers: Leftovers,
+    pub(super) on_file_store: bool,
 }
 
 impl Plan {
-    pub(super) const fn new(grace: Duration) -> Self {
-        Self { grace }
+    /// A file lock's session ends only when its file is gone, so that is what the user is told.
+    pub(super) fn reported(self, reason: LossReason) -> LossReason {
+        if self.on_file_store && reason == LossReason::SessionLost {
+            LossReason::Gone
+        } else {
+            reason
+        }
     }
 
     /// TERM when the grace begins; KILL early enough to be over by the deadline.

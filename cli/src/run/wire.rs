@@ -14,6 +14,15 @@ impl Limits {
     pub(super) const NONE: Self = Self { term_at: Instant::NEVER, kill_at: Instant::NEVER };
 }
 
+/// What happens to the processes that a command leaves behind when it exits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Leftovers {
+    /// They keep the lock until they end.
+    Await,
+    /// They get TERM at once, and KILL after the grace.
+    Stop,
+}
+
 /// From `tenure run` to the watchdog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {

@@ -2,13 +2,18 @@ use std::{
     env,
     ffi::{OsStr, OsString},
     fmt,
-    path::PathBuf,
+    path::{self, PathBuf},
 };
 
+use tenure::{AtAfterSlash, Secret, StoreUrl};
 use url::Url;
 
-use super::kind::{FORMS, Kind};
-use crate::{args::StoreArgs, exit::Failure, state};
+use crate::{
+    args::StoreArgs,
+    exit::Failure,
+    scheme::{FORMS, Kind},
+    secrets, state,
+};
 
 /// The variable that names the store; it may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
@@ -22,14 +27,14 @@ const CHOOSING: [&str; 7] = ["db", "dbname", "host", "hostaddr", "options", "por
 /// Where a store is. Shown without credentials.
 pub(crate) enum Address {
     File(PathBuf),
-    Server { kind: Kind, url: String },
+    Server { kind: Kind, url: Secret },
 }
 
 impl Address {
     /// What the command line says, or [`VARIABLE`], or this machine's own store.
     pub(crate) fn of(args: StoreArgs) -> Result<Self, Failure> {
         match args.store_file {
-            Some(folder) => Ok(Self::File(folder)),
+            Some(folder) => secrets::check_folder(folder.as_os_str()).map(|()| Self::File(folder)),
             None => Self::of_url(args.store),
         }
     }
@@ -65,13 +70,10 @@ impl Address {
             ));
         }
         if scheme == "file" {
-            let path = Url::parse(url).ok().and_then(|url| url.to_file_path().ok());
-            return path.map(Self::File).ok_or_else(|| {
-                Failure::usage("a file store is on this machine: write file:///FOLDER")
-            });
+            return folder_of(url).map(Self::File);
         }
         match Kind::of_scheme(scheme) {
-            Some(kind) => Ok(Self::Server { kind, url: url.to_owned() }),
+            Some(kind) => Ok(Self::Server { kind, url: Secret::new(url) }),
             None => Err(Failure::usage(format_args!(
                 "there is no store for {scheme}:// URLs: write {FORMS}"
             ))),
@@ -83,16 +85,28 @@ impl Address {
         matches!(self, Self::File(folder) if own_folder().is_some_and(|own| own == *folder))
     }
 
-    /// What tells this store's locks from another's, without a secret; `None` where tokens need no
-    /// remembering, because the store never loses them.
+    /// Returns the text under which this store's tokens are remembered. It contains no secret.
+    ///
+    /// This is a storage format: state files are named by its hash. So it is cut from the URL as
+    /// written, and does not follow how the store parses or displays it.
     pub(crate) fn identity(&self) -> Option<String> {
-        let Self::Server { url, .. } = self else { return None };
-        let (_, options) = url.split_once('?').unwrap_or_default();
+        let url = match self {
+            Self::File(folder) => {
+                return Some(format!("file://{}", path::absolute(folder).ok()?.display()));
+            }
+            Self::Server { url, .. } => url.expose(),
+        };
+        let (scheme, rest) = url.split_once("://")?;
+        let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
+        // The login goes first, because a password may contain a `#`.
+        let place = place.rsplit('@').next()?.split('#').next()?.trim_end_matches('/');
         let chooses = |option: &&str| {
             option.split_once('=').is_some_and(|(name, _)| CHOOSING.contains(&name))
         };
         let options = options.split('&').filter(chooses);
-        Some(options.fold(self.to_string(), |identity, option| identity + "&" + option))
+        Some(
+            options.fold(format!("{scheme}://{place}"), |identity, option| identity + "&" + option),
+        )
     }
 }
 
@@ -100,7 +114,21 @@ impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(folder) => write!(f, "file store {}", folder.display()),
-            Self::Server { url, .. } => f.write_str(&without_credentials(url)),
+            Self::Server { kind, url } => {
+                // An Azure key often contains an unescaped `/`.
+                let azure = matches!(kind, Kind::AzureBlob | Kind::Records);
+                match StoreUrl::parse_with(url.expose(), AtAfterSlash::EndsLogin) {
+                    Ok(parsed) if azure => parsed.fmt(f),
+                    Ok(_) | Err(_) => {
+                        // Some stores ignore what follows a `#` in the path.
+                        let shown = StoreUrl::redact(url.expose());
+                        let shown = shown
+                            .split_once('#')
+                            .map_or(&*shown, |(kept, _)| kept.trim_end_matches('/'));
+                        f.write_str(shown)
+                    }
+                }
+            }
         }
     }
 }
@@ -110,13 +138,19 @@ fn own_folder() -> Option<PathBuf> {
     state::folder().map(|state| state.join("locks"))
 }
 
-/// The scheme, the hosts and the path. A user, a password and the options may be secret.
-fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return String::new() };
-    let rest = rest.split(['?', '#']).next().unwrap_or_default();
-    // A password may hold an `@` or a `/` that should have been escaped: all before the last `@` goes.
-    let place = rest.rsplit('@').next().unwrap_or_default();
-    format!("{scheme}://{}", place.trim_end_matches('/'))
+/// Returns the folder that a `file://` URL names.
+fn folder_of(url: &str) -> Result<PathBuf, Failure> {
+    let not_local = || Failure::usage("a file store is on this machine: write file:///FOLDER");
+    let url = Url::parse(url).map_err(|_| not_local())?;
+    let folder = url.to_file_path().map_err(|()| not_local())?;
+    if [url.query(), url.fragment()].into_iter().flatten().any(|text| !text.is_empty()) {
+        return Err(Failure::usage(
+            "a file:// URL takes no options and no fragment: remove them, or write ? as %3F and \
+             # as %23 if they are part of the folder's name",
+        ));
+    }
+    secrets::check_folder(folder.as_os_str())?;
+    Ok(folder)
 }
 
 #[cfg(test)]
@@ -132,9 +166,10 @@ mod tests {
             ("postgres://u:secret@h/db?sslmode=require&password=secret", "postgres://h/db"),
             ("unix:///run/redis.sock", "unix:///run/redis.sock"),
             ("mysql://:secret@h/#secret", "mysql://h"),
+            ("postgres://u:sec#ret@h/db", "postgres://h/db"),
             ("azure-blob://me:sec/ret@h/locks", "azure-blob://h/locks"),
         ] {
-            assert_eq!(without_credentials(url), shown);
+            assert_eq!(Address::parse(OsStr::new(url)).unwrap().to_string(), shown);
         }
     }
 
@@ -147,6 +182,11 @@ mod tests {
                 "postgres://h/d&options=-csearch_path%3Da",
             ),
             ("redis://:secret@h/2?queue=fair", "redis://h/2"),
+            ("redis://h/2#note", "redis://h/2"),
+            ("redis://h:1/", "redis://h:1"),
+            ("redis://h:1\r", "redis://h:1\r"),
+            ("unix:///run/a@b.sock", "unix://b.sock"),
+            ("postgres://u:sec#ret@h/d", "postgres://h/d"),
         ] {
             let address = Address::parse(OsStr::new(url)).ok();
             assert_eq!(address.and_then(|address| address.identity()).as_deref(), Some(told));

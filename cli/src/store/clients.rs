@@ -1,9 +1,10 @@
 use std::sync::Arc;
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 #[cfg(feature = "sqlserver")]
 use tenure::sqlserver::{self, SqlServerAppLockStore, SqlServerStore};
 use tenure::{
-    ConnectError, Store,
+    ConnectError, Store, StoreUrl, UrlError,
     azure_blob::{self, AzureBlobStore},
     cosmos::{self, RecordStore},
     etcd::EtcdStore,
@@ -13,14 +14,14 @@ use tenure::{
     zookeeper::ZooKeeperStore,
 };
 
-use super::kind::Kind;
+use crate::scheme::Kind;
 
 impl Kind {
     /// Connects, and has the store check itself.
     pub(crate) async fn connect(self, url: &str) -> Result<Arc<dyn Store>, ConnectError> {
         Ok(match self {
             Self::Redis => Arc::new(RedisStore::connect(url).await?),
-            Self::Redlock => Arc::new(Redlock::connect(servers(url)).await?),
+            Self::Redlock => Arc::new(Redlock::connect(servers(url)?).await?),
             Self::Postgres => Arc::new(PostgresStore::connect(url).await?),
             Self::PostgresAdvisory => Arc::new(PostgresAdvisoryStore::connect(url).await?),
             Self::MySql => Arc::new(MySqlStore::connect(url).await?),
@@ -59,26 +60,33 @@ impl Kind {
 #[cfg(not(feature = "sqlserver"))]
 fn left_out() -> ConnectError {
     ConnectError::Invalid(
-        "this program was built without SQL Server: build it with `cargo install --locked --git \
-         https://github.com/tenure-rs/tenure tenure-cli --features sqlserver`, which needs the headers of \
-         OpenSSL (Debian: libssl-dev)"
+        "this program was built without SQL Server: in a clone of Tenure, run `cargo install \
+         --locked --path cli --features sqlserver`, which needs the OpenSSL headers (Debian: \
+         libssl-dev)"
             .to_owned(),
     )
 }
 
 /// `redlock://user:password@one,two,three/0` names a Redis server for each host.
-fn servers(url: &str) -> Vec<String> {
-    let Some((scheme, rest)) = url.split_once("://") else { return Vec::new() };
-    let scheme = scheme.replace("redlock", "redis");
-    let (authority, path) = match rest.find(['/', '?']) {
-        Some(end) => rest.split_at(end),
-        None => (rest, ""),
+fn servers(text: &str) -> Result<Vec<String>, ConnectError> {
+    let invalid = |error: UrlError| error.for_store("RedLock", "redlock://HOST,HOST,HOST");
+    let url = StoreUrl::parse(text).map_err(invalid)?;
+    if url.hosts().is_empty() {
+        return Err(invalid(UrlError::Host));
+    }
+    let scheme = url.scheme().replace("redlock", "redis");
+    let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
+    let login = match (url.user(), url.password()) {
+        (None, None) => String::new(),
+        (Some(user), None) => format!("{}@", encode(user)),
+        (user, Some(password)) => {
+            format!("{}:{}@", encode(user.unwrap_or_default()), encode(password.expose()))
+        }
     };
-    let (login, hosts) = match authority.rfind('@') {
-        Some(at) => authority.split_at(at + 1),
-        None => ("", authority),
-    };
-    hosts.split(',').map(|host| format!("{scheme}://{login}{host}{path}")).collect()
+    let (path, query) = (url.raw_path(), url.raw_query().expose());
+    let mark = if query.is_empty() { "" } else { "?" };
+    let server = |host| format!("{scheme}://{login}{host}{path}{mark}{query}");
+    Ok(url.hosts().iter().map(server).collect())
 }
 
 #[cfg(test)]
@@ -87,10 +95,15 @@ mod tests {
 
     #[test]
     fn a_redlock_is_a_redis_for_each_host() {
-        assert_eq!(servers("redlock://one,two:1"), ["redis://one", "redis://two:1"]);
+        assert_eq!(servers("redlock://one,two:1").unwrap(), ["redis://one", "redis://two:1"]);
         assert_eq!(
-            servers("redlocks://u:p@one,two/3"),
+            servers("redlocks://u:p@one,two/3").unwrap(),
             ["rediss://u:p@one/3", "rediss://u:p@two/3"]
         );
+        assert_eq!(
+            servers("redlock://:a,b#%40@[::1]:1?x=y").unwrap(),
+            ["redis://:a%2Cb%23%40@[::1]:1?x=y"]
+        );
+        assert!(servers("redlock://u:1,a/b@one,two").is_err());
     }
 }

@@ -3,10 +3,9 @@
 mod address;
 #[cfg_attr(not(feature = "servers"), path = "no_clients.rs")]
 mod clients;
-mod kind;
 
 use std::{
-    ffi::{OsStr, OsString},
+    ffi::OsStr,
     os::{fd::OwnedFd, unix::ffi::OsStrExt as _},
     sync::Arc,
 };
@@ -14,24 +13,24 @@ use std::{
 use tenure::{ConnectError, LockName, Store, file::FileStore};
 
 pub(crate) use self::address::{Address, VARIABLE, WITHHELD};
-use crate::exit::Failure;
+use crate::{exit::Failure, secrets};
 
 impl Address {
     /// Connects, and has the store check itself.
     pub(crate) async fn open(&self) -> Result<Opened, Failure> {
         match self {
             Self::File(folder) => FileStore::open(folder).map(Arc::new).map(Opened::File),
-            Self::Server { kind, url } => kind.connect(url).await.map(Opened::Server),
+            Self::Server { kind, url } => kind.connect(url.expose()).await.map(Opened::Server),
         }
         .map_err(failure)
     }
-}
 
-/// Creates what a database needs to be a store.
-pub(crate) async fn init(url: Option<OsString>) -> Result<u8, Failure> {
-    match Address::of_url(url)? {
-        Address::File(_) => Err(Failure::usage("a file store needs no tables")),
-        Address::Server { kind, url } => kind.init(&url).await.map_err(failure).map(|()| 0),
+    /// Creates what a database needs to be a store.
+    pub(crate) async fn init(&self) -> Result<(), Failure> {
+        match self {
+            Self::File(_) => Err(Failure::usage("a file store needs no tables")),
+            Self::Server { kind, url } => kind.init(url.expose()).await.map_err(failure),
+        }
     }
 }
 
@@ -71,5 +70,6 @@ impl Opened {
 
 /// The lock that a person named.
 pub(crate) fn lock_name(name: &OsStr) -> Result<LockName, Failure> {
+    secrets::check_name(name)?;
     LockName::new(name.as_bytes()).map_err(Failure::usage)
 }

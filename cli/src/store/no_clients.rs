@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tenure::{ConnectError, Store};
 
-use super::kind::Kind;
+use crate::scheme::Kind;
 
 impl Kind {
     pub(crate) async fn connect(self, _url: &str) -> Result<Arc<dyn Store>, ConnectError> {

@@ -10,6 +10,8 @@
     reason = "each test uses what it needs"
 )]
 
+pub mod leaks;
+
 use std::{
     env,
     ffi::OsStr,
@@ -75,6 +77,37 @@ impl Home {
     }
 }
 
+/// Every URL scheme of a server that the first release accepts.
+pub const SCHEMES: [&str; 27] = [
+    "redis",
+    "rediss",
+    "unix",
+    "redlock",
+    "redlocks",
+    "postgres",
+    "postgresql",
+    "postgres+advisory",
+    "postgresql+advisory",
+    "mysql",
+    "mariadb",
+    "mysql+getlock",
+    "mariadb+getlock",
+    "sqlserver",
+    "mssql",
+    "sqlserver+applock",
+    "mssql+applock",
+    "etcd",
+    "etcds",
+    "zookeeper",
+    "zookeepers",
+    "azure-blob",
+    "azure-blob+http",
+    "cosmos",
+    "cosmos+http",
+    "azure-table",
+    "azure-table+http",
+];
+
 /// A `tenure` that runs. Killed when dropped, which ends its command too.
 pub struct Running {
     pub child: Child,
@@ -115,6 +148,12 @@ impl Running {
             seen.push(line);
         }
         panic!("it never told {text:?}, but {seen:#?}");
+    }
+
+    /// Waits for the JSON event `event`, and checks its fields with [`assert_fields`].
+    pub fn expect_event(&mut self, event: &str, fields: &str) {
+        let line = self.tells(&format!(r#""event":"{event}""#));
+        assert_fields(&line, &format!("name:s {fields}"));
     }
 
     /// All that is left of standard error, to the end.
@@ -200,4 +239,44 @@ pub fn until_gone(pid: &str) {
 pub fn boottime_ms() -> u64 {
     let time = nix::time::clock_gettime(nix::time::ClockId::CLOCK_BOOTTIME).unwrap();
     time.tv_sec().unsigned_abs() * 1_000 + time.tv_nsec().unsigned_abs() / 1_000_000
+}
+
+/// A leader's command that exits 7 and leaves three processes behind: one that handles TERM, one in
+/// another session, and one there that ignores TERM. Each prints its process id first.
+pub const LEAVES_CHILDREN: &str = r#"cd "$XDG_STATE_HOME"; mkfifo ready; exec 3<>ready
+    sh -c 'trap "echo TERM; exit" TERM; echo $$; echo >&3; while :; do sleep 0.05; done' &
+    setsid sh -c 'echo $$; echo >&3; exec sleep 100' &
+    setsid sh -c 'trap "" TERM; echo $$; echo >&3; exec sleep 100' &
+    read a <&3; read b <&3; read c <&3; exit 7"#;
+
+/// Checks that `tenure elect` stops what its command left behind before the next leader starts.
+pub fn check_leftovers_are_stopped(store: &[&str]) {
+    let home = Home::new();
+    let elect = |script: &str| {
+        let rest = ["--grace", "2s", "office", "--", "sh", "-c", script];
+        home.start(["elect"].iter().chain(store).chain(&rest))
+    };
+    let mut first = elect(LEAVES_CHILDREN);
+    let pids = [first.line(), first.line(), first.line()].join(" ");
+    let mut next = elect(&format!("for p in {pids}; do kill -0 $p && echo alive; done; echo led"));
+    assert_eq!(next.line(), "led");
+    assert_eq!((first.rest(), first.code()), (vec!["TERM".to_owned()], 7));
+    first.tells("is being stopped");
+}
+
+/// Fails unless `line` is a JSON object with these fields. Each is written `name:type`, where the
+/// type is `s`tring, `n`umber, `b`oolean or `a`rray, followed by `?` if it may be null.
+pub fn assert_fields(line: &str, fields: &str) {
+    let object: serde_json::Value = serde_json::from_str(line).unwrap();
+    for (name, kind) in fields.split_whitespace().map(|field| field.split_once(':').unwrap()) {
+        let found = match object.pointer(&format!("/{name}")) {
+            Some(serde_json::Value::String(_)) => 's',
+            Some(serde_json::Value::Number(_)) => 'n',
+            Some(serde_json::Value::Bool(_)) => 'b',
+            Some(serde_json::Value::Array(_)) => 'a',
+            Some(serde_json::Value::Null) => '?',
+            Some(serde_json::Value::Object(_)) | None => '!',
+        };
+        assert!(kind.contains(found), "{name}:{kind} is not in {line}");
+    }
 }

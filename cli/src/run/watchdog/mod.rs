@@ -20,6 +20,7 @@ use std::{
     },
     process::{Child, ExitStatus},
     sync::Arc,
+    time::Duration,
 };
 
 use nix::{
@@ -33,7 +34,7 @@ use nix::{
     },
     unistd::{Pid, getpgid, getpgrp, setpgid},
 };
-use tenure::{Clock, SystemClock};
+use tenure::{Clock, Instant, SystemClock};
 
 use super::{
     command, descendants, quiet_standard_streams,
@@ -74,8 +75,15 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     };
     quiet_standard_streams();
     let leader = Pid::from_raw(child.id().cast_signed());
-    let watched =
-        Watched { child, leader, terminal, limits, state: State::Running, interrupted: false };
+    let watched = Watched {
+        child,
+        leader,
+        terminal,
+        limits,
+        stop_leftovers: args.stop_leftovers.map(Duration::from_micros),
+        state: State::Running,
+        interrupted: false,
+    };
     watched.attend(parent, &wakeup).map_err(|error| {
         let _last_resort = descendants::kill_all(&BTreeSet::new());
         Failure::system(error)
@@ -109,6 +117,8 @@ struct Watched {
     leader: Pid,
     terminal: Option<Arc<Terminal>>,
     limits: Limits,
+    /// The grace for what the command leaves behind; `None` if that may run on.
+    stop_leftovers: Option<Duration>,
     state: State,
     /// The command ended by an INT from its terminal.
     interrupted: bool,
@@ -129,11 +139,8 @@ impl Watched {
             let now = SystemClock::default().now();
             if now >= self.limits.term_at.min(self.limits.kill_at) && self.state != State::Stopping
             {
-                self.state = State::Stopping;
                 parent.tell(Note::Stopping);
-                self.signal(Signal::SIGTERM);
-                // A stopped process handles TERM only after it goes on.
-                self.signal(Signal::SIGCONT);
+                self.terminate();
             }
             if now >= self.limits.kill_at {
                 break;
@@ -158,9 +165,19 @@ impl Watched {
                 return self.finish();
             }
         }
+        if self.interrupted {
+            parent.tell(Note::Interrupted);
+        }
         let code = self.kill()?;
         parent.tell(Note::Done);
         Ok(code)
+    }
+
+    fn terminate(&mut self) {
+        self.state = State::Stopping;
+        self.signal(Signal::SIGTERM);
+        // A stopped process handles TERM only after it goes on.
+        self.signal(Signal::SIGCONT);
     }
 
     fn obey(&mut self, order: Order) {
@@ -218,6 +235,11 @@ impl Watched {
             self.state = State::Ended;
             self.take_terminal_back();
             parent.tell(Note::Leftovers);
+            if let Some(grace) = self.stop_leftovers {
+                let end = SystemClock::default().now().checked_add(grace);
+                self.limits.kill_at = self.limits.kill_at.min(end.unwrap_or(Instant::NEVER));
+                self.terminate();
+            }
         }
         Ok(ended && !left)
     }

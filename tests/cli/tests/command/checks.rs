@@ -1,6 +1,6 @@
 //! The checks that every store must pass.
 
-use crate::support::{Home, stderr, stdout};
+use crate::support::{Home, leaks, stderr, stdout};
 
 /// Whether data can live there, with a check of the store's own.
 #[derive(PartialEq)]
@@ -33,15 +33,18 @@ pub(crate) fn serves(url: &str, fence: Fence) {
     let status = home.output(["status", "--store", url, "a lock"]);
     assert_eq!(status.status.code(), Some(75), "{url}: {}", stderr(&status));
     drop(holder);
+    hides_passwords(url);
 
     let doctor = home.output(["doctor", url]);
     assert_eq!(doctor.status.code(), Some(0), "{url}: {}", stderr(&doctor));
-    for word in ["fencing:", "tenancy:", "failover:", "fairness:"] {
+    for word in ["scope:", "fencing:", "tenancy:", "failover:", "fairness:"] {
         assert!(stdout(&doctor).contains(word), "{}", stdout(&doctor));
     }
 
     // Two stores of one server may share their fences.
-    let raise = |verb: &str, token: &str| home.output(["fence", verb, "--store", url, url, token]);
+    let resource = url.split(':').next().unwrap();
+    let raise =
+        |verb: &str, token: &str| home.output(["fence", verb, "--store", url, resource, token]);
     if fence == Fence::None {
         assert_eq!(raise("admit", "33").status.code(), Some(64));
         return;
@@ -64,5 +67,19 @@ pub(crate) fn is_prepared(url: &str) {
     for _ in 0..2 {
         let made = home.output(["store", "init", url]);
         assert_eq!(made.status.code(), Some(0), "{url}: {}", stderr(&made));
+        assert!(stdout(&made).starts_with("scope:"), "{url}: {}", stderr(&made));
+    }
+}
+
+/// Sends wrong passwords to the server at `url`. A server without logins may accept them.
+fn hides_passwords(url: &str) {
+    let (scheme, rest) = url.split_once("://").unwrap();
+    let place = rest.rsplit('@').next().unwrap();
+    let home = Home::new();
+    for (turn, password) in leaks::passwords().iter().enumerate() {
+        let url = format!("{scheme}://u!:{password}@{place}");
+        // Not `run` and `elect`, which may wait: they report a failed login in the same way.
+        let commands = leaks::with_store(&url);
+        leaks::run(&home, &commands[2 + turn % (commands.len() - 2)], None);
     }
 }

@@ -6,7 +6,7 @@ use tenure_servers::postgres;
 
 use crate::{
     checks::{Fence, is_prepared, serves},
-    support::{Home, stderr},
+    support::{Home, leaks, stderr},
 };
 
 #[test]
@@ -41,4 +41,28 @@ fn a_session_that_cannot_be_renewed_stops_the_command_in_time() {
     assert_eq!((run.line(), run.code()), ("told".to_owned(), 70));
     let told = run.rest_told();
     assert!(!told.iter().any(|line| line.contains(r#""event":"lost""#)), "{told:#?}");
+}
+
+#[test]
+fn an_accepted_password_is_never_shown() {
+    let server = postgres::start(&[]).unwrap();
+    let home = Home::new();
+    // The server trusts every password.
+    for password in leaks::passwords().iter().filter(|password| password.contains('#')).take(1) {
+        let url = format!("postgres://postgres:{password}@127.0.0.1:{}/postgres", server.port());
+        for arguments in leaks::with_store(&url).iter().rev() {
+            let output = leaks::run(&home, arguments, None);
+            assert!(matches!(output.status.code(), Some(0 | 1)), "{}", stderr(&output));
+        }
+    }
+}
+
+#[test]
+fn init_succeeds_where_locking_is_refused() {
+    let server = postgres::start(&[]).unwrap();
+    let pooler = postgres::pool(server.port(), &[("pool_mode", "transaction")]).unwrap();
+    let (home, url) = (Home::new(), tenure_servers::url("postgres+advisory", &[pooler.port()]));
+    let made = home.output(["store", "init", &url]);
+    assert_eq!(made.status.code(), Some(0), "{}", stderr(&made));
+    assert!(stderr(&made).contains("scope cannot be shown"), "{}", stderr(&made));
 }

@@ -290,3 +290,42 @@ fn a_server_that_takes_no_writes_is_told_of_while_waiting() {
     assert_eq!(waiting.line(), "done");
     assert_eq!(waiting.rest_told(), [""; 0], "once is enough");
 }
+
+#[test]
+fn processes_left_by_a_leader_are_stopped() {
+    let server = Server::start(&[]);
+    crate::support::check_leftovers_are_stopped(&["--store", &server.url()]);
+}
+
+#[test]
+fn doctor_shows_the_database_and_ignored_options() {
+    let server = Server::start(&[]);
+    let text = stdout(&Home::new().output(["doctor", &format!("{}/3?queu=fair", server.url())]));
+    let scope = text.lines().find(|line| line.starts_with("scope:")).expect(&text);
+    assert!(scope.contains("database 3") && text.contains("`queu`"), "{text}");
+}
+
+/// The part of `cli/tests/compatibility.rs` that needs a server.
+#[test]
+fn json_fields_are_unchanged() {
+    let server = Server::start(&[]);
+    let home = Home::new();
+    let start =
+        |ttl| home.start(run(&server, &["--json", "--ttl", ttl, "job"], &["sleep", "1000"]));
+    let mut holder = start("6s");
+    holder.expect_event("acquired", "token:n remaining_ms:n");
+    server.ask("ACL SETUSER default -evalsha");
+    holder.expect_event("at_risk", "remaining_ms:n text:s");
+    server.ask("ACL SETUSER default +evalsha");
+    holder.expect_event("recovered", "remaining_ms:n");
+    server.ask("ACL SETUSER default -evalsha");
+    holder.expect_event("stopping", "remaining_ms:n text:s?");
+    holder.wait();
+    server.ask("ACL SETUSER default +evalsha");
+    server.ask("FLUSHALL");
+    server.ask("CONFIG SET min-replicas-to-write 1");
+    let mut next = start("30s");
+    next.expect_event("no_answer", "text:s");
+    server.ask("CONFIG SET min-replicas-to-write 0");
+    next.expect_event("token_went_back", "seen:n got:n file:s");
+}

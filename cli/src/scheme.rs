@@ -22,6 +22,11 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
+    /// Returns whether `tenure store init` has anything to create.
+    pub(crate) const fn needs_init(self) -> bool {
+        !matches!(self, Self::Redis | Self::Redlock | Self::Etcd | Self::ZooKeeper)
+    }
+
     pub(crate) fn of_scheme(scheme: &str) -> Option<Self> {
         Some(match scheme {
             "redis" | "rediss" | "unix" => Self::Redis,

@@ -1,0 +1,163 @@
+//! Keeps secrets that were typed in the wrong place out of messages, file names and stores.
+//!
+//! Refusing an argument is narrow, so that ordinary names work. Hiding one in a message is broad.
+
+use std::ffi::{OsStr, OsString};
+
+use crate::{exit::Failure, scheme::Kind};
+
+const ADVICE: &str = "give the store's URL with --store or in TENURE_STORE";
+
+/// Refuses a lock's or election's name that is a store's URL or contains credentials.
+pub(crate) fn check_name(name: &OsStr) -> Result<(), Failure> {
+    check(name, "the name", "choose a name such as `nightly`")
+}
+
+/// The same for the program to run. Its arguments are never printed, and may be anything.
+pub(crate) fn check_command(command: &[OsString]) -> Result<(), Failure> {
+    let instead = "put a program after `--`, with its arguments as separate words";
+    command.first().map_or(Ok(()), |program| check(program, "the command", instead))
+}
+
+/// The same for a fence's resource. It may be named by a store's URL if `store_is_named`, because
+/// then the URL was not meant to select the store.
+pub(crate) fn check_resource(resource: &OsStr, store_is_named: bool) -> Result<(), Failure> {
+    if store_is_named && !has_credentials(&resource.to_string_lossy()) {
+        return Ok(());
+    }
+    check(resource, "the resource", "choose a name such as `orders`")
+}
+
+/// Refuses a leader's value that contains credentials. An address without them is ordinary.
+pub(crate) fn check_value(value: &OsStr) -> Result<(), Failure> {
+    if has_credentials(&value.to_string_lossy()) {
+        return Err(Failure::usage(format_args!(
+            "--value contains credentials, which every observer could read: leave them out, and \
+             {ADVICE}"
+        )));
+    }
+    Ok(())
+}
+
+/// Refuses a file store's folder that is a URL or contains credentials.
+pub(crate) fn check_folder(folder: &OsStr) -> Result<(), Failure> {
+    let text = folder.to_string_lossy();
+    if text.contains("://") || has_credentials(&text) {
+        return Err(Failure::usage(format_args!(
+            "a file store needs a folder's path, not a URL or connection string: {ADVICE}"
+        )));
+    }
+    Ok(())
+}
+
+/// Returns `text`, or a placeholder if it could be a URL, a login or a connection string.
+pub(crate) fn redact(text: &OsStr) -> OsString {
+    let lossy = text.to_string_lossy();
+    match lossy.split_once("://") {
+        Some((scheme, _)) if scheme.chars().all(is_scheme_char) => format!("{scheme}://…").into(),
+        None if !lossy.contains(['@', '=']) => text.to_owned(),
+        Some(_) | None => "(hidden)".into(),
+    }
+}
+
+/// Like [`redact`], but keeps the flag of `--flag=VALUE` and `-fVALUE`.
+pub(crate) fn redact_argument(argument: &OsStr) -> OsString {
+    let text = argument.to_string_lossy();
+    let is_flag = |flag: &str| flag.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+    let flag_len = match text.split_once('=') {
+        _ if !text.starts_with('-') || redact(argument) == argument => return redact(argument),
+        Some((flag, _)) if flag.starts_with("--") && is_flag(flag) => flag.len() + 1,
+        Some(_) | None => text.chars().take(2).map(char::len_utf8).sum(),
+    };
+    let (flag, value) = text.split_at(flag_len);
+    let mut redacted = OsString::from(flag);
+    redacted.push(redact(OsStr::new(value)));
+    redacted
+}
+
+fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {
+    let text = text.to_string_lossy();
+    let problem = if is_store_url(&text) {
+        "is a store's URL"
+    } else if has_credentials(&text) {
+        "contains credentials"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::usage(format_args!("{what} {problem}: {ADVICE}, and {instead}")))
+}
+
+/// Also recognises quoted URLs, and the spellings of JDBC and SQLAlchemy.
+fn is_store_url(text: &str) -> bool {
+    let Some((scheme, _)) = text.split_once("://") else { return false };
+    let scheme = scheme.trim_start_matches([' ', '"', '\'']).to_ascii_lowercase();
+    let base = scheme.trim_start_matches("jdbc:").split('+').next().unwrap_or_default();
+    base == "file" || Kind::of_scheme(base).is_some()
+}
+
+fn has_credentials(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    let url_login = text.match_indices("://").any(|(at, mark)| {
+        let (before, after) = text.split_at(at);
+        let scheme = before.rsplit(|c| !is_scheme_char(c)).next().unwrap_or_default();
+        has_login(scheme, after.trim_start_matches(mark))
+    });
+    // `user:password@tcp(host)/db`, as Go's MySQL driver writes it.
+    let dsn_login = text.contains("@tcp(") || text.contains("@unix(");
+    url_login
+        || dsn_login
+        || text.match_indices('=').any(|(at, _)| is_secret_key(text.split_at(at).0))
+}
+
+/// Whether `rest`, which follows `scheme://`, starts with a login that may contain a secret.
+fn has_login(scheme: &str, rest: &str) -> bool {
+    // Elsewhere a user without a password is often a token, or a password without its colon.
+    const PLAIN_USER: [&str; 7] =
+        ["ssh", "sftp", "postgres", "mysql", "mariadb", "sqlserver", "mssql"];
+    let Some((login, _)) = rest.rsplit_once('@') else { return false };
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    if authority.contains('@') {
+        return login.contains(':') || !PLAIN_USER.iter().any(|name| scheme.contains(name));
+    }
+    // The `@` is in the path, or the password has an unescaped `/`, `?` or `#`.
+    let is_store = Kind::of_scheme(scheme).is_some();
+    let is_host_and_port = |(host, port): (&str, &str)| {
+        (host.contains(['.', '[']) || host == "localhost") && port.parse::<u16>().is_ok()
+    };
+    is_store || authority.rsplit_once(':').is_some_and(|pair| !is_host_and_port(pair))
+}
+
+/// Whether `before`, the text before an `=`, ends with the name of a secret.
+fn is_secret_key(before: &str) -> bool {
+    const ANYWHERE: [&str; 8] = [
+        "password",
+        "passwd",
+        "pwd",
+        "pgpassword",
+        "sslpassword",
+        "accountkey",
+        "sharedaccesskey",
+        "sharedaccesssignature",
+    ];
+    // Too common in names to count outside a query.
+    const IN_QUERY: [&str; 8] = [
+        "pass",
+        "sig",
+        "signature",
+        "secret",
+        "client_secret",
+        "access_token",
+        "api_key",
+        "apikey",
+    ];
+    let before = before.trim_end();
+    let prefix = before.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "_-".contains(c));
+    let key = before.split_at(prefix.len()).1.trim_start_matches('-');
+    ANYWHERE.contains(&key)
+        || key.ends_with("_password")
+        || (prefix.ends_with(['?', '&']) && IN_QUERY.contains(&key))
+}
+
+fn is_scheme_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "+-".contains(c)
+}

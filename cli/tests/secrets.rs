@@ -1,0 +1,120 @@
+//! No part of a password reaches any output or file, wherever it is typed.
+
+mod support;
+
+use std::thread;
+
+use support::{Home, SCHEMES, leaks, stderr, stdout};
+
+/// Nothing listens on port 1. Each scheme meets every password and every subcommand.
+#[test]
+fn a_password_in_the_store_url_is_never_shown() {
+    let check = |index: usize, scheme: &str| {
+        let home = Home::new();
+        let path = if scheme.starts_with("red") { "0" } else { "app/locks" };
+        for (turn, password) in leaks::passwords().iter().enumerate() {
+            // `u!` is no host name either.
+            let url = match (index + turn) % 5 {
+                0 => format!("{scheme}://:{password}@127.0.0.1:1/{path}"),
+                1 => format!("{scheme}://127.0.0.1:1/{path}?password={password}"),
+                _ => format!("{scheme}://u!:{password}@127.0.0.1:1/{path}"),
+            };
+            let commands = leaks::with_store(&url);
+            let output = match commands.get((index + turn) % (commands.len() + 2)) {
+                Some(arguments) => leaks::run(&home, arguments, None),
+                None => leaks::run(&home, &["status", "n"], Some(("TENURE_STORE", &url))),
+            };
+            assert!(matches!(output.status.code(), Some(64 | 69)), "{url}: {}", stderr(&output));
+        }
+    };
+    thread::scope(|scope| {
+        for (index, scheme) in SCHEMES.into_iter().chain(["file", "nats"]).enumerate() {
+            scope.spawn(move || check(index, scheme));
+        }
+    });
+}
+
+#[test]
+fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
+    let home = Home::new();
+    let schemes = SCHEMES.iter().chain(&["https", "amqp", "jdbc:postgresql", "REDIS"]).cycle();
+    for (turn, (password, scheme)) in leaks::passwords().iter().zip(schemes).enumerate() {
+        let others = [
+            format!("host=127.0.0.1 password={password}"),
+            format!("Server=127.0.0.1;User Id=sa;Pwd = {password};"),
+            format!("AccountName=a;AccountKey={password}"),
+            format!("app:{password}@tcp(127.0.0.1:1)/app"),
+            format!("https://127.0.0.1:1/locks?sv=1&sig={password}"),
+            format!("\"redis://{password}@127.0.0.1:1\""),
+        ];
+        let url = format!("{scheme}://u!:{password}@127.0.0.1:1");
+        for text in [&url, &others[turn % others.len()]] {
+            let joined = ["--ttl=", "--", "-w", "--json="].map(|flag| format!("{flag}{text}"));
+            let misplaced: [&[&str]; 21] = [
+                &[text],
+                &["run", "--json", text, "--", "env"],
+                &["run", "n", "--", text],
+                &["run", "n", text, "--", "env"],
+                &["run", "--store-file", text, "n", "--", "env"],
+                &["run", "--grace", text, "n", "--", "env"],
+                &["run", "-E", text, "n", "--", "env"],
+                &["run", &joined[0], "n", "--", "env"],
+                &["run", &joined[1], "n", "--", "env"],
+                &["run", &joined[2], "n", "--", "env"],
+                &["run", &joined[3], "n", "--", "env"],
+                &["elect", text, "--", "env"],
+                &["elect", "--value", text, "n", "--", "env"],
+                &["leader", text],
+                &["status", "--json", text],
+                &["fence", "install", "--store-file", "locks", text, "1"],
+                &["fence", "admit", "r", text],
+                &["store", text],
+                &["man", text],
+                &["help", text],
+                &["completions", text],
+            ];
+            for arguments in misplaced.iter().skip(turn % 2).step_by(2).chain(&misplaced[1..3]) {
+                let output = leaks::run(&home, arguments, None);
+                assert_eq!(output.status.code(), Some(64), "{arguments:?}: {}", stderr(&output));
+            }
+            for last in ["r", "--help"] {
+                leaks::run(&home, &["fence", "admit", last], Some(("TENURE_TOKEN", text)));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_store_url_in_the_wrong_place_is_refused_with_advice() {
+    let (home, url) = (Home::new(), "redis://127.0.0.1:1");
+    for arguments in [
+        ["run", url, "--", "true"].as_slice(),
+        &["run", "n", "--", url],
+        &["run", "--store-file", url, "n", "--", "true"],
+        &["status", "file:///tmp/locks"],
+        &["fence", "admit", url, "1"],
+    ] {
+        let output = leaks::run(&home, arguments, None);
+        assert_eq!(output.status.code(), Some(64), "{arguments:?}");
+        assert!(stderr(&output).contains("with --store or in TENURE_STORE"), "{arguments:?}");
+    }
+}
+
+#[test]
+fn names_values_and_arguments_without_credentials_work() {
+    let (home, url) = (Home::new(), "postgres://app:pw@127.0.0.1:1/app");
+    for name in [
+        "https://example.org/page?key=1",
+        "https://example.org:8443/@user",
+        "s3://bucket/a@b",
+        "ssh://git@example.org/repo",
+        "cache:key=42",
+        "reset-password=alice",
+        "job:1@example.org",
+    ] {
+        let script = "echo \"$TENURE_NAME\" $0";
+        let value = "redis://127.0.0.1:1";
+        let output = home.output(["elect", "--value", value, name, "--", "sh", "-c", script, url]);
+        assert_eq!(stdout(&output), format!("{name} {url}\n"), "{}", stderr(&output));
+    }
+}
