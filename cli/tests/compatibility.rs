@@ -19,7 +19,7 @@ const STORE: &str = "--store=file:///locks --store-file=locks";
 const LEASE: &str = "--ttl=1m30s --grace=500ms --json -q --quiet";
 
 fn hold(home: &Home, verb: &str, script: &str) -> Running {
-    home.start([verb, "--json", "--ttl", "3s", "n", "--", "sh", "-c", script])
+    home.start([verb, "--json", "--ttl", "15s", "n", "--", "sh", "-c", script])
 }
 
 /// The parser rejects an unknown flag or a bad value before it reaches `--help`. So a flag that
@@ -103,7 +103,7 @@ fn exit_codes_are_unchanged() {
         (69, "status --store-file /dev/null n"),
         (75, "status n"),
         (75, "run -n n -- true"),
-        (75, "run -w 10ms n -- true"),
+        (75, "run -w 2s n -- true"),
         (77, "fence admit r 4"),
         (126, "run free -- /"),
         (127, "run free -- /no/such/command"),
