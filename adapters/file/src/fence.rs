@@ -18,15 +18,15 @@ use crate::{
     medium::Medium,
 };
 
-/// The check for a file that is written by rename: no older holder's version after a newer holder was
-/// installed.
+/// A fence for a file that is replaced by rename. Once a newer holder has installed its token, no
+/// older holder can replace the file.
 ///
-/// Of a file `orders.json`, the highest token seen is beside it, in `orders.json.fence`, and who
-/// changes either of them locks `orders.json.fence.guard` meanwhile. That lock is held for no longer
-/// than two renames, and never while the caller writes. It is the operating system's own, so a process
-/// that is killed lets go of it; one that is *stopped* in these moments keeps the others waiting.
+/// For `orders.json`, the highest token is kept in `orders.json.fence`. A writer locks
+/// `orders.json.fence.guard` while it checks the token and renames, but not while the caller writes
+/// the content. The operating system releases that lock if the process is killed. A process that is
+/// *stopped* while it holds the lock blocks the other writers.
 ///
-/// Everybody who writes the file must do it by this. All calls block.
+/// Every writer of the file must use the fence. All methods block.
 #[derive(Clone, Debug)]
 pub struct FileFence {
     folder: PathBuf,
@@ -34,14 +34,14 @@ pub struct FileFence {
 }
 
 impl FileFence {
-    /// The fence of the file at `path`, which need not exist yet. A symbolic link there is replaced by
-    /// the file that is written.
+    /// Returns the fence of the file at `path`, which need not exist. A write replaces a symbolic
+    /// link at `path` instead of following it.
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] if `path` names no file, or its last part is no UTF-8;
-    /// [`ConnectError::Unreachable`] if its folder cannot be opened; [`ConnectError::Unsafe`] if that is
-    /// on a network file system, whose locks may be kept to one machine or forgotten.
+    /// [`ConnectError::Invalid`] if `path` has no file name in UTF-8, [`ConnectError::Unreachable`]
+    /// if its folder cannot be opened, and [`ConnectError::Unsafe`] if the folder is on a network
+    /// file system.
     pub fn beside(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
         let path = path.as_ref();
         let Some(file) = path.file_name().and_then(|name| name.to_str()) else {
@@ -68,27 +68,30 @@ impl FileFence {
         Self { folder, file }
     }
 
-    /// Raises the bar to `token`, durably, so that no version of a lower one is written from now on.
-    /// What is read afterwards contains all that were (S18). Whoever may do this can lock everybody
-    /// else out.
+    /// Durably raises the fence to `token`, so that writes with a lower token are refused. A read
+    /// after this call sees every write that was accepted. Any caller that may do this can lock out
+    /// all others.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] if a higher one was seen: the caller does not hold the lease any more.
-    /// [`FenceError::Store`]: the token may be installed or not.
+    /// [`FenceError::Stale`] if the fence has seen a higher token: the caller has lost the lock.
+    /// After [`FenceError::Store`], the token may or may not be installed.
     pub fn install(&self, token: Token) -> Result<(), FenceError> {
         let folder = Folder::open(&self.folder)?;
         self.enter(&folder)?.raise(token)
     }
 
-    /// Has `write` write a new version, and puts it in the place of the file under `token`: in one step
-    /// with the check (S17), whole or not at all, and durably. It keeps the file's mode, group and
-    /// owner, as far as this process may; another group may do what everybody may. A new file has mode 0600.
+    /// Calls `write` to fill a new version of the file, then checks `token` and replaces the file
+    /// in one atomic, durable step.
+    ///
+    /// The file keeps its mode, group and owner as far as this process may set them. If the group
+    /// cannot be kept, the new group gets the permissions of other users. A new file has mode 0600.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`]: the file is as it was. [`FenceError::Store`], by its class: the file is as
-    /// it was, or, if that is unknown, the new version may be there and may not outlast a crash.
+    /// After [`FenceError::Stale`] the file is unchanged. After [`FenceError::Store`] it is
+    /// unchanged too, unless the error's outcome is unknown: then the new version may be in place,
+    /// and may not survive a crash.
     pub fn write(
         &self,
         token: Token,

@@ -18,7 +18,7 @@ use crate::{
     store::Inner,
 };
 
-/// A leader's value is a file beside the lock's, written under the leader's token.
+/// Keeps the leader's value in a file beside the lock file, fenced by the leader's token.
 impl Leaders for FileStore {
     fn proclaim<'a>(
         &'a self,

@@ -27,51 +27,55 @@ use crate::{
     seen::SeenTokens,
 };
 
-/// Locks on the files of one folder. Cheap to clone; clones share what they hold.
+/// A store that keeps its locks as files in one folder. It is cheap to clone, and clones share
+/// their locks.
 ///
-/// When the last clone is dropped, or the process ends in whatever way, every lock is let go of,
-/// except where another process inherited it (see [`descriptor`](Self::descriptor)).
+/// Every lock is released when the last clone is dropped or the process ends, unless another
+/// process inherited it (see [`descriptor`](Self::descriptor)).
+///
+/// While the store holds a lock, a background thread checks every 100 ms that the lock file has not
+/// been deleted or replaced. If it has, the holder loses the lock.
 #[derive(Clone)]
 pub struct FileStore {
     pub(crate) inner: Arc<Inner>,
 }
 
 impl FileStore {
-    /// The store in `folder`, which is made (mode 0700) if it is missing. Blocks for a moment of
-    /// disk I/O.
+    /// Opens the store in `folder`, and creates the folder with mode 0700 if it is missing. Blocks
+    /// briefly on disk I/O.
     ///
     /// # Errors
     ///
-    /// [`ConnectError`]: the folder cannot be made or opened, is or was replaced by a symbolic link,
-    /// belongs to another user, can be written to by others, or lies on a network file system.
+    /// [`ConnectError`] if the folder cannot be created or opened, is a symbolic link, belongs to
+    /// another user, is writable by others, or is on a network file system.
     pub fn open(folder: impl AsRef<Path>) -> Result<Self, ConnectError> {
         Self::builder().open(folder)
     }
 
-    /// Starts from what [`open`](Self::open) does.
+    /// Returns a builder with the defaults of [`open`](Self::open).
     pub const fn builder() -> FileStoreBuilder {
         FileStoreBuilder { allow_network: false }
     }
 
-    /// The folder, as an absolute path.
+    /// Returns the folder's absolute path.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.inner.folder
     }
 
-    /// Another descriptor of the lock that this store holds by this name; `None` if it holds none, or
-    /// the process may open no more files.
+    /// Returns a duplicate descriptor of the lock file, or `None` if this store does not hold
+    /// `lock` or the process cannot open more files.
     ///
-    /// As long as the descriptor, or a copy of it in another process, is open, the lock stays held,
-    /// even if this process is killed. Only `Release` ends it for all. The descriptor is closed on
-    /// exec.
+    /// The lock stays held while the descriptor, or a copy of it in another process, is open, even
+    /// if this process is killed. An explicit release ends it for all copies. The descriptor is
+    /// closed on exec.
     #[must_use]
     pub fn descriptor(&self, lock: &LockName) -> Option<OwnedFd> {
         self.inner.holdings.of(lock)?.file.descriptor().ok()
     }
 }
 
-/// How to open a [`FileStore`].
+/// Options for opening a [`FileStore`].
 #[derive(Clone, Copy, Debug)]
 #[must_use = "does nothing until `open`"]
 pub struct FileStoreBuilder {
@@ -79,18 +83,18 @@ pub struct FileStoreBuilder {
 }
 
 impl FileStoreBuilder {
-    /// Accepts a network file system: one whose locks are known to work between all of its clients,
-    /// and are not forgotten by its server. The guarantees are lower there. Default: refused.
+    /// Allows a network file system, which lowers the guarantees. Use it only if locks are known to
+    /// work between all clients and to survive a restart of the server. The default is `false`.
     pub const fn allow_network(mut self, allow: bool) -> Self {
         self.allow_network = allow;
         self
     }
 
-    /// The store in `folder`; see [`FileStore::open`].
+    /// Opens the store in `folder` with these options.
     ///
     /// # Errors
     ///
-    /// As for [`FileStore::open`].
+    /// See [`FileStore::open`].
     pub fn open(self, folder: impl AsRef<Path>) -> Result<FileStore, ConnectError> {
         let given = folder.as_ref();
         let path = absolute(given)
@@ -218,8 +222,8 @@ impl Store for FileStore {
     }
 }
 
-/// Fences of resources that have no file of their own, in the store's folder. A file has its fence beside
-/// it, as a [`FileFence`].
+/// Keeps fences in the store's folder, for resources that are not files. To protect a file, use
+/// [`FileFence`].
 impl Fences for FileStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         let inner = Arc::clone(&self.inner);

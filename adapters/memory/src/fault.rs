@@ -2,28 +2,29 @@ use std::time::Duration;
 
 use crate::Gate;
 
-/// How one request goes wrong.
+/// A failure to inject into one request.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Fault {
-    /// `NotSent`. Not executed.
+    /// Fails with `NotSent`. The request is not executed.
     NotSent,
-    /// `Refused`. Not executed.
+    /// Fails with `Refused`. The request is not executed.
     Refuse {
-        /// Asking again cannot help.
+        /// Whether a retry is pointless.
         permanent: bool,
-        /// When it may help.
+        /// How long to wait before a retry.
         retry_after: Option<Duration>,
     },
-    /// `Unknown`, lost on the way there. Not executed.
+    /// Fails with `Unknown`. The request is not executed.
     LoseRequest,
-    /// `Unknown`, lost half way: of a grant, which takes two steps, only the first was executed, so that
-    /// the lease is taken and has no token yet. Any other request was executed.
+    /// Fails with `Unknown` after the first of a grant's two steps, so the lease is taken but has
+    /// no token yet. Any other request is executed in full.
     StopHalfway,
-    /// `Unknown`, lost on the way back. Executed.
+    /// Fails with `Unknown` after the request is executed.
     LoseAnswer,
-    /// On the way there until the gate opens. Then it is executed, even if nobody waits for the answer any more.
+    /// Delays the request until the gate opens. It is then executed even if the caller has stopped
+    /// waiting.
     HoldRequest(Gate),
-    /// Executed at once; the answer is on the way back until the gate opens.
+    /// Executes the request at once, and delays the response until the gate opens.
     HoldAnswer(Gate),
 }

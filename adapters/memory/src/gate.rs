@@ -6,7 +6,7 @@ use std::{
 
 use event_listener::Event;
 
-/// Holds requests or answers up until a test lets them go. Clones are the same gate.
+/// Delays requests or responses until a test opens it. Clones share one gate.
 #[derive(Clone, Default)]
 pub struct Gate {
     shared: Arc<Shared>,
@@ -28,13 +28,13 @@ struct State {
 type Deferred = Box<dyn FnOnce() + Send>;
 
 impl Gate {
-    /// A closed gate.
+    /// Creates a closed gate.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets go what is held up, in the order of its arrival, and whatever comes later.
+    /// Opens the gate permanently. Delayed requests and responses proceed in order of arrival.
     pub fn open(&self) {
         while let Some(work) = self.next_or_open() {
             work();
@@ -42,7 +42,7 @@ impl Gate {
         self.shared.changed.notify(usize::MAX);
     }
 
-    /// Waits until `count` requests or answers in all have arrived at the gate.
+    /// Waits until a total of `count` requests or responses have arrived at the gate.
     pub async fn arrived(&self, count: usize) {
         self.until(|state| state.arrived >= count).await;
     }

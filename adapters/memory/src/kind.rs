@@ -1,6 +1,6 @@
 use tenure_core::RequestKind;
 
-/// What is asked, without for whom and for how long.
+/// The kind of a request, without its parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Kind {
@@ -20,7 +20,7 @@ pub enum Kind {
     Watch,
     /// [`RequestKind::Unwatch`].
     Unwatch,
-    /// One that this version does not know.
+    /// Any other request, such as publishing or reading a leader's value.
     Other,
 }
 

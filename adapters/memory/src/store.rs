@@ -18,20 +18,20 @@ use crate::{
     state::{Ask, Outcome, Refusal, Rules, State, Steps},
 };
 
-/// A store in memory, for tests. Clones are the same store.
+/// An in-memory store for tests. Clones share their locks.
 #[derive(Clone)]
 pub struct MemoryStore {
     shared: Arc<Shared>,
 }
 
 impl MemoryStore {
-    /// A polled store that grants terms, on the system's clock.
+    /// Creates a store whose leases have a TTL on the system clock, and whose waiters poll.
     #[must_use]
     pub fn new() -> Self {
         Self::builder().build()
     }
 
-    /// Starts from what [`new`](Self::new) makes.
+    /// Returns a builder with the defaults of [`new`](Self::new).
     pub fn builder() -> MemoryStoreBuilder {
         MemoryStoreBuilder {
             rules: Rules { waiting: Waiting::Poll, assurance: Assurance::Term, max_term: None },
@@ -39,51 +39,52 @@ impl MemoryStore {
         }
     }
 
-    /// The next request without a fault of its own fails like this. Faults are used up in the order given.
+    /// Injects `fault` into the next request that has none. Faults are used in the order in which
+    /// they were added.
     pub fn fail_next(&self, fault: Fault) {
         self.script().faults.push_back((None, fault));
     }
 
-    /// The next request of this kind fails like this.
+    /// Injects `fault` into the next request of this kind.
     pub fn fail_next_of(&self, kind: Kind, fault: Fault) {
         self.script().faults.push_back((Some(kind), fault));
     }
 
-    /// From now on every request that has no fault of its own fails like this; `None` ends it.
+    /// Injects `fault` into every request that has no fault of its own. `None` turns this off.
     pub fn fail_all(&self, fault: Option<Fault>) {
         self.script().standing = fault;
     }
 
-    /// How many requests of this kind were made, failed ones included.
+    /// Returns the number of requests of this kind, including failed ones.
     #[must_use]
     pub fn requests(&self, kind: Kind) -> u64 {
         self.script().counts.get(&kind).copied().unwrap_or_default()
     }
 
-    /// Who holds the lease now. The token is `None` if the grant stopped half way.
+    /// Returns the holder's nonce and token. The token is `None` after [`Fault::StopHalfway`].
     #[must_use]
     pub fn holder(&self, lock: &LockName) -> Option<(Nonce, Option<Token>)> {
         let (mut state, now) = self.shared.state();
         state.holder(now, lock).map(|(nonce, token, _)| (nonce, token))
     }
 
-    /// Whether nobody left anything here: no lease, no place in a queue, no watch. What a term still
-    /// keeps counts; what it does not keep any more does not.
+    /// Returns whether the store has no leases, queue entries or watches. Expired ones do not
+    /// count.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         let (mut state, now) = self.shared.state();
         state.is_empty(now)
     }
 
-    /// Takes the lease from whoever has it, as an administrator would, or a term that ran out. The holder
-    /// is not told; its nonce is returned.
+    /// Removes the lease, as an administrator would, and returns the holder's nonce. The holder is
+    /// not notified.
     pub fn break_lease(&self, lock: &LockName) -> Option<Nonce> {
         let broken = self.shared.state().0.break_lease(lock);
         self.shared.changed.notify(usize::MAX);
         broken
     }
 
-    /// Ends the session of `nonce`: what it held is free, and its driver is told.
+    /// Ends the session of `nonce`, which frees its lock and notifies its holder.
     pub fn end_session(&self, nonce: Nonce) {
         let (notices, freed) = self.shared.state().0.end_session(nonce);
         if let Some(notices) = notices {
@@ -92,7 +93,7 @@ impl MemoryStore {
         self.shared.hint(&freed);
     }
 
-    /// Forgets all data, token counters included. Nobody is told.
+    /// Deletes all data, including the token counters, without notifying any client.
     pub fn flush(&self) {
         self.shared.state().0.flush();
         self.shared.changed.notify(usize::MAX);
@@ -116,7 +117,7 @@ impl Default for MemoryStore {
     }
 }
 
-/// Chooses the kind of a [`MemoryStore`].
+/// Configures a [`MemoryStore`].
 #[derive(Clone)]
 #[must_use = "does nothing until `build`"]
 pub struct MemoryStoreBuilder {
@@ -125,31 +126,32 @@ pub struct MemoryStoreBuilder {
 }
 
 impl MemoryStoreBuilder {
-    /// How one waits there. [`Waiting::Block`] needs [`Assurance::Session`]. Default: [`Waiting::Poll`].
+    /// Sets how waiters wait. [`Waiting::Block`] needs [`Assurance::Session`]. The default is
+    /// [`Waiting::Poll`].
     pub const fn waiting(mut self, waiting: Waiting) -> Self {
         self.rules.waiting = waiting;
         self
     }
 
-    /// What a grant rests on. Default: [`Assurance::Term`].
+    /// Sets whether leases have a TTL or last for a session. The default is [`Assurance::Term`].
     pub const fn assurance(mut self, assurance: Assurance) -> Self {
         self.rules.assurance = assurance;
         self
     }
 
-    /// Grants no longer terms than this, whatever is asked for.
+    /// Limits the TTL that the store grants, whatever a client requests.
     pub const fn max_term(mut self, term: Duration) -> Self {
         self.rules.max_term = Some(term);
         self
     }
 
-    /// The store's own clock, by which terms end. Default: the system's.
+    /// Sets the clock by which leases expire. The default is the system clock.
     pub fn clock(mut self, clock: impl Clock) -> Self {
         self.clock = Arc::new(clock);
         self
     }
 
-    /// The store.
+    /// Creates the store.
     #[must_use]
     pub fn build(self) -> MemoryStore {
         let Self { rules, clock } = self;
@@ -257,7 +259,7 @@ impl Store for MemoryStore {
     }
 }
 
-/// They go wrong as any [`Kind::Other`]; whatever the fault is, nothing is executed then.
+/// Faults apply to these requests as [`Kind::Other`]. With any fault, the request is not executed.
 impl Leaders for MemoryStore {
     fn proclaim<'a>(
         &'a self,
