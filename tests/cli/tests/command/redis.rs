@@ -312,16 +312,16 @@ fn json_fields_are_unchanged() {
     let home = Home::new();
     let start =
         |ttl| home.start(run(&server, &["--json", "--ttl", ttl, "job"], &["sleep", "1000"]));
-    let mut holder = start("6s");
+    let mut holder = start("9s");
     holder.expect_event("acquired", "token:n remaining_ms:n");
-    server.ask("ACL SETUSER default -evalsha");
+    server.ask("CONFIG SET min-replicas-to-write 1");
     holder.expect_event("at_risk", "remaining_ms:n text:s");
-    server.ask("ACL SETUSER default +evalsha");
+    server.ask("CONFIG SET min-replicas-to-write 0");
     holder.expect_event("recovered", "remaining_ms:n");
-    server.ask("ACL SETUSER default -evalsha");
+    server.ask("CONFIG SET min-replicas-to-write 1");
     holder.expect_event("stopping", "remaining_ms:n text:s?");
     holder.wait();
-    server.ask("ACL SETUSER default +evalsha");
+    server.ask("CONFIG SET min-replicas-to-write 0");
     server.ask("FLUSHALL");
     server.ask("CONFIG SET min-replicas-to-write 1");
     let mut next = start("30s");
