@@ -100,3 +100,18 @@ async fn missing_tables_and_refused_options_are_refusals_behind_a_pooler() {
         assert!(error.to_string().contains(cause), "{error}");
     }
 }
+
+#[tokio::test]
+async fn statements_are_not_pipelined_through_a_transaction_pooler() {
+    let database = Database::new().await;
+    let pool = pool(&database, "transaction");
+    let proxy = tenure_servers::Proxy::before(pool.port()).await.unwrap();
+    let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    ask(&store, &name("first"), acquire(1)).await.unwrap();
+    let before = proxy.round_trips();
+    let locks: Vec<_> = (0..20).map(|number| name(&number.to_string())).collect();
+    for reply in join_all(locks.iter().map(|lock| ask(&store, lock, acquire(1)))).await {
+        assert_eq!(reply.unwrap(), granted(1, 1));
+    }
+    assert_eq!(proxy.round_trips() - before, locks.len());
+}
