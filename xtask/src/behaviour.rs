@@ -69,7 +69,13 @@ pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
     match server.programs() {
         Ok(programs) => {
             let mut suite = suite(server.store, names.unwrap_or_default());
-            report.tests(&step, suite.env(server.selector, programs));
+            report.tests(&step, suite.env(server.selector, &programs));
+            if server.store == "mysql" {
+                // The adapter's tests of what MySQL does differently from MariaDB.
+                let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));
+                tests.args(["--test=real_server", "both_servers"]).env(server.selector, programs);
+                report.tests(&format!("tests: {}", server.name), &mut tests);
+            }
         }
         Err(error) => report.step(&step, || Err(error)),
     }
