@@ -14,6 +14,8 @@
 #include <libpq-fe.h>
 #include <tenure.h>
 
+#define COLUMNS 16
+
 static uint64_t now(void)
 {
     struct timespec time;
@@ -64,7 +66,7 @@ static void read_answer(const PGresult *result, tenure_answer *answer, tenure_va
         answer->kind = TENURE_ANSWER_ROW;
         answer->cells = cells;
         answer->count = (size_t)PQnfields(result);
-        for (i = 0; i < PQnfields(result) && i < TENURE_VALUES; i++) {
+        for (i = 0; i < PQnfields(result) && i < COLUMNS; i++) {
             cells[i].kind = PQgetisnull(result, 0, i) ? TENURE_VALUE_NULL : TENURE_VALUE_TEXT;
             cells[i].bytes = PQgetvalue(result, 0, i);
             cells[i].length = (size_t)PQgetlength(result, 0, i);
@@ -77,7 +79,7 @@ static void ask(PGconn *server, const char *lock, const tenure_request *request,
 {
     tenure_statement statement;
     tenure_answer answer;
-    tenure_value cells[TENURE_VALUES];
+    tenure_value cells[COLUMNS];
     tenure_result result;
     PGresult *said;
 
@@ -106,6 +108,32 @@ static void ask(PGconn *server, const char *lock, const tenure_request *request,
         tenure_postgres_decode(request, &answer, input);
         PQclear(said);
     }
+}
+
+/* Checks the server's settings. Returns whether it may be used. */
+static int check(PGconn *server)
+{
+    char text[4096];
+    tenure_settings settings;
+    tenure_http_request query;
+    tenure_answer answer;
+    tenure_value cells[COLUMNS];
+    tenure_result result = TENURE_OK;
+    uint32_t refused = 1;
+    tenure_settings_init(&settings, TENURE_STORE_POSTGRES, (uint32_t)PQbackendPID(server));
+    while (result == TENURE_OK && tenure_settings_next(&settings, text, sizeof text, &query) == TENURE_AGAIN) {
+        PGresult *said = PQexec(server, query.body);
+        read_answer(said, &answer, cells);
+        if (answer.kind == TENURE_ANSWER_ROW) { /* Each query has one row. */
+            tenure_settings_read_sql(&settings, &answer);
+            answer.kind = TENURE_ANSWER_NO_ROW;
+        }
+        result = tenure_settings_read_sql(&settings, &answer);
+        PQclear(said);
+    }
+    result = tenure_settings_verdict(&settings, &refused, text, sizeof text);
+    fputs(result == TENURE_OK ? text : "the server's settings could not be checked\n", stderr);
+    return !refused;
 }
 
 /* One step of the work. The fence and the write are in one transaction, so that an older holder's write is
@@ -145,13 +173,20 @@ int main(int argc, char **argv)
     }
     server = PQconnectdb(argv[1]);
     if (PQstatus(server) != CONNECTION_OK) {
-        fprintf(stderr, "%s", PQerrorMessage(server));
+        /* libpq quotes the parts of a connection string that it cannot parse or resolve. */
+        int secret = strchr(argv[1], '@') != NULL || strstr(argv[1], "pass") != NULL;
+        fputs(secret ? "cannot connect; the reason is hidden because it may contain the password\n"
+                     : PQerrorMessage(server), stderr);
         PQfinish(server);
         return 2;
     }
     PQclear(PQexec(server, "SET client_min_messages = warning"));
     PQclear(PQexec(server, tenure_postgres_schema()));
     PQclear(PQexec(server, "CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS value"));
+    if (!check(server)) {
+        PQfinish(server);
+        return 2;
+    }
 
     tenure_config_init(&config);
     config.term = 10000000;

@@ -48,6 +48,39 @@ static int dial(const char *port)
     return -1;
 }
 
+/* Checks the server's settings, and exits if they are unsafe. Returns 0 if it must be repeated. */
+static int check(int server, uint64_t until)
+{
+    static uint8_t reply[65536];
+    char text[4096];
+    tenure_settings settings;
+    tenure_http_request query;
+    uint32_t refused;
+    tenure_settings_init(&settings, TENURE_STORE_REDIS, 0);
+    while (tenure_settings_next(&settings, text, sizeof text, &query) == TENURE_AGAIN) {
+        tenure_result result = TENURE_INCOMPLETE;
+        size_t received = 0, used;
+        ssize_t more = snprintf((char *)reply, sizeof reply, "%s\r\n", query.body);
+        if (send(server, reply, (size_t)more, MSG_NOSIGNAL) != more)
+            return 0;
+        while (result == TENURE_INCOMPLETE && readable(server, until)
+               && (more = recv(server, reply + received, sizeof reply - received, 0)) > 0) {
+            received += (size_t)more;
+            result = tenure_settings_read_redis(&settings, reply, received, &used);
+        }
+        if (result == TENURE_AGAIN && tenure_redis_explain(reply, received, text, sizeof text) == TENURE_OK)
+            fprintf(stderr, "Redis: %s\n", text);
+        if (result != TENURE_OK)
+            return 0;
+    }
+    if (tenure_settings_verdict(&settings, &refused, text, sizeof text) != TENURE_OK)
+        return 0;
+    fputs(text, stderr);
+    if (refused)
+        exit(2);
+    return 1;
+}
+
 /* Asks Redis for what the machine requests. `input` becomes the answer, or why there is none. */
 static void ask(int *server, const char *port, const char *lock, tenure_request request,
                 tenure_input *input)
@@ -59,7 +92,11 @@ static void ask(int *server, const char *port, const char *lock, tenure_request 
     input->kind = TENURE_INPUT_FAILED;
     input->op = request.op;
     input->failure.kind = TENURE_FAILURE_NOT_SENT;
-    if (*server < 0 && (*server = dial(port)) < 0)
+    if (*server < 0 && (*server = dial(port)) >= 0 && !check(*server, request.respond_by)) {
+        close(*server);
+        *server = -1;
+    }
+    if (*server < 0)
         return;
     do {
         result = tenure_redis_encode(&request, lock, strlen(lock), bytes, sizeof bytes, &length);
@@ -101,7 +138,7 @@ int main(int argc, char **argv)
     tenure_held held;
     uint64_t end = 0;
     int server = -1, lost = 0;
-    if (argc != 4) {
+    if (argc != 4 || argv[1][strspn(argv[1], "0123456789")] != 0) {
         fprintf(stderr, "usage: redis PORT LOCK SECONDS\n");
         return 2;
     }

@@ -330,6 +330,16 @@ typedef enum {
     TENURE_REDIS_CENSUS = 3,
 } tenure_redis_script_kind;
 
+// The stores whose settings can be checked.
+typedef enum {
+    TENURE_STORE_REDIS = 1,
+    TENURE_STORE_POSTGRES = 2,
+    // MySQL or MariaDB.
+    TENURE_STORE_MYSQL = 3,
+    TENURE_STORE_ETCD = 4,
+    TENURE_STORE_AZURE_BLOB = 5,
+} tenure_store_kind;
+
 // The configuration of a lease. Call tenure_config_init() for the defaults, then change what you
 // need. Durations are in microseconds.
 typedef struct {
@@ -593,6 +603,16 @@ typedef struct {
     // The number of bytes used in the buffer.
     size_t length;
 } tenure_http_request;
+
+// A check of one server's settings, with the same rules as the `tenure` command. Run it on each
+// new connection, before the first lock request.
+//
+// While tenure_settings_next() returns TENURE_AGAIN, send its query and pass the response to the
+// tenure_settings_read_*() function for the store. Then call tenure_settings_verdict(). If a
+// response does not arrive, repeat the check: never skip it.
+typedef struct {
+    uint64_t opaque[32];
+} tenure_settings;
 
 #ifdef __cplusplus
 extern "C" {
@@ -866,6 +886,51 @@ tenure_result tenure_azure_blob_next(const tenure_request *request,
                                      size_t capacity,
                                      tenure_http_request *next,
                                      tenure_input *input);
+
+// Starts a check of a `store`, which is a tenure_store_kind. `connection_id` reveals poolers and
+// proxies: pass PQbackendPID() for PostgreSQL, mysql_thread_id() for MySQL, and otherwise 0.
+tenure_result tenure_settings_init(tenure_settings *settings,
+                                   uint32_t store,
+                                   uint32_t connection_id);
+
+// Writes the next query and returns TENURE_AGAIN, or returns TENURE_OK if none is left.
+//
+// For etcd and Azure, `next` is an HTTP request. For PostgreSQL and MySQL, `next.body` is SQL
+// without parameters. For Redis, it is an inline command: send it followed by CRLF. With
+// TENURE_ERROR_BUFFER_TOO_SMALL, `next.length` is the required size; 4096 bytes are enough.
+tenure_result tenure_settings_next(tenure_settings *settings,
+                                   char *buffer,
+                                   size_t capacity,
+                                   tenure_http_request *next);
+
+// Reads Redis's reply from the bytes received since the query was sent; the reply to INFO has
+// several kilobytes. On TENURE_INCOMPLETE, receive more. On TENURE_AGAIN, the server is busy or
+// rejected the login (see tenure_redis_explain()), and the query stays pending. With TENURE_OK and
+// TENURE_AGAIN, `used` is the length of the reply.
+tenure_result tenure_settings_read_redis(tenure_settings *settings,
+                                         const uint8_t *received,
+                                         size_t received_length,
+                                         size_t *used);
+
+// Reads a SQL store's response. Pass each row as TENURE_ANSWER_ROW (the first 16 columns are
+// enough) and then TENURE_ANSWER_NO_ROW, or pass TENURE_ANSWER_ERROR. On TENURE_AGAIN, the error
+// is temporary and the query stays pending.
+tenure_result tenure_settings_read_sql(tenure_settings *settings, const tenure_answer *answer);
+
+// Reads the response of etcd or Azure, whatever its status. On TENURE_AGAIN, the failure is
+// temporary and the query stays pending.
+tenure_result tenure_settings_read_http(tenure_settings *settings,
+                                        const tenure_http_answer *answer);
+
+// Writes the verdict, or returns TENURE_INCOMPLETE while a query is pending.
+//
+// If `refused` is 1, do not use the server: `text` gives the reason. If it is 0, `text` has one
+// line for each warning, including settings that the server does not reveal. At most `capacity`
+// bytes are written, including the terminating NUL.
+tenure_result tenure_settings_verdict(const tenure_settings *settings,
+                                      uint32_t *refused,
+                                      char *text,
+                                      size_t capacity);
 
 #ifdef __cplusplus
 }  // extern "C"

@@ -48,6 +48,8 @@ mod etcd;
 
 mod azure_blob;
 
+mod settings;
+
 pub use azure_blob::*;
 pub use config::*;
 pub use election::*;
@@ -64,5 +66,6 @@ pub use quorum::*;
 pub use redis::*;
 pub use redis_leader::*;
 pub use result::*;
+pub use settings::*;
 pub use sql::*;
 pub use version::*;

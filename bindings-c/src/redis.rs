@@ -226,7 +226,7 @@ pub(crate) fn next<A: Ask>(
     })
 }
 
-struct Text<'t>(&'t mut [u8]);
+pub(crate) struct Text<'t>(pub(crate) &'t mut [u8]);
 
 impl fmt::Write for Text<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {

@@ -157,7 +157,7 @@ pub(crate) const NO_CELLS: [Cell<'static>; 4] = [Cell::Null; 4];
 /// The answer is as the header says.
 pub(crate) unsafe fn answer<'c>(
     answer: &tenure_answer,
-    cells: &'c mut [Cell<'c>; 4],
+    cells: &'c mut [Cell<'c>],
 ) -> Result<Answer<'c>, tenure_result> {
     Ok(match tenure_answer_kind::read(answer.kind)? {
         TENURE_ANSWER_NO_ROW => Answer::done(0, answer.last_id),

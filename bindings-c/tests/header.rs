@@ -22,20 +22,19 @@ fn the_header_is_that_of_the_source() {
     }
 }
 
-/// Every name, number, field and argument. Not written by itself: a person is to think about it.
+/// Checks every name, number, field and argument. `abi-1.h` is the header of release 0.1.0 and never
+/// changes; later declarations are added to `abi-1-additions.h` by hand.
 #[test]
 fn what_is_declared_stays() {
-    let file = here().join(format!("tests/abi-{TENURE_ABI_VERSION}.h"));
-    let pinned = fs::read_to_string(&file).unwrap_or_default();
-    let (pinned, declared) = (declarations(&pinned), declarations(&written()));
-    let new = declared.iter().find(|one| !pinned.contains(one));
+    let pinned = ["", "-additions"].map(|suffix| {
+        let file = here().join(format!("tests/abi-{TENURE_ABI_VERSION}{suffix}.h"));
+        declarations(&fs::read_to_string(file).unwrap_or_default())
+    });
+    let (pinned, declared) = (pinned.concat(), declarations(&written()));
     let gone = pinned.iter().find(|old| !declared.contains(old));
-    assert!(
-        pinned == declared,
-        "the binary interface changed. New: {new:?}, gone: {gone:?}. If programs that were built \
-         before still run, put the same change into {}; if not, raise TENURE_ABI_VERSION",
-        file.display(),
-    );
+    assert_eq!(gone, None, "a declaration was changed or removed, which breaks existing programs");
+    let new = declared.iter().find(|one| !pinned.contains(one));
+    assert_eq!(new, None, "add the new declaration to tests/abi-{TENURE_ABI_VERSION}-additions.h");
 }
 
 #[test]
@@ -50,9 +49,18 @@ fn the_version_is_that_of_the_crate() {
 /// Returns the declarations without comments and layout: cbindgen wraps a function's arguments
 /// differently when its comment changes.
 fn declarations(header: &str) -> Vec<String> {
-    let code = header.lines().map(|line| line.split("//").next().unwrap_or_default());
-    let words: Vec<&str> = code.flat_map(str::split_whitespace).collect();
-    words.join(" ").split(';').map(str::to_owned).collect()
+    let (mut all, mut words) = (Vec::new(), Vec::new());
+    for line in header.lines().map(|line| line.split("//").next().unwrap_or_default().trim_end()) {
+        if matches!(line, "extern \"C\" {" | "}") || line.starts_with("#define TENURE_VERSION_") {
+            continue;
+        }
+        words.extend(line.split_whitespace());
+        let is_open = words.contains(&"{") && !words.contains(&"}");
+        if line.starts_with('#') || (line.ends_with(';') && !is_open) {
+            all.push(std::mem::take(&mut words).join(" "));
+        }
+    }
+    all
 }
 
 fn written() -> String {

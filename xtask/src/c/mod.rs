@@ -5,6 +5,7 @@ mod hostile;
 mod install;
 mod life;
 mod programs;
+mod refusals;
 mod stores;
 
 use std::{
@@ -64,7 +65,8 @@ fn nothing_panics() -> Result<()> {
 
 fn every_consumer() -> Result<()> {
     let (redis, postgres) = (Redis::start()?, Postgres::start()?);
-    life::all(&programs::all(&redis, &postgres)?)
+    life::all(&programs::all(&redis, &postgres)?)?;
+    refusals::of_the_examples()
 }
 
 fn prefix() -> PathBuf {

@@ -18,8 +18,8 @@ use crate::{
     shell::{command, output, run, target},
 };
 
-const REDIS: &str = "bindings-c/examples/redis.c";
-const POSTGRES: &str = "bindings-c/examples/postgres.c";
+pub(super) const REDIS: &str = "bindings-c/examples/redis.c";
+pub(super) const POSTGRES: &str = "bindings-c/examples/postgres.c";
 
 pub(super) const C: [&str; 6] =
     ["-std=c11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-pedantic"];

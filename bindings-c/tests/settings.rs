@@ -1,0 +1,148 @@
+//! The check of a server's settings, through the C API.
+#![allow(
+    clippy::unwrap_used,
+    clippy::undocumented_unsafe_blocks,
+    reason = "a test may panic, and passes pointers to its own values"
+)]
+
+use std::{ffi::CStr, mem::zeroed};
+
+use tenure_c::{tenure_answer_kind::*, tenure_result::*, tenure_store_kind::*, *};
+
+/// Runs a check in which `respond` is given each query's path and body. Returns the verdict.
+fn check(
+    store: tenure_store_kind,
+    mut respond: impl FnMut(&mut tenure_settings, &str),
+) -> (bool, String) {
+    let (mut buffer, mut refused) = ([0; 4096], 2);
+    let text = buffer.as_mut_ptr();
+    unsafe {
+        let (mut settings, mut next) = (zeroed(), zeroed());
+        assert_eq!(tenure_settings_init(&raw mut settings, store as u32, 7), TENURE_OK);
+        for _ in 0..16 {
+            let result = tenure_settings_next(&raw mut settings, text, 4096, &raw mut next);
+            if result == TENURE_OK {
+                break;
+            }
+            assert_eq!(result, TENURE_AGAIN);
+            let query = [next.path, next.body].map(|part| CStr::from_ptr(part).to_str().unwrap());
+            let query = query.concat();
+            let early = tenure_settings_verdict(&raw const settings, &raw mut refused, text, 4096);
+            assert_eq!(early, TENURE_INCOMPLETE);
+            respond(&mut settings, &query);
+        }
+        let result = tenure_settings_verdict(&raw const settings, &raw mut refused, text, 4096);
+        assert_eq!(result, TENURE_OK);
+        (refused == 1, CStr::from_ptr(text).to_str().unwrap().to_owned())
+    }
+}
+
+fn redis(settings: &mut tenure_settings, reply: &str) -> tenure_result {
+    unsafe { tenure_settings_read_redis(settings, reply.as_ptr(), reply.len(), &mut 0) }
+}
+
+fn http(settings: &mut tenure_settings, status: u32, headers: &str, body: &str) -> tenure_result {
+    let answer = tenure_http_answer {
+        status,
+        headers: headers.as_ptr().cast(),
+        headers_length: headers.len(),
+        body: body.as_ptr().cast(),
+        body_length: body.len(),
+    };
+    unsafe { tenure_settings_read_http(settings, &raw const answer) }
+}
+
+fn rows(settings: &mut tenure_settings, rows: &[&[&str]]) {
+    let cell = |text: &&str| tenure_value {
+        kind: tenure_value_kind::TENURE_VALUE_TEXT as u32,
+        integer: 0,
+        bytes: text.as_ptr().cast(),
+        length: text.len(),
+    };
+    let mut answer: tenure_answer = unsafe { zeroed() };
+    for row in rows {
+        let cells: Vec<_> = row.iter().map(cell).collect();
+        (answer.kind, answer.cells, answer.count) =
+            (TENURE_ANSWER_ROW as u32, cells.as_ptr(), cells.len());
+        assert_eq!(unsafe { tenure_settings_read_sql(settings, &raw const answer) }, TENURE_OK);
+    }
+    answer.kind = TENURE_ANSWER_NO_ROW as u32;
+    assert_eq!(unsafe { tenure_settings_read_sql(settings, &raw const answer) }, TENURE_OK);
+}
+
+fn sql_error(settings: &mut tenure_settings, state: [u8; 5]) -> tenure_result {
+    let state = state.map(|letter| letter.try_into().unwrap());
+    let answer = tenure_answer { kind: TENURE_ANSWER_ERROR as u32, state, ..unsafe { zeroed() } };
+    unsafe { tenure_settings_read_sql(settings, &raw const answer) }
+}
+
+#[test]
+fn redis_with_allkeys_eviction_is_refused_after_a_temporary_error() {
+    let (refused, text) = check(TENURE_STORE_REDIS, |settings, query| {
+        assert_eq!(redis(settings, "-LOADING the dataset\r\n"), TENURE_AGAIN);
+        assert_eq!(redis(settings, "*2\r\n"), TENURE_INCOMPLETE);
+        let reply = match query {
+            "CONFIG GET maxmemory-policy" => "*2\r\n+maxmemory-policy\r\n+allkeys-lru\r\n",
+            _ => "-NOPERM this user has no permissions\r\n",
+        };
+        assert_eq!(redis(settings, reply), TENURE_OK);
+    });
+    assert!(refused && text.contains("allkeys-lru") && text.lines().count() == 1, "{text}");
+}
+
+#[test]
+fn hidden_settings_are_a_warning() {
+    for store in [TENURE_STORE_POSTGRES, TENURE_STORE_MYSQL] {
+        let (refused, text) = check(store, |settings, _| {
+            assert_eq!(sql_error(settings, *b"08006"), TENURE_AGAIN);
+            assert_eq!(sql_error(settings, *b"42000"), TENURE_OK);
+        });
+        assert!(!refused && !text.is_empty(), "{store:?}: {text}");
+    }
+}
+
+#[test]
+fn postgres_standby_is_refused() {
+    let verdict = |standby, backend| {
+        let row =
+            [standby, "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
+        check(TENURE_STORE_POSTGRES, |settings, query| match query {
+            "SELECT pg_backend_pid()" => rows(settings, &[&[backend]]),
+            _ => rows(settings, &[&row]),
+        })
+    };
+    assert_eq!(verdict("f", "7"), (false, String::new()));
+    assert!(matches!(verdict("f", "8"), (false, pooled) if !pooled.is_empty()));
+    assert!(matches!(verdict("t", "7"), (true, text) if text.contains("standby")));
+}
+
+#[test]
+fn read_only_mysql_is_refused() {
+    let mut variables: &[&[&str]] = &[&["version", "9.6.0"], &["read_only", "ON"]];
+    let (refused, text) =
+        check(TENURE_STORE_MYSQL, |settings, _| rows(settings, std::mem::take(&mut variables)));
+    assert!(refused && text.contains("read"), "{text}");
+}
+
+#[test]
+fn corrupt_etcd_is_refused_after_a_temporary_error() {
+    let (refused, text) = check(TENURE_STORE_ETCD, |settings, query| {
+        let mut body = r#"{"header":{},"members":[{"ID":"1"}]}"#;
+        if query.starts_with("/v3/maintenance/status") {
+            assert_eq!(http(settings, 502, "", "<html>"), TENURE_AGAIN);
+            body = r#"{"header":{},"version":"3.6.5","leader":"1","errors":["alarm:CORRUPT"]}"#;
+        }
+        assert_eq!(http(settings, 200, "", body), TENURE_OK);
+    });
+    assert!(refused && text.contains("CORRUPT"), "{text}");
+}
+
+#[test]
+fn geo_redundant_azure_account_is_a_warning() {
+    let (refused, text) = check(TENURE_STORE_AZURE_BLOB, |settings, query| {
+        assert_eq!(query, "comp=properties&restype=account");
+        assert_eq!(redis(settings, "+OK\r\n"), TENURE_ERROR_UNSUPPORTED);
+        assert_eq!(http(settings, 200, "x-ms-sku-name: Standard_GRS\r\n", ""), TENURE_OK);
+    });
+    assert!(!refused && text.contains("asynchronously to another region"), "{text}");
+}
