@@ -103,8 +103,8 @@ address is not passed on, as tenure-run(1) says.",
         "\
 Any process that it left behind gets TERM, and KILL after the grace.
 Then the candidate resigns, so that another takes over, and tenure exits
-with the command's code. Let a service manager start it again, and
-it is a candidate again: restartPolicy: Always for Kubernetes, and for
+with the command's code. Let a service manager start it again, and it is
+a candidate again: restartPolicy: Always for Kubernetes, and for
 systemd, under [Service]:
 
 Restart=always

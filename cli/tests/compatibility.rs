@@ -3,8 +3,6 @@
 //! Add to these lists, but never remove from them. The events that need a server are checked in
 //! `tests/cli`.
 
-#![expect(clippy::unwrap_used, reason = "these are tests")]
-
 mod support;
 
 use std::fs;
