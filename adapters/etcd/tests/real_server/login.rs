@@ -57,7 +57,7 @@ async fn who_is_not_let_in_is_told_why() {
     assert!(error.to_string().contains("no authentication enabled"), "{error}");
 }
 
-/// The rights that docs/stores.md names, and no more.
+/// The rights that docs/stores/etcd.md names, and no more.
 #[tokio::test]
 async fn the_least_rights_are_enough() {
     let server = server_with_users(&[]);
