@@ -104,8 +104,13 @@ fn has_credentials(text: &str) -> bool {
     });
     // `user:password@tcp(host)/db`, as Go's MySQL driver writes it.
     let dsn_login = text.contains("@tcp(") || text.contains("@unix(");
+    // A URL whose `://` is mistyped, or that lacks its scheme and user.
+    let mistyped = text
+        .split_once(":/")
+        .is_some_and(|(scheme, rest)| Kind::of_scheme(scheme).is_some() && !rest.starts_with('/'));
     url_login
         || dsn_login
+        || ((mistyped || text.starts_with(':')) && text.contains('@'))
         || text.match_indices('=').any(|(at, _)| is_secret_key(text.split_at(at).0))
 }
 
@@ -117,12 +122,14 @@ fn has_login(scheme: &str, rest: &str) -> bool {
     let Some((login, _)) = rest.rsplit_once('@') else { return false };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     if authority.contains('@') {
-        return login.contains(':') || !PLAIN_USER.iter().any(|name| scheme.contains(name));
+        let plain_user = scheme == "git" || PLAIN_USER.iter().any(|name| scheme.contains(name));
+        return login.contains(':') || !plain_user;
     }
     // The `@` is in the path, or the password has an unescaped `/`, `?` or `#`.
     let is_store = Kind::of_scheme(scheme).is_some();
     let is_host_and_port = |(host, port): (&str, &str)| {
-        (host.contains(['.', '[']) || host == "localhost") && port.parse::<u16>().is_ok()
+        (host.contains(['.', '[']) || host == "localhost" || scheme == "http")
+            && port.parse::<u16>().is_ok()
     };
     is_store || authority.rsplit_once(':').is_some_and(|pair| !is_host_and_port(pair))
 }
@@ -140,7 +147,8 @@ fn is_secret_key(before: &str) -> bool {
         "sharedaccesssignature",
     ];
     // Too common in names to count outside a query.
-    const IN_QUERY: [&str; 8] = [
+    const IN_QUERY: [&str; 9] = [
+        "token",
         "pass",
         "sig",
         "signature",

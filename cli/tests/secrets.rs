@@ -111,10 +111,23 @@ fn names_values_and_arguments_without_credentials_work() {
         "cache:key=42",
         "reset-password=alice",
         "job:1@example.org",
+        "redis:user:alice@example.org",
+        "http://node1:8080/u/@me",
+        "git://git@example.org/repo",
     ] {
         let script = "echo \"$TENURE_NAME\" $0";
         let value = "redis://127.0.0.1:1";
         let output = home.output(["elect", "--value", value, name, "--", "sh", "-c", script, url]);
         assert_eq!(stdout(&output), format!("{name} {url}\n"), "{}", stderr(&output));
+    }
+}
+
+#[test]
+fn a_mistyped_url_in_the_place_of_the_name_is_refused_and_never_shown() {
+    let home = Home::new();
+    for name in ["redis:/:S3CRET@h", ":S3CRET@127.0.0.1:1", "https://example.org/x?token=S3CRET"] {
+        let output = leaks::run(&home, &["leader", name], None);
+        assert_eq!(output.status.code(), Some(64), "{name}");
+        assert!(!stderr(&output).contains("S3CRET"), "{}", stderr(&output));
     }
 }
