@@ -7,6 +7,10 @@ use crate::{
     session::Session,
 };
 
+/// Keeps a later `init` of another schema from adding a second token counter.
+const MARK_ADVISORY: &str =
+    "COMMENT ON COLUMN tenure_v1_intact.one IS 'Tenure: this schema counts advisory locks'";
+
 /// Creates Tenure's tables and functions in the first schema of the search path.
 ///
 /// It can be called repeatedly and concurrently. Existing data is kept, and existing objects must
@@ -23,13 +27,14 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     within_patience(&address, async {
         let session = Session::open(&address, ()).await.map_err(ConnectError::Unreachable)?;
         if address.advisory {
-let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
-if scope.has_other_counter() {
-let text = Concern::CounterElsewhere.text();
-return Err(ConnectError::Unsafe(format!("{text}; found: {}", scope.counters())));
-}
-}
-        let created = session.client().batch_execute(SCHEMA).await;
+            let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
+            if scope.has_other_counter() {
+                let text = Concern::CounterElsewhere.text();
+                return Err(ConnectError::Unsafe(format!("{text}; found: {}", scope.counters())));
+            }
+        }
+        let mark = if address.advisory { MARK_ADVISORY } else { "" };
+        let created = session.client().batch_execute(&format!("{SCHEMA}{mark}")).await;
         created.map_err(|error| {
             ConnectError::Unreachable(match error.code() {
                 Some(&SqlState::INSUFFICIENT_PRIVILEGE) => StoreError::refused(format!(

@@ -22,7 +22,8 @@ COMMENT ON TABLE tenure_v1_lease IS 'Tenure: who holds which lease until when; k
 --
 -- Advisory locks belong to the whole database, and clients refuse them if it has two such sequences.
 -- So none is added while another schema's is in use. Without rights on that schema, the size of its
--- tenure_v1_intact tells.
+-- tenure_v1_intact tells. A comment on that table's column marks one that was initialised for advisory
+-- locks and is not in use yet.
 DO $$
 BEGIN
     IF NOT EXISTS (
@@ -31,6 +32,7 @@ BEGIN
         WHERE counter.relname = 'tenure_v1_token' AND intact.relname = 'tenure_v1_intact'
             AND counter.relpersistence <> 't' AND other.nspname <> current_schema()
             AND CASE WHEN counter.relkind <> 'S' THEN false
+                WHEN col_description(intact.oid, 1) IS NOT NULL THEN true
                 WHEN has_sequence_privilege(counter.oid, 'SELECT')
                 THEN pg_sequence_last_value(counter.oid) IS NOT NULL
                 ELSE pg_relation_size(intact.oid) > 0 END

@@ -88,3 +88,11 @@ async fn a_transaction_lock_takes_its_token_from_the_only_counter_of_its_databas
         assert!(error.to_string().contains(cause), "{error}");
     }
 }
+
+#[tokio::test]
+async fn init_adds_no_counter_beside_an_unused_one_that_is_for_advisory_locks() {
+    let database = Database::new().await;
+    init(&database.url().replace("postgres:", "postgres+advisory:")).await.unwrap();
+    init(&other_schema(&database).await).await.unwrap();
+    held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+}
