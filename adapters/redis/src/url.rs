@@ -59,8 +59,12 @@ impl Url {
                     "#insecure is not supported; name the server's CA with rediss://…?cacert=FILE",
                 ));
             }
-            Some(_) if tls => return Err(invalid("a # follows the host")),
-            Some(_) => findings.push(Finding::new("the text after # in the URL has no effect")),
+            Some(text) if tls || text.contains('=') => {
+                return Err(invalid("a # follows the host; options start with ?"));
+            }
+            Some(_) => {
+                findings.push(Finding::about_address("the text after # in the URL has no effect"))
+            }
         }
         Ok(Self { addr, database, user, password, files, fair: !queues.is_empty(), findings })
     }

@@ -218,12 +218,19 @@ impl fmt::Display for Fairness {
 pub struct Finding {
     /// One sentence that names the setting, its effect on locks, and the remedy.
     pub text: String,
+    /// Whether it is about a part of the address that has no effect, and not about the server.
+    pub about_address: bool,
 }
 
 impl Finding {
     /// Creates a finding with the message `text`.
     pub fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into() }
+        Self { text: text.into(), about_address: false }
+    }
+
+    /// Creates a finding about a part of the address that has no effect.
+    pub fn about_address(text: impl Into<String>) -> Self {
+        Self { text: text.into(), about_address: true }
     }
 }
 

@@ -4,7 +4,7 @@
 const PARTS =
   /ssl|tls|cert|verif|crypt|secure|trust|cipher|database|schema|prefix|namespace|sentinel|master|unauthorized/;
 const WORDS =
-  /^(ca|cafile|capath|key|keyfile|sni|servername|db|dbname|dbindex|select|host|port|addr|path|scheme|servicename)$/;
+  /^(ca|cafile|cabundle|rootca|index|dbnum|dbnumber|capath|key|keyfile|sni|servername|db|dbname|dbindex|select|host|port|addr|path|scheme|servicename)$/;
 
 /** Options whose values may contain an unescaped `@`. */
 const TAKES_AT = /^ca$|user|pass|name|cert|key|ssl|host|socket|options|client|file/i;

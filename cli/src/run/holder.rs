@@ -84,10 +84,14 @@ impl<'a> Holder<'a> {
             signal = waiting::fatal(&mut signals) => return Ok(Err(exit::heard(signal))),
         };
 
+        let store = opened.store();
+        let ignored = store.guarantees().findings.iter().filter(|finding| finding.about_address);
+        ignored.for_each(|finding| report.ignored_option(&finding.text));
+
         let contended = Arc::new(Notify::new());
         let notify = Arc::clone(&contended);
         let (said, trouble) = watch::channel(String::new());
-        let mut lock = Lock::builder(opened.store(), name.as_bytes())
+        let mut lock = Lock::builder(store, name.as_bytes())
             .term(args.ttl)
             .on_contended(move |_| notify.notify_one())
             .on_failure(move |error| drop(said.send_replace(error.to_string())));

@@ -55,6 +55,10 @@ impl Report {
         });
     }
 
+    pub(super) fn ignored_option(&self, text: &str) {
+        self.notice("ignored_option", json!({ "text": text }), || text.to_owned());
+    }
+
     pub(super) fn acquired(&self, token: Token, remaining: Option<Duration>) {
         let fields = json!({ "token": token.get(), "remaining_ms": remaining.map(millis) });
         self.event("acquired", fields);

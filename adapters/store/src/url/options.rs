@@ -70,7 +70,9 @@ impl UrlOptions {
             if option.matters() {
                 return Err(option.unsupported(supported));
             }
-            Ok(Finding::new(format!("the URL option {option} is not supported and has no effect")))
+            Ok(Finding::about_address(format!(
+                "the URL option {option} is not supported and has no effect"
+            )))
         };
         self.0.iter().map(ignored).collect()
     }
@@ -108,9 +110,14 @@ impl UrlOption {
             "master",
             "unauthorized",
         ];
-        const WORDS: [&str; 17] = [
+        const WORDS: [&str; 22] = [
             "ca",
             "cafile",
+            "cabundle",
+            "rootca",
+            "index",
+            "dbnum",
+            "dbnumber",
             "capath",
             "key",
             "keyfile",

@@ -329,3 +329,18 @@ fn json_fields_are_unchanged() {
     server.ask("CONFIG SET min-replicas-to-write 0");
     next.expect_event("token_went_back", "seen:n got:n file:s");
 }
+
+#[test]
+fn run_warns_of_an_ignored_url_option_and_refuses_one_after_a_hash() {
+    let (home, server) = (Home::new(), Server::start(&[]));
+    let run = |suffix: &str| {
+        let store = format!("{}{suffix}", server.url());
+        home.output(["run", "--store", &store, "job", "--", "echo", "ran"])
+    };
+    let ignored = run("?queu=fair");
+    assert_eq!(stdout(&ignored), "ran\n");
+    assert!(stderr(&ignored).contains("`queu`"), "{}", stderr(&ignored));
+    for suffix in ["#db=3", "?dbNumber=3", "?rootCA=/x"] {
+        assert_eq!(run(suffix).status.code(), Some(64), "{suffix}");
+    }
+}
