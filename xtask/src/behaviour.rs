@@ -83,7 +83,9 @@ pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
 
 fn suite(store: &str, names: &[&str]) -> Command {
     let mut suite = cargo_test(&shell::selection(&only(store)));
-    suite.args(["--test=stores", "--"]).args(names.iter().map(|name| format!("{name}::")));
+    // The suite takes one filter, but any number of names to skip.
+    let others = STORES.iter().flat_map(|(_, all)| *all).filter(|name| !names.contains(name));
+    suite.args(["--test=stores", "--"]).args(others.map(|name| format!("--skip={name}::")));
     suite
 }
 
