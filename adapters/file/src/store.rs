@@ -158,6 +158,12 @@ impl fmt::Debug for FileStore {
 }
 
 impl Store for FileStore {
+    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
+        self.descriptor(lock).map(Some).ok_or_else(|| {
+            StoreError::refused("cannot duplicate the lock file's descriptor: too many open files?")
+        })
+    }
+
     fn profile(&self) -> Profile {
         Profile::new(Waiting::Poll, Duration::from_millis(1))
     }

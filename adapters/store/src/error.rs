@@ -2,20 +2,27 @@ use std::{error::Error, fmt};
 
 use tenure_core::Failure;
 
+use crate::ErrorKind;
+
 /// The error of a request to a store.
 ///
 /// It combines a [`Failure`], which tells the state machine whether the store may have executed the
-/// request, with a message. The message must not contain a secret.
+/// request, with an [`ErrorKind`] and a message. The message must not contain a secret.
 #[derive(Debug)]
 pub struct StoreError {
     failure: Failure,
+    kind: ErrorKind,
+    code: Option<Box<str>>,
     source: Box<dyn Error + Send + Sync>,
 }
 
 impl StoreError {
-    /// Creates an error of the class `failure`.
+    /// Creates an error of the class `failure`. Its kind is [`ErrorKind::Other`] for a refusal, and
+    /// otherwise [`ErrorKind::Unreachable`].
     pub fn new(failure: Failure, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
-        Self { failure, source: source.into() }
+        let refused = matches!(failure, Failure::Refused { .. });
+        let kind = if refused { ErrorKind::Other } else { ErrorKind::Unreachable };
+        Self { failure, kind, code: None, source: source.into() }
     }
 
     /// Creates an error for a request that never left this host.
@@ -43,7 +50,31 @@ impl StoreError {
     /// published a later value.
     #[must_use]
     pub fn deposed() -> Self {
-        Self::refused("somebody else leads, or nobody, or a later value is shown")
+        Self::refused("the caller is not the leader, or has already published a later value")
+    }
+
+    /// Sets the error's kind.
+    #[must_use]
+    pub fn with_kind(self, kind: ErrorKind) -> Self {
+        Self { kind, ..self }
+    }
+
+    /// Records the server's own error code. The message should quote it as well.
+    #[must_use]
+    pub fn with_code(self, code: impl fmt::Display) -> Self {
+        Self { code: Some(code.to_string().into()), ..self }
+    }
+
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    /// Returns the server's own error code, such as `28P01` or `WRONGPASS`, if it gave one.
+    #[must_use]
+    pub fn code(&self) -> Option<&str> {
+        self.code.as_deref()
     }
 
     /// Returns the error's class, which says whether the store may have executed the request.
@@ -72,7 +103,7 @@ pub enum ConnectError {
     /// The URL, path or an option is invalid. The message says what is expected.
     Invalid(String),
     /// The store cannot be reached, or it refused the request, for example because of a wrong
-    /// password. [`StoreError::failure`] tells which.
+    /// password. [`kind`](Self::kind) tells which.
     Unreachable(StoreError),
     /// The server's configuration would break the lock's guarantees. The message says what to
     /// change.
@@ -90,18 +121,44 @@ impl ConnectError {
              % as %25, @ as %40, : as %3A, / as %2F, ? as %3F and # as %23)"
         ))
     }
+
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Invalid(_) => ErrorKind::InvalidAddress,
+            Self::Unreachable(error) => error.kind(),
+            Self::Unsafe(_) => ErrorKind::UnsafeSettings,
+        }
+    }
+
+    /// Returns the server's own error code, if it gave one.
+    #[must_use]
+    pub fn code(&self) -> Option<&str> {
+        match self {
+            Self::Unreachable(error) => error.code(),
+            Self::Invalid(_) | Self::Unsafe(_) => None,
+        }
+    }
 }
 
 impl fmt::Display for ConnectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Invalid(text) | Self::Unsafe(text) => f.write_str(text),
-            Self::Unreachable(error) => match error.failure() {
-                Failure::Refused { .. } => write!(f, "the store refused the request: {error}"),
-                Failure::NotSent | Failure::Unknown | _ => {
-                    write!(f, "cannot reach the store: {error}")
-                }
-            },
+            Self::Unreachable(error) => {
+                let summary = match error.kind() {
+                    ErrorKind::Unreachable => "cannot reach the store",
+                    ErrorKind::Tls => "the TLS handshake with the store failed",
+                    ErrorKind::Authentication => "authentication failed",
+                    ErrorKind::Permission => "permission denied",
+                    ErrorKind::NotInitialised => "the store is not initialised",
+                    ErrorKind::UnsafeSettings => "the store's settings are unsafe",
+                    ErrorKind::Overloaded => "the store is overloaded",
+                    ErrorKind::InvalidAddress | ErrorKind::Other => "the store refused the request",
+                };
+                write!(f, "{summary}: {error}")
+            }
         }
     }
 }

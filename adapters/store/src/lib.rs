@@ -2,12 +2,14 @@
 
 mod clock;
 mod error;
+mod error_kind;
 mod fences;
 mod guarantees;
 mod leaders;
 mod name;
 mod nodes;
 mod notices;
+mod prune;
 mod renewals;
 mod secret;
 mod store;
@@ -16,6 +18,7 @@ mod url;
 
 pub use clock::{Clock, SystemClock};
 pub use error::{ConnectError, StoreError};
+pub use error_kind::ErrorKind;
 pub use fences::{Admitting, FenceError, Fences, until_committed};
 pub use guarantees::{
     Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Tenancy, Unmet,
@@ -24,6 +27,7 @@ pub use leaders::{Leaders, Looking, Proclaiming, Shown};
 pub use name::{EmptyName, LockName};
 pub use nodes::{Asking, NodeCall, Nodes};
 pub use notices::Notices;
+pub use prune::{Pruner, Pruning};
 pub use renewals::{Renewal, Renewals, Renewing};
 pub use secret::Secret;
 pub use store::{Answer, Call, Executing, Inspecting, Inspection, Profile, Store};

@@ -1,8 +1,10 @@
+#[cfg(unix)]
+use std::os::fd::OwnedFd;
 use std::{fmt, pin::Pin, sync::Arc, time::Duration};
 
 use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Token, Waiting};
 
-use crate::{Fences, Guarantees, Leaders, LockName, Nodes, Notices, Renewals, StoreError};
+use crate::{Fences, Guarantees, Leaders, LockName, Nodes, Notices, Pruner, Renewals, StoreError};
 
 /// A lock store, as a driver uses it.
 ///
@@ -58,6 +60,23 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
         None
     }
+
+    /// Returns the store's pruner, if it can remove what free locks leave behind. The default is
+    /// `None`.
+    fn pruner(&self) -> Option<&dyn Pruner> {
+        None
+    }
+
+    /// Duplicates the file descriptor that holds `lock`, if this store locks local files. The lock
+    /// outlives this process for as long as the duplicate is open. The default is `Ok(None)`.
+    ///
+    /// # Errors
+    ///
+    /// The store locks files, but does not hold `lock` or cannot duplicate its descriptor.
+    #[cfg(unix)]
+    fn lock_descriptor(&self, _lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
+        Ok(None)
+    }
 }
 
 impl<S: Store + ?Sized> Store for Arc<S> {
@@ -95,6 +114,15 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
         (**self).renewals()
+    }
+
+    fn pruner(&self) -> Option<&dyn Pruner> {
+        (**self).pruner()
+    }
+
+    #[cfg(unix)]
+    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
+        (**self).lock_descriptor(lock)
     }
 }
 

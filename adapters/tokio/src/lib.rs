@@ -49,9 +49,9 @@ pub use tenure_redis as redis;
 #[cfg(feature = "sqlserver")]
 pub use tenure_sqlserver as sqlserver;
 pub use tenure_store::{
-    AtAfterSlash, Clock, ConnectError, EmptyName, Failover, Fairness, FenceError, Fences, Fencing,
-    Finding, Guarantees, Host, Inspection, LockName, Requirements, Secret, Store, StoreError,
-    StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError, UrlOptions,
+    AtAfterSlash, Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError,
+    Fences, Fencing, Finding, Guarantees, Host, Inspection, LockName, Requirements, Secret, Store,
+    StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError, UrlOptions,
 };
 #[cfg(feature = "zookeeper")]
 pub use tenure_zookeeper as zookeeper;
