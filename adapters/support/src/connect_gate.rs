@@ -1,0 +1,70 @@
+use std::{fmt, sync::Arc, time::Duration};
+
+use tenure_store::StoreError;
+use tokio::{runtime::Handle, sync::Mutex};
+
+use crate::timeouts;
+
+/// Opens connections one at a time, for a pool or for a single shared connection.
+///
+/// A connection is opened in a task of its own, so it is ready for the next request even if the
+/// request that needed it has timed out.
+#[derive(Debug, Default)]
+pub struct ConnectGate {
+    turn: Arc<Mutex<()>>,
+    runtime: Option<Handle>,
+}
+
+impl ConnectGate {
+    /// Creates a gate that opens connections on `runtime`. The default is the caller's runtime.
+    #[must_use]
+    pub fn on(runtime: Handle) -> Self {
+        Self { turn: Arc::default(), runtime: Some(runtime) }
+    }
+
+    /// Returns the connection that `existing` finds, or waits up to `limit` for a new one.
+    ///
+    /// The future from `open` must bound its own duration, and must put its connection where
+    /// `existing` finds it.
+    ///
+    /// # Errors
+    ///
+    /// The error of `open`, or a timeout. The caller's request has not been sent.
+    pub async fn get_or_open<T, F>(
+        &self,
+        server: &(impl fmt::Display + Sync + ?Sized),
+        limit: Duration,
+        existing: impl Fn() -> Option<T>,
+        open: impl FnOnce() -> F,
+    ) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, StoreError>> + Send + 'static,
+    {
+        if let Some(connection) = existing() {
+            return Ok(connection);
+        }
+        let opened = async move {
+            let turn = Arc::clone(&self.turn).lock_owned().await;
+            if let Some(connection) = existing() {
+                return Ok(connection);
+            }
+            let opening = open();
+            let task = self.runtime.clone().unwrap_or_else(Handle::current).spawn(async move {
+                let _turn = turn;
+                opening.await
+            });
+            task.await.unwrap_or_else(|_| {
+                Err(StoreError::not_sent(format!("{server}: the async runtime has shut down")))
+            })
+        };
+        // Boxed, or every request's future would be as large as that of connecting.
+        Box::pin(timeouts::connection(server, limit, opened)).await
+    }
+
+    /// Returns whether a connection is being opened.
+    #[must_use]
+    pub fn is_opening(&self) -> bool {
+        self.turn.try_lock().is_err()
+    }
+}

@@ -1,0 +1,14 @@
+#![doc = include_str!("../README.md")]
+
+mod connect_gate;
+mod mutex;
+mod race;
+mod reconnect;
+mod server_text;
+pub mod timeouts;
+
+pub use connect_gate::ConnectGate;
+pub use mutex::locked;
+pub use race::race_connect;
+pub use reconnect::{Connector, Reconnecting};
+pub use server_text::server_text;

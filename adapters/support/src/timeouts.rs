@@ -1,0 +1,45 @@
+//! The timeout policy of every network store.
+
+use std::{fmt, time::Duration};
+
+use tenure_store::StoreError;
+use tokio::time::timeout;
+
+/// The timeout for opening a connection, and for a request that has none of its own.
+pub const DEFAULT: Duration = Duration::from_secs(5);
+
+/// Returns how long a request with `time_left` may wait before it is sent: 90% of that time, so that
+/// the state machine learns that it was not sent before it would assume an unknown outcome.
+#[must_use]
+pub fn before_sending(time_left: Option<Duration>) -> Duration {
+    time_left.unwrap_or(DEFAULT).mul_f32(0.9)
+}
+
+/// Waits up to `limit` for a connection to `server`.
+///
+/// # Errors
+///
+/// The error of `connecting`, or a `NotSent` error after `limit`.
+pub async fn connection<T>(
+    server: &(impl fmt::Display + Sync + ?Sized),
+    limit: Duration,
+    connecting: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    timeout(limit, connecting).await.unwrap_or_else(|_| {
+        Err(StoreError::not_sent(format!("{server}: no connection within {limit:.1?}")))
+    })
+}
+
+/// Waits up to [`DEFAULT`] for a request that no state machine times, such as a fence check.
+///
+/// # Errors
+///
+/// The error of `request`, or an `Unknown` error after the timeout.
+pub async fn reply<T, E: From<StoreError>>(
+    server: &(impl fmt::Display + Sync + ?Sized),
+    request: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    timeout(DEFAULT, request).await.unwrap_or_else(|_| {
+        Err(StoreError::unknown(format!("{server}: no reply within {DEFAULT:?}")).into())
+    })
+}
