@@ -6,6 +6,8 @@ mod race;
 mod reconnect;
 mod server_text;
 pub mod timeouts;
+#[cfg(feature = "tls")]
+pub mod tls;
 
 pub use connect_gate::ConnectGate;
 pub use mutex::locked;

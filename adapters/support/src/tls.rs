@@ -1,0 +1,280 @@
+//! TLS client settings, and the recognition of TLS failures.
+//!
+//! Configurations are built with an explicit cryptography provider, so they work in a program that
+//! links both ring and aws-lc-rs.
+
+use std::{error::Error, fmt, io, iter, sync::Arc};
+
+use rustls::{
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
+    SignatureScheme,
+    client::{
+        WebPkiServerVerifier,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    },
+    crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
+};
+use tenure_store::{ConnectError, ErrorKind, StoreError, TlsFiles};
+
+/// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
+#[must_use]
+pub fn provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
+}
+
+/// Makes ring the process-wide provider, unless the program has already installed one.
+///
+/// This is only for client libraries that accept no provider: they panic in a program that links two
+/// and has no default. Call it only for an address that uses TLS, and document that the store does.
+pub fn install_default_provider() {
+    if CryptoProvider::get_default().is_none() {
+        // This fails only if another thread has just installed one, which serves as well.
+        let _ = ring::default_provider().install_default();
+    }
+}
+
+/// What is checked in the server's certificate. The server must always prove that it has the key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "a store must handle every level")]
+pub enum Verify {
+    /// Nothing. The connection is encrypted, but the server is not authenticated.
+    Nothing,
+    /// That a trusted CA signed it.
+    Chain,
+    /// That a trusted CA signed it for the host in the address.
+    #[default]
+    ChainAndName,
+}
+
+/// The TLS settings of a client. The default verifies the server fully against the system's CAs.
+#[derive(Clone, Default)]
+pub struct Settings {
+    verify: Verify,
+    ca: Option<Vec<u8>>,
+    identity: Option<[Vec<u8>; 2]>,
+}
+
+impl Settings {
+    /// Reads the CA, client certificate and key that an address names.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] if a file cannot be read.
+    pub fn from_files(files: &TlsFiles) -> Result<Self, ConnectError> {
+        Ok(Self::default().with_ca(files.ca()?).with_identity(files.identity()?))
+    }
+
+    /// Sets what is checked in the server's certificate.
+    #[must_use]
+    pub fn with_verify(self, verify: Verify) -> Self {
+        Self { verify, ..self }
+    }
+
+    /// Trusts only the certificates in the PEM text `ca`. `None` trusts the system's CAs, or those
+    /// in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+    #[must_use]
+    pub fn with_ca(self, ca: Option<Vec<u8>>) -> Self {
+        Self { ca, ..self }
+    }
+
+    /// Sets the client's certificate chain and its key, both as PEM text.
+    #[must_use]
+    pub fn with_identity(self, identity: Option<[Vec<u8>; 2]>) -> Self {
+        Self { identity, ..self }
+    }
+
+    /// Builds a rustls configuration that uses [`provider`].
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] if a certificate or the key cannot be used.
+    pub fn client_config(&self) -> Result<ClientConfig, ConnectError> {
+        let provider = provider();
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()
+            .map_err(|error| invalid("the program's TLS provider cannot be used", error))?;
+        let partial = |chain| Arc::new(PartialVerifier { chain, provider: Arc::clone(&provider) });
+        let builder = match self.verify {
+            Verify::ChainAndName => builder.with_root_certificates(root_store(self.ca.as_deref())?),
+            Verify::Chain => {
+                let roots = Arc::new(root_store(self.ca.as_deref())?);
+                let chain =
+                    WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider))
+                        .build()
+                        .map_err(|error| invalid("no CA is trusted; name a CA file", error))?;
+                builder.dangerous().with_custom_certificate_verifier(partial(Some(chain)))
+            }
+            Verify::Nothing => builder.dangerous().with_custom_certificate_verifier(partial(None)),
+        };
+        let Some([chain, key]) = &self.identity else { return Ok(builder.with_no_client_auth()) };
+        let chain = certificates(chain, "the client certificate file")?;
+        // The parser's error may quote a line of the key.
+        let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| {
+            ConnectError::Invalid(
+                "the client key file has no unencrypted private key in PEM format".into(),
+            )
+        })?;
+        builder
+            .with_client_auth_cert(chain, key)
+            .map_err(|error| invalid("the client certificate and key cannot be used", error))
+    }
+}
+
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("verify", &self.verify).finish_non_exhaustive()
+    }
+}
+
+/// Returns the CAs in the PEM text `ca`, or the system's if it is `None`.
+///
+/// # Errors
+///
+/// [`ConnectError::Invalid`] if `ca` has no usable certificate.
+pub fn root_store(ca: Option<&[u8]>) -> Result<RootCertStore, ConnectError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(match ca {
+        Some(pem) => certificates(pem, "the CA file")?,
+        None => rustls_native_certs::load_native_certs().certs,
+    });
+    if ca.is_some() && roots.is_empty() {
+        return Err(ConnectError::Invalid("the CA file has no valid certificate".into()));
+    }
+    Ok(roots)
+}
+
+/// Parses the certificates in `pem`. `file` names it in the error, such as "the file of sslcert".
+///
+/// # Errors
+///
+/// [`ConnectError::Invalid`] if there is none, or the PEM text is malformed.
+pub fn certificates(pem: &[u8], file: &str) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
+    CertificateDer::pem_slice_iter(pem)
+        .collect::<Result<Vec<_>, _>>()
+        .ok()
+        .filter(|certificates| !certificates.is_empty())
+        .ok_or_else(|| ConnectError::Invalid(format!("{file} has no certificate in PEM format")))
+}
+
+fn invalid(what: &str, error: impl fmt::Display) -> ConnectError {
+    ConnectError::Invalid(format!("{what}: {error}"))
+}
+
+/// Returns the TLS error among `error` and its sources, also if an [`io::Error`] wraps it.
+#[must_use]
+pub fn find_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+    // `io::Error::source` skips the wrapped error itself.
+    let next = |error: &&'a (dyn Error + 'static)| match error.downcast_ref::<io::Error>() {
+        Some(error) => error.get_ref().map(|inner| inner as &(dyn Error + 'static)),
+        None => match error.downcast_ref::<Arc<dyn Error + Send + Sync>>() {
+            Some(shared) => Some(&**shared as &(dyn Error + 'static)),
+            None => (*error).source(),
+        },
+    };
+    iter::successors(Some(error), next).find_map(|error| error.downcast_ref())
+}
+
+/// Returns a `NotSent` error of the kind [`ErrorKind::Tls`], with a remedy, if `error` was caused by
+/// a TLS failure. `ca_option` tells how this store's user names a CA, such as `sslrootcert=FILE`.
+///
+/// Use it only while connecting: a TLS error after a request was written does not prove that the
+/// server ignored the request.
+#[must_use]
+pub fn handshake_failure(
+    server: &(impl fmt::Display + ?Sized),
+    error: &(dyn Error + 'static),
+    ca_option: &str,
+) -> Option<StoreError> {
+    let text = explain(find_error(error)?, ca_option);
+    Some(StoreError::not_sent(format!("{server}: {text}")).with_kind(ErrorKind::Tls))
+}
+
+/// Describes a TLS error and its remedy. See [`handshake_failure`] for `ca_option`.
+#[must_use]
+pub fn explain(error: &rustls::Error, ca_option: &str) -> String {
+    use AlertDescription as Alert;
+    use CertificateError as Certificate;
+    use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
+
+    let remedy = match error {
+        InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => {
+            &format!("no trusted CA signed the server's certificate; name its CA with {ca_option}")
+        }
+        InvalidCertificate(
+            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
+        ) => "connect with a host name that the server's certificate lists",
+        InvalidCertificate(
+            Certificate::Expired
+            | Certificate::ExpiredContext { .. }
+            | Certificate::NotValidYet
+            | Certificate::NotValidYetContext { .. },
+        ) => "renew the server's certificate, or correct this host's clock",
+        InvalidCertificate(_) => "give the server an X.509 v3 server certificate signed by a CA",
+        AlertReceived(
+            Alert::CertificateRequired
+            | Alert::BadCertificate
+            | Alert::CertificateUnknown
+            | Alert::CertificateExpired
+            | Alert::CertificateRevoked
+            | Alert::UnknownCA,
+        ) => "the server requires a valid client certificate from a CA that it trusts",
+        InvalidMessage(_) => "the server does not seem to use TLS on this port; check the address",
+        _ => {
+            "check that the server offers TLS 1.2 or 1.3, and whether it needs a client certificate"
+        }
+    };
+    // The text may list names from the server's certificate.
+    format!("{} ({remedy})", crate::server_text::server_text(&error.to_string(), []))
+}
+
+/// Verifies the chain, if it has a verifier for it, but never the host name.
+#[derive(Debug)]
+struct PartialVerifier {
+    chain: Option<Arc<WebPkiServerVerifier>>,
+    provider: Arc<CryptoProvider>,
+}
+
+impl ServerCertVerifier for PartialVerifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let Some(chain) = &self.chain else { return Ok(ServerCertVerified::assertion()) };
+        match chain.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
+            // The name is checked last, so the chain is valid.
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) => Ok(ServerCertVerified::assertion()),
+            result => result,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls12_signature(message, cert, signature, algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls13_signature(message, cert, signature, algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}
