@@ -70,6 +70,26 @@ impl Url {
     }
 }
 
+/// Returns a Redis URL for each host of `redlock://user:password@one,two,three/0`.
+pub(crate) fn redlock_servers(text: &str) -> Result<Vec<String>, ConnectError> {
+    let invalid = |error: UrlError| error.for_store("RedLock", "redlock://HOST,HOST,HOST");
+    let url = StoreUrl::parse(text).map_err(invalid)?;
+    if url.hosts().is_empty() {
+        return Err(invalid(UrlError::Host));
+    }
+    let scheme = match url.scheme().to_ascii_lowercase().as_str() {
+        "redlock" => "redis",
+        "redlocks" => "rediss",
+        _ => return Err(invalid(UrlError::Scheme)),
+    };
+    let encode = |text: &str| text.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>();
+    let user = encode(url.user().unwrap_or_default());
+    let password = encode(url.password().map_or("", Secret::expose));
+    let (path, query) = (url.raw_path(), url.raw_query().expose());
+    let server = |host| format!("{scheme}://{user}:{password}@{host}{path}?{query}");
+    Ok(url.hosts().iter().map(server).collect())
+}
+
 fn invalid(cause: impl std::fmt::Display) -> ConnectError {
     ConnectError::invalid_url("Redis", cause, FORMS)
 }

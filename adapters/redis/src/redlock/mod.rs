@@ -87,6 +87,16 @@ impl Redlock {
         Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(seated), quorum, guarantees, scope })))
     }
 
+    /// Connects to the servers of one URL, `redlock://user:password@one,two:6380,three/0`, or
+    /// `redlocks://…` for TLS. They share the login, the database and the options.
+    ///
+    /// # Errors
+    ///
+    /// As [`connect`](Self::connect).
+    pub async fn connect_url(url: &str) -> Result<Self, ConnectError> {
+        Self::connect(crate::url::redlock_servers(url)?).await
+    }
+
     /// Restores the vote of a server that lost its data, was replaced, or was restored from a
     /// backup. `url` is its address as given to [`connect`](Self::connect). A replaced server must
     /// never come back.
