@@ -8,9 +8,11 @@ mod server_text;
 pub mod timeouts;
 #[cfg(feature = "tls")]
 pub mod tls;
+mod waiters;
 
 pub use connect_gate::ConnectGate;
 pub use mutex::locked;
 pub use race::race_connect;
 pub use reconnect::{Connector, Reconnecting};
 pub use server_text::server_text;
+pub use waiters::{WaiterGuard, Waiters};

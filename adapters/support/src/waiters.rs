@@ -1,0 +1,228 @@
+use std::{borrow::Borrow, fmt, hash::Hash, sync::Mutex};
+
+use foldhash::HashMap;
+use tenure_core::Nonce;
+use tenure_store::Notices;
+
+use crate::locked;
+
+/// The local waiters of a store that has one subscription for all locks, by the key of the wake-up
+/// that each expects. Each waiter may carry a state `T`.
+///
+/// A wake-up's key is only looked up and never stored, so a server cannot make the registry grow.
+/// Waiters are notified after the registry is unlocked, so a notification may call back into it.
+pub struct Waiters<K, T = ()>(Mutex<HashMap<K, Vec<Waiter<T>>>>);
+
+/// Removes its waiter when it is dropped, unless [`keep`](Self::keep) was called. It covers a
+/// request that fails or is cancelled before the subscription is confirmed.
+#[must_use = "dropping it removes the waiter"]
+pub struct WaiterGuard<'a, Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, T = ()> {
+    waiters: &'a Waiters<Q::Owned, T>,
+    key: &'a Q,
+    nonce: Nonce,
+    kept: bool,
+}
+
+struct Waiter<T> {
+    nonce: Nonce,
+    notices: Notices,
+    /// It received a wake-up that the others did not.
+    woken: bool,
+    state: T,
+}
+
+impl<K: Hash + Eq, T> Waiters<K, T> {
+    /// Adds a waiter. One that is already registered under `key` keeps its position and its state,
+    /// since its request is being retried, and is notified through the new `notices`.
+    pub fn add<'a, Q>(
+        &'a self,
+        key: &'a Q,
+        nonce: Nonce,
+        notices: &Notices,
+    ) -> WaiterGuard<'a, Q, T>
+    where
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        T: Default,
+    {
+        let notices = notices.clone();
+        let mut by_key = locked(&self.0);
+        let waiting = by_key.entry(key.to_owned()).or_default();
+        match waiting.iter_mut().find(|waiter| waiter.nonce == nonce) {
+            Some(waiter) => waiter.notices = notices,
+            None => waiting.push(Waiter { nonce, notices, woken: false, state: T::default() }),
+        }
+        WaiterGuard { waiters: self, key, nonce, kept: false }
+    }
+
+    /// Removes a waiter. If it was woken it may not have tried the lock, so the next one is woken.
+    pub fn remove<Q: Hash + Eq + ?Sized>(&self, key: &Q, nonce: Nonce)
+    where
+        K: Borrow<Q>,
+    {
+        let mut by_key = locked(&self.0);
+        let Some(waiting) = by_key.get_mut(key) else { return };
+        let removed = waiting.extract_if(.., |waiter| waiter.nonce == nonce).next();
+        if waiting.is_empty() {
+            by_key.remove(key);
+        }
+        drop(by_key);
+        if removed.is_some_and(|waiter| waiter.woken) {
+            self.wake_one(key);
+        }
+    }
+
+    /// Wakes one waiter of `key`, in rotation: only one can acquire the lock.
+    pub fn wake_one<Q: Hash + Eq + ?Sized>(&self, key: &Q)
+    where
+        K: Borrow<Q>,
+    {
+        let woken = locked(&self.0).get_mut(key).and_then(|waiting| {
+            waiting.first_mut()?.woken = true;
+            waiting.rotate_left(1);
+            Some(waiting.last()?.notices.clone())
+        });
+        woken.iter().for_each(Notices::hint);
+    }
+
+    /// Updates the state of every waiter of `key`, and wakes them.
+    pub fn wake_with<Q: Hash + Eq + ?Sized>(&self, key: &Q, update: impl Fn(&mut T))
+    where
+        K: Borrow<Q>,
+    {
+        let updated = |waiter: &mut Waiter<T>| {
+            update(&mut waiter.state);
+            waiter.notices.clone()
+        };
+        let woken: Vec<_> =
+            locked(&self.0).get_mut(key).into_iter().flatten().map(updated).collect();
+        woken.iter().for_each(Notices::hint);
+    }
+
+    /// Wakes every waiter, after a reconnect during which wake-ups may have been missed.
+    pub fn wake_all(&self) {
+        let woken: Vec<_> =
+            locked(&self.0).values().flatten().map(|waiter| waiter.notices.clone()).collect();
+        woken.iter().for_each(Notices::hint);
+    }
+
+    /// Removes the waiters of `key` if `read` returns a value for the state of the first one.
+    pub fn take_if<Q: Hash + Eq + ?Sized, R>(
+        &self,
+        key: &Q,
+        read: impl FnOnce(&T) -> Option<R>,
+    ) -> Option<R>
+    where
+        K: Borrow<Q>,
+    {
+        let mut by_key = locked(&self.0);
+        let value = read(&by_key.get(key)?.first()?.state)?;
+        by_key.remove(key);
+        Some(value)
+    }
+
+    /// Returns whether nobody waits.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        locked(&self.0).is_empty()
+    }
+}
+
+impl<K, T> Default for Waiters<K, T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K, T> fmt::Debug for Waiters<K, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Waiters({} keys)", locked(&self.0).len())
+    }
+}
+
+impl<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, T> WaiterGuard<'_, Q, T> {
+    /// Leaves the waiter registered until [`Waiters::remove`].
+    pub fn keep(mut self) {
+        self.kept = true;
+    }
+}
+
+impl<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, T> Drop for WaiterGuard<'_, Q, T> {
+    fn drop(&mut self) {
+        if !self.kept {
+            self.waiters.remove(self.key, self.nonce);
+        }
+    }
+}
+
+impl<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, T> fmt::Debug for WaiterGuard<'_, Q, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WaiterGuard").field("kept", &self.kept).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    };
+
+    use super::*;
+
+    const NONCES: [Nonce; 3] =
+        [Nonce::from_bytes([1; 16]), Nonce::from_bytes([2; 16]), Nonce::from_bytes([3; 16])];
+
+    /// Three notifiers, and a function that returns how often each was woken.
+    fn counted() -> ([Notices; 3], impl Fn() -> [usize; 3]) {
+        let counts = [(); 3].map(|()| Arc::new(AtomicUsize::new(0)));
+        let notices = counts.clone().map(|count| {
+            Notices::new(move |_| {
+                count.fetch_add(1, Ordering::Relaxed);
+            })
+        });
+        (notices, move || counts.each_ref().map(|count| count.load(Ordering::Relaxed)))
+    }
+
+    #[test]
+    fn the_waiters_of_a_lock_are_woken_one_at_a_time() {
+        let (waiters, (notices, woken)) = (Waiters::<String>::default(), counted());
+        for (key, index) in [("a", 0), ("a", 1), ("a", 0), ("b", 2)] {
+            waiters.add(key, NONCES[index], &notices[index]).keep();
+        }
+        waiters.wake_one("a");
+        waiters.wake_one("unknown");
+        assert_eq!(woken(), [1, 0, 0]);
+        waiters.wake_one("a");
+        assert_eq!(woken(), [1, 1, 0]);
+        waiters.remove("a", NONCES[0]);
+        waiters.remove("b", NONCES[0]);
+        assert_eq!(woken(), [1, 2, 0], "a waiter that leaves passes its wake-up on");
+        waiters.wake_all();
+        assert_eq!(woken(), [1, 3, 1]);
+        waiters.remove("a", NONCES[1]);
+        waiters.remove("b", NONCES[2]);
+        assert!(waiters.is_empty());
+    }
+
+    #[test]
+    fn a_dropped_guard_removes_its_waiter() {
+        let (waiters, (notices, _)) = (Waiters::<u8>::default(), counted());
+        let guard = waiters.add(&7, NONCES[0], &notices[0]);
+        assert!(!waiters.is_empty());
+        drop(guard);
+        assert!(waiters.is_empty());
+    }
+
+    #[test]
+    fn a_waiter_that_is_added_again_keeps_its_state() {
+        let (waiters, (notices, woken)) = (Waiters::<u8, Option<u32>>::default(), counted());
+        waiters.add(&7, NONCES[0], &notices[0]).keep();
+        assert_eq!(waiters.take_if(&7, |state| *state), None);
+        waiters.wake_with(&7, |state| *state = Some(42));
+        waiters.add(&7, NONCES[0], &notices[1]).keep();
+        waiters.wake_all();
+        assert_eq!(woken(), [1, 1, 0]);
+        assert_eq!(waiters.take_if(&7, |state| *state), Some(42));
+        assert!(waiters.is_empty());
+    }
+}
