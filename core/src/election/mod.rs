@@ -1,15 +1,14 @@
-//! The election: a lease with a voice.
+//! Leader election: a lock whose holder publishes a value.
 
-mod canonical;
+mod announcements;
 mod vocabulary;
 
 pub use vocabulary::{ElectionInput, ElectionOutput, Leader};
 
-use core::time::Duration;
-
+use self::announcements::{Announcements, Lock, Next};
 use crate::{
-    Event, Failure, Held, Input, Instant, Lease, LeaseConfig, OpId, Output, Token, config::Spans,
-    lease::slot::Slot, micros::Micros,
+    Event, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Token,
+    lease::slot::Flight,
 };
 
 /// The client-side state machine for leader election. A host can be a candidate, the leader, an
@@ -62,22 +61,7 @@ use crate::{
 #[doc(alias("leader_election"))]
 pub struct Election {
     lease: Lease,
-    now: Instant,
-    /// The number of the host's value, and of the one that was last sent to the store.
-    edition: u32,
-    sent: u32,
-    proclaim: Slot,
-    /// Idle until the application wants to observe, and never again.
-    look: Slot,
-    sighting: Option<Sighting>,
-    told: Option<Leader>,
-}
-
-/// Whom the store has named, and for how long that is believed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Sighting {
-    leader: Leader,
-    until: Instant,
+    announcements: Announcements,
 }
 
 impl Election {
@@ -85,16 +69,7 @@ impl Election {
     /// `instance`.
     #[must_use]
     pub const fn new(config: LeaseConfig, instance: u32) -> Self {
-        Self {
-            lease: Lease::new(config, instance),
-            now: Instant::ZERO,
-            edition: 1,
-            sent: 0,
-            proclaim: Slot::Idle,
-            look: Slot::Idle,
-            sighting: None,
-            told: None,
-        }
+        Self { lease: Lease::new(config, instance), announcements: Announcements::NEW }
     }
 
     /// Records a token seen elsewhere. See [`Lease::remember`].
@@ -126,141 +101,59 @@ impl Election {
     /// `None`, unless the leader resigns (S31).
     #[must_use]
     pub fn leader(&self, now: Instant) -> Option<Leader> {
-        let seen = self.sighting.filter(|seen| self.now <= now && now < seen.until)?;
-        Some(seen.leader)
+        self.announcements.leader(now)
     }
 
     /// Processes one input at the host's time `now`. See [`Lease::handle`].
     pub fn handle(&mut self, now: Instant, input: ElectionInput) {
-        if now < self.now {
-            self.clock_went_back();
-        }
-        self.now = now;
-        let told = if let ElectionInput::Lease(input) = input { input } else { Input::Tick };
-        self.lease.handle(now, told);
-        self.advance();
-        match input {
-            ElectionInput::Lease(Input::Failed { op, .. })
-            | ElectionInput::Proclaimed { op }
-            | ElectionInput::Seen { op, .. }
-                if op.instance != self.lease.instance() => {}
-            ElectionInput::Lease(Input::Failed { op, failure }) => self.failed(op, failure),
-            ElectionInput::Lease(Input::Hint) if self.observes() => self.look.hurry(),
-            ElectionInput::Lease(_) => {}
-            ElectionInput::Proclaim => {
-                self.edition = self.edition.wrapping_add(1);
-                self.proclaim.hurry();
-            }
-            ElectionInput::Proclaimed { op } => self.proclaimed(op),
-            ElectionInput::Observe if self.observes() => {}
-            ElectionInput::Observe => self.look = Slot::Due,
-            ElectionInput::Seen { op, leader, remaining } => self.seen(op, leader, remaining),
-        }
+        let own = if let ElectionInput::Lease(input) = input { input } else { Input::Tick };
+        self.lease.handle(now, own);
+        self.announcements.handle(now, input, &self.lease);
     }
 
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> ElectionOutput {
-        let lease_alarm = match self.lease.poll() {
-            Output::Wait(alarm) => alarm.unwrap_or(Instant::NEVER),
+        let alarm = match self.lease.poll() {
+            Output::Wait(alarm) => alarm,
             output @ (Output::Event { .. } | Output::Request { .. }) => {
                 if let Output::Event { event: Event::Acquired { .. }, .. } = output {
-                    self.proclaim = Slot::Due;
+                    self.announcements.elected();
                 }
                 return ElectionOutput::Lease(output);
             }
         };
-        let leader = self.sighting.map(|seen| seen.leader);
-        if leader != self.told {
-            self.told = leader;
-            return ElectionOutput::LeaderChanged(leader);
-        }
-        if let Some(request) = self.next_request() {
-            return request;
-        }
-        // Only a leader has something to say.
-        let proclaim = self.lease.grant().map_or(Instant::NEVER, |_| self.proclaim.alarm());
-        let alarm = lease_alarm
-            .min(proclaim)
-            .min(self.look.alarm())
-            .min(self.sighting.map_or(Instant::NEVER, |seen| seen.until));
-        ElectionOutput::Lease(Output::Wait((alarm != Instant::NEVER).then_some(alarm)))
-    }
-
-    fn next_request(&mut self) -> Option<ElectionOutput> {
-        let respond_by = self.now.alarm_after(self.config().spans().attempt_timeout);
-        if self.proclaim == Slot::Due
-            && let Some((nonce, token)) = self.lease.grant()
-        {
-            let (op, flight) = self.lease.depart(respond_by);
-            self.proclaim = flight.into();
-            self.sent = self.edition;
-            let leader = Leader { nonce, token, edition: self.edition };
-            return Some(ElectionOutput::Proclaim { op, leader, respond_by });
-        }
-        if self.look == Slot::Due {
-            let (op, flight) = self.lease.depart(respond_by);
-            self.look = flight.into();
-            return Some(ElectionOutput::Look { op, respond_by });
-        }
-        None
-    }
-
-    const fn observes(&self) -> bool {
-        !self.look.is_idle()
-    }
-
-    fn proclaimed(&mut self, op: OpId) {
-        if self.proclaim.land(op).is_some() && self.sent != self.edition {
-            self.proclaim = Slot::Due;
-        }
-    }
-
-    fn seen(&mut self, op: OpId, leader: Option<Leader>, remaining: Option<Duration>) {
-        let Some(flight) = self.look.land(op) else { return };
-        self.look = self.later(None);
-        let Spans { term, .. } = self.config().spans();
-        let term = remaining.map_or(term, Micros::of);
-        let until = flight.sent.deadline_after(self.config().usable_of(term));
-        self.sighting =
-            leader.filter(|_| self.now < until).map(|leader| Sighting { leader, until });
-    }
-
-    fn failed(&mut self, op: OpId, failure: Failure) {
-        let retry_after = match failure {
-            Failure::Refused { retry_after, .. } => retry_after,
-            Failure::NotSent | Failure::Unknown => None,
-        };
-        let later = self.later(retry_after);
-        for slot in [&mut self.proclaim, &mut self.look] {
-            if slot.land(op).is_some() {
-                *slot = later;
+        match self.announcements.poll(&mut self.lease, alarm) {
+            Next::Proclaim { op, leader, respond_by } => {
+                ElectionOutput::Proclaim { op, leader, respond_by }
             }
+            Next::Look { op, respond_by } => ElectionOutput::Look { op, respond_by },
+            Next::LeaderChanged(leader) => ElectionOutput::LeaderChanged(leader),
+            Next::Wait(alarm) => ElectionOutput::Lease(Output::Wait(alarm)),
         }
     }
 
-    /// When to look again, or to say again what was not heard.
-    fn later(&self, at_least: Option<Duration>) -> Slot {
-        let Spans { term, poll_ceiling, .. } = self.config().spans();
-        let pause = LeaseConfig::renew_after(term).min(poll_ceiling);
-        Slot::At(self.now.alarm_after(pause.max(at_least.map_or(Micros::ZERO, Micros::of))))
+    /// Returns a copy normalised relative to `now`, for model checkers. See [`Lease::canonical`].
+    #[must_use]
+    pub fn canonical(&self, now: Instant) -> Self {
+        let announcements = self.announcements.canonical(self.lease.sequence(), now);
+        Self { lease: self.lease.canonical(now), announcements }
+    }
+}
+
+impl Lock for Lease {
+    fn config(&self) -> &LeaseConfig {
+        self.config()
     }
 
-    fn clock_went_back(&mut self) {
-        self.sighting = None;
-        if self.observes() {
-            self.look = Slot::Due;
-        }
+    fn instance(&self) -> u32 {
+        self.instance()
     }
 
-    /// Whatever the time alone brings about.
-    fn advance(&mut self) {
-        let (now, later) = (self.now, self.later(None));
-        self.sighting.take_if(|seen| seen.until <= now);
-        for slot in [&mut self.proclaim, &mut self.look] {
-            if slot.overdue(now) {
-                *slot = later;
-            }
-            slot.ripen(now);
-        }
+    fn grant(&self) -> Option<(Nonce, Token)> {
+        self.grant()
+    }
+
+    fn depart(&mut self, respond_by: Instant) -> (OpId, Flight) {
+        self.depart(respond_by)
     }
 }
