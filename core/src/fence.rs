@@ -47,6 +47,13 @@ impl Fence {
         Self { highest: Some(highest), last_write: None }
     }
 
+    /// Restores a fence from a stored [`highest`](Self::highest), which is `None` for a fence that
+    /// had seen no token. See [`restored`](Self::restored).
+    #[must_use]
+    pub const fn from_highest(highest: Option<Token>) -> Self {
+        Self { highest, last_write: None }
+    }
+
     /// Returns the highest token seen. Store this value with the data.
     #[must_use]
     pub const fn highest(&self) -> Option<Token> {

@@ -17,7 +17,10 @@ mod time;
 mod token;
 
 pub use config::{Assurance, ConfigError, LeaseConfig, LeaseConfigBuilder, Waiting, WorstCase};
-pub use election::{Election, ElectionInput, ElectionOutput, Leader};
+pub use election::{
+    Election, ElectionInput, ElectionOutput, Leader, QuorumElection, QuorumElectionInput,
+    QuorumElectionOutput,
+};
 pub use fence::{Fence, OutOfOrder, StaleToken, WriteRefused};
 #[cfg(feature = "heapless")]
 pub use fence_map::{FenceMap, FenceMapError};

@@ -1,8 +1,10 @@
 //! Leader election: a lock whose holder publishes a value.
 
 mod announcements;
+mod quorum;
 mod vocabulary;
 
+pub use quorum::{QuorumElection, QuorumElectionInput, QuorumElectionOutput};
 pub use vocabulary::{ElectionInput, ElectionOutput, Leader};
 
 use self::announcements::{Announcements, Lock, Next};

@@ -336,13 +336,23 @@ impl<const N: usize> Quorum<N> {
         respond_by: Instant,
     ) -> (QuorumOutput, Flight) {
         let node = u8::try_from(index).unwrap_or(u8::MAX);
+        let (op, flight) = self.depart(node, respond_by);
+        (QuorumOutput::Request { node, op, kind, respond_by }, flight)
+    }
+
+    pub(crate) const fn lease(&self) -> &Lease {
+        &self.lease
+    }
+
+    /// Allocates the ID of a request to `node`.
+    pub(crate) fn depart(&mut self, node: u8, respond_by: Instant) -> (OpId, Flight) {
         // Each number leaves the same rest for the same node: an answer tells where it came from.
         self.sequence = self.sequence.wrapping_add(1) & Self::SEQUENCES;
         let sequence = self.sequence.wrapping_mul(Self::NODES).wrapping_add(u32::from(node));
         let (instance, generation) = (self.lease.instance(), self.lease.generation());
         let op = OpId { instance, generation, sequence };
         let flight = Flight { sequence, sent: self.now, respond_by };
-        (QuorumOutput::Request { node, op, kind, respond_by }, flight)
+        (op, flight)
     }
 
     fn reply(&mut self, op: OpId, reply: NodeReply) {
