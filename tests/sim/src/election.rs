@@ -150,7 +150,7 @@ impl World {
         if self.now < site.stalled_until {
             return self.at(site.stalled_until, Happens::ToBoard(question));
         }
-        let owner = site.owner(self.now);
+        let owner = self.leading();
         let remaining = site.remaining(self.now).filter(|_| self.tells_remaining());
         let told = if let Some(failure) = self.refusal(client) {
             Told::Failed { op, failure }
@@ -191,9 +191,16 @@ impl World {
         self.board.gave_up.insert(nonce);
     }
 
+    /// Returns the nonce that owns the lock in the store, or on a majority of its nodes.
+    fn leading(&self) -> Option<Nonce> {
+        let owners = || self.sites.iter().filter_map(|site| site.owner(self.now));
+        let votes = |nonce: &Nonce| owners().filter(|owner| owner == nonce).count();
+        owners().find(|nonce| votes(nonce) >= self.scenario.kind.majority())
+    }
+
     /// What a look would show now.
     fn visible(&self) -> Option<(Leader, u64)> {
-        let owner = self.sites[0].owner(self.now)?;
+        let owner = self.leading()?;
         self.board.shown.filter(|(leader, _)| leader.nonce == owner)
     }
 
@@ -204,7 +211,7 @@ impl World {
     /// After every step: nobody names a leader whom somebody may have succeeded (S31), and in calm times
     /// everybody names the one there is, with its last value (L9).
     pub(crate) fn check_election(&mut self) -> Result<(), Violation> {
-        let owner = self.sites[0].owner(self.now);
+        let owner = self.leading();
         if self.tells_remaining() && !self.forgot && !self.lied {
             for (number, client) in self.clients.iter().enumerate() {
                 let now = Instant::from_micros(client.clock.read(self.now));
@@ -232,7 +239,8 @@ impl World {
         let (settles, hears) = self.hearing_times();
         let since = self.board.steady.1.max(self.scenario.calm_from + settles);
         // One that was refused for good renews no more, and is forgotten a little early.
-        let ends = self.sites[0].remaining(self.now);
+        let owned = self.sites.iter().filter(|site| site.owner(self.now) == owner);
+        let ends = owned.filter_map(|site| site.remaining(self.now)).min();
         let ends = ends.is_some_and(|left| left.as_micros() < u128::from(2 * hears + SECONDS));
         let listed = leads.is_some_and(|(nonce, _)| owner == Some(nonce));
         if !listed || ends || self.now < since + hears {
@@ -255,8 +263,9 @@ impl World {
     /// One term after faults stop, somebody leads again (L1).
     fn check_succession(&mut self, led: bool) -> Result<(), Violation> {
         let mut clients = self.clients.iter().filter(|client| !client.down);
-        if led || self.scenario.kind.is_session() || !clients.any(|client| client.app.is_waiting())
-        {
+        // Split votes have no such bound (L6).
+        let bounded = !self.scenario.kind.is_session() && !self.scenario.kind.is_quorum();
+        if led || !bounded || !clients.any(|client| client.app.is_waiting()) {
             self.board.vacant = None;
             return Ok(());
         }

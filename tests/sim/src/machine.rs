@@ -4,8 +4,8 @@ use std::fmt;
 
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Event, Failure, Held, Input, Instant, Leader, Lease,
-    NodeReply, NodeRequest, Nonce, OpId, Output, Quorum, QuorumInput, QuorumOutput, Reply,
-    RequestKind, Token, Wait,
+    NodeReply, NodeRequest, Nonce, OpId, Output, Quorum, QuorumElection, QuorumElectionInput,
+    QuorumElectionOutput, QuorumInput, QuorumOutput, Reply, RequestKind, Token, Wait,
 };
 
 use crate::scenario::{ClientPlan, Kind};
@@ -27,6 +27,9 @@ pub(crate) trait Machine: fmt::Debug {
 pub(crate) fn machine(kind: Kind, plan: &ClientPlan, instance: u32) -> Box<dyn Machine> {
     let config = plan.config;
     match kind {
+        Kind::Quorum3 if plan.elects => Box::new(QuorumElection::<3>::new(config, instance)),
+        Kind::Quorum4 if plan.elects => Box::new(QuorumElection::<4>::new(config, instance)),
+        Kind::Quorum5 if plan.elects => Box::new(QuorumElection::<5>::new(config, instance)),
         Kind::Quorum3 => Box::new(Quorum::<3>::new(config, instance)),
         Kind::Quorum4 => Box::new(Quorum::<4>::new(config, instance)),
         Kind::Quorum5 => Box::new(Quorum::<5>::new(config, instance)),
@@ -222,6 +225,34 @@ impl<const N: usize> Machine for Quorum<N> {
     }
 }
 
+impl<const N: usize> Machine for QuorumElection<N> {
+    fn handle(&mut self, now: Instant, told: Told) {
+        if let Some(input) = told.quorum_election_input() {
+            self.handle(now, input);
+        }
+    }
+
+    fn poll(&mut self) -> Said {
+        self.poll().into()
+    }
+
+    fn held(&self, now: Instant) -> Option<Held> {
+        self.held(now)
+    }
+
+    fn highest_token(&self) -> Option<Token> {
+        self.highest_token()
+    }
+
+    fn remember(&mut self, token: Token) {
+        self.remember(token);
+    }
+
+    fn leader(&self, now: Instant) -> Option<Leader> {
+        self.leader(now)
+    }
+}
+
 impl Told {
     /// As a [`Lease`] is told; nothing if it is a node's answer.
     pub(crate) fn input(self) -> Option<Input> {
@@ -243,6 +274,20 @@ impl Told {
     /// As an [`Election`] is told.
     pub(crate) fn election_input(self) -> Option<ElectionInput> {
         if let Self::Election(input) = self { Some(input) } else { self.input().map(Into::into) }
+    }
+
+    /// Converts this to an input of a [`QuorumElection`].
+    pub(crate) fn quorum_election_input(self) -> Option<QuorumElectionInput> {
+        let Self::Election(input) = self else { return self.quorum_input().map(Into::into) };
+        Some(match input {
+            ElectionInput::Proclaim => QuorumElectionInput::Proclaim,
+            ElectionInput::Observe => QuorumElectionInput::Observe,
+            ElectionInput::Proclaimed { op } => QuorumElectionInput::Proclaimed { op },
+            ElectionInput::Seen { op, leader, remaining } => {
+                QuorumElectionInput::Seen { op, leader, remaining }
+            }
+            ElectionInput::Lease(_) => return None,
+        })
     }
 
     /// As a [`Quorum`] is told; nothing if it is no node's answer, or about a session.
@@ -280,6 +325,22 @@ impl Said {
         } else {
             self.output().map(ElectionOutput::Lease)
         }
+    }
+
+    pub(crate) fn quorum_election_output(self) -> Option<QuorumElectionOutput> {
+        let Self::Election(output) = self else {
+            return self.quorum_output().map(QuorumElectionOutput::Quorum);
+        };
+        Some(match output {
+            ElectionOutput::Proclaim { op, leader, respond_by } => {
+                QuorumElectionOutput::Proclaim { op, leader, respond_by }
+            }
+            ElectionOutput::Look { op, respond_by } => {
+                QuorumElectionOutput::Look { op, respond_by }
+            }
+            ElectionOutput::LeaderChanged(leader) => QuorumElectionOutput::LeaderChanged(leader),
+            ElectionOutput::Lease(_) => return None,
+        })
     }
 
     pub(crate) fn quorum_output(self) -> Option<QuorumOutput> {
@@ -361,6 +422,37 @@ impl From<QuorumOutput> for Said {
                 Self::Request { site: node.into(), op, ask: Ask::Node(kind), respond_by }
             }
             QuorumOutput::Wait(until) => Self::Wait(until),
+        }
+    }
+}
+
+impl From<QuorumElectionInput> for Told {
+    fn from(input: QuorumElectionInput) -> Self {
+        Self::Election(match input {
+            QuorumElectionInput::Quorum(input) => return input.into(),
+            QuorumElectionInput::Proclaim => ElectionInput::Proclaim,
+            QuorumElectionInput::Observe => ElectionInput::Observe,
+            QuorumElectionInput::Proclaimed { op } => ElectionInput::Proclaimed { op },
+            QuorumElectionInput::Seen { op, leader, remaining } => {
+                ElectionInput::Seen { op, leader, remaining }
+            }
+        })
+    }
+}
+
+impl From<QuorumElectionOutput> for Said {
+    fn from(output: QuorumElectionOutput) -> Self {
+        match output {
+            QuorumElectionOutput::Quorum(output) => output.into(),
+            QuorumElectionOutput::Proclaim { op, leader, respond_by } => {
+                ElectionOutput::Proclaim { op, leader, respond_by }.into()
+            }
+            QuorumElectionOutput::Look { op, respond_by } => {
+                ElectionOutput::Look { op, respond_by }.into()
+            }
+            QuorumElectionOutput::LeaderChanged(leader) => {
+                ElectionOutput::LeaderChanged(leader).into()
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Input, Instant, Lease, LeaseConfig, Output, Quorum,
-    QuorumInput, QuorumOutput, Token,
+    QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput, QuorumOutput, Token,
 };
 
 use crate::{
@@ -35,6 +35,8 @@ enum Steps {
     Quorum4(Vec<Step<QuorumInput, QuorumOutput>>),
     Quorum5(Vec<Step<QuorumInput, QuorumOutput>>),
     Election(Vec<Step<ElectionInput, ElectionOutput>>),
+    /// With the number of nodes.
+    QuorumElection(usize, Vec<Step<QuorumElectionInput, QuorumElectionOutput>>),
 }
 
 /// Writes down what happens to the machines of one world.
@@ -46,6 +48,7 @@ pub(crate) struct Recorder {
 impl Recorder {
     pub(crate) fn begins(&mut self, kind: Kind, plan: &ClientPlan, instance: u32) {
         let steps = match kind {
+            _ if plan.elects && kind.is_quorum() => Steps::QuorumElection(kind.sites(), Vec::new()),
             Kind::Quorum3 => Steps::Quorum3(Vec::new()),
             Kind::Quorum4 => Steps::Quorum4(Vec::new()),
             Kind::Quorum5 => Steps::Quorum5(Vec::new()),
@@ -73,6 +76,9 @@ impl Recorder {
             Steps::Quorum3(steps) | Steps::Quorum4(steps) | Steps::Quorum5(steps) => {
                 steps.extend(told.quorum_input().map(|input| (now, input, Vec::new())));
             }
+            Steps::QuorumElection(_, steps) => {
+                steps.extend(told.quorum_election_input().map(|input| (now, input, Vec::new())));
+            }
             Steps::Election(steps) => {
                 steps.extend(told.election_input().map(|input| (now, input, Vec::new())));
             }
@@ -90,6 +96,11 @@ impl Recorder {
             Steps::Quorum3(steps) | Steps::Quorum4(steps) | Steps::Quorum5(steps) => {
                 if let Some((.., outputs)) = steps.last_mut() {
                     outputs.extend(said.quorum_output());
+                }
+            }
+            Steps::QuorumElection(_, steps) => {
+                if let Some((.., outputs)) = steps.last_mut() {
+                    outputs.extend(said.quorum_election_output());
                 }
             }
             Steps::Election(steps) => {
@@ -133,6 +144,15 @@ impl Recording {
             }
             Steps::Election(steps) => {
                 run(Election::new(config, instance), remembers, steps.into_iter().map(common))
+            }
+            Steps::QuorumElection(nodes, steps) => {
+                let steps = steps.into_iter().map(common);
+                match nodes {
+                    3 => run(QuorumElection::<3>::new(config, instance), remembers, steps),
+                    4 => run(QuorumElection::<4>::new(config, instance), remembers, steps),
+                    5 => run(QuorumElection::<5>::new(config, instance), remembers, steps),
+                    _ => return Err(format!("machine {instance} has {nodes} nodes, not 3 to 5")),
+                }
             }
             Steps::Quorum3(steps) => {
                 run(Quorum::<3>::new(config, instance), remembers, steps.into_iter().map(common))

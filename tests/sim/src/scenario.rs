@@ -265,8 +265,9 @@ impl Scenario {
                 ClientPlan::new(random, kind, base_term, deductions, clock)
             })
             .collect();
+        let one_in = if kind.is_quorum() { 4 } else { 2 };
         for client in &mut clients {
-            client.elects = !kind.is_quorum() && seed / (2 * kinds.len() as u64) % 2 == 1;
+            client.elects = seed / (2 * kinds.len() as u64) % one_in == one_in - 1;
         }
         let same_host = random.between(0, 3) == 0;
         if same_host {

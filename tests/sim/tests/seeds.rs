@@ -30,7 +30,7 @@ fn the_same_seed_gives_the_same_run() {
 
 #[test]
 fn what_machines_were_told_makes_them_say_the_same_again() {
-    for seed in 0..16 {
+    for seed in (0..16).chain(52..56) {
         let bytes = replay(seed, Settings::default()).trace().unwrap();
         assert!(replay_trace(&bytes).unwrap() > 100, "seed {seed}");
     }
