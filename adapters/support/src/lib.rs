@@ -2,9 +2,12 @@
 
 mod connect_gate;
 mod mutex;
+mod pool;
 mod race;
 mod reconnect;
 mod server_text;
+#[cfg(feature = "sql")]
+pub mod sql;
 pub mod timeouts;
 #[cfg(feature = "tls")]
 pub mod tls;
@@ -12,6 +15,7 @@ mod waiters;
 
 pub use connect_gate::ConnectGate;
 pub use mutex::locked;
+pub use pool::{Pool, PoolConnector};
 pub use race::race_connect;
 pub use reconnect::{Connector, Reconnecting};
 pub use server_text::server_text;

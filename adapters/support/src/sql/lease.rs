@@ -4,8 +4,8 @@ use tenure_core::Reply;
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Sight;
 use tenure_store::{
-    Call, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName, Profile, Pruner,
-    Renewals, Store, StoreError,
+    Call, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName, Profile,
+    Pruner, Renewals, Store, StoreError,
 };
 
 use super::{
