@@ -120,6 +120,10 @@ pub enum LossReason {
     SessionUnknown,
     /// The host's clock went backwards, so no deadline can be trusted (S23).
     ClockWentBack,
+    /// The holder reached its own limit on how long it holds the lease. Only drivers report this.
+    TimeLimit,
+    /// The lease belongs to the process that this one was forked from. Only drivers report this.
+    Forked,
 }
 
 /// The reason why a lease was not acquired.

@@ -253,6 +253,8 @@ impl Lease {
                 self.owe(nonce, self.undo_unknown());
             }
             LossReason::Expired | LossReason::ClockWentBack => self.owe(nonce, Undo::Release),
+            // The machine never loses a lease for these reasons.
+            LossReason::TimeLimit | LossReason::Forked => {}
         }
     }
 }
