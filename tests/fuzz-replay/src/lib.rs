@@ -11,6 +11,7 @@
 
 mod config;
 mod conversation;
+mod election;
 mod fence;
 pub mod lease;
 mod order;
@@ -30,9 +31,10 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 7] = [
+pub const TARGETS: [Target; 8] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
+    Target { name: "election", run: election::target },
     Target { name: "fence", run: fence::target },
     Target { name: "config", run: config::target },
     Target { name: "resp", run: resp::target },

@@ -4,6 +4,7 @@ mod calm;
 mod judge;
 mod walk;
 
+pub(crate) use walk::Asked;
 pub use walk::{Step, walk};
 
 pub(crate) fn target(bytes: &[u8]) {

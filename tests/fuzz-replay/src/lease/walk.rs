@@ -25,8 +25,7 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
     let mut now = source.origin();
     let mut lease = Lease::new(config, INSTANCE);
     let mut judge = Judge::new(config, deductions);
-    let mut asked =
-        Asked { requests: Vec::new(), nonces: vec![Nonce::from_bytes([9; 16])], inputs: 0 };
+    let mut asked = Asked::new();
     while !source.is_empty() {
         now = source.instant(now, judge.alarm());
         let input = asked.input(&mut source, now);
@@ -39,13 +38,7 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
             outputs.push(output);
             judge.said(&lease, &output);
             match output {
-                Output::Request { op, kind, .. } => {
-                    asked.requests.push((op, kind));
-                    // No store grants what it was never asked for.
-                    if !matches!(kind, RequestKind::Watch { .. }) {
-                        asked.nonces.push(kind.nonce());
-                    }
-                }
+                Output::Request { op, kind, .. } => asked.record(op, kind),
                 Output::Event { .. } => {}
                 Output::Wait(_) => break,
             }
@@ -58,14 +51,26 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
 }
 
 /// What the machine asked for, and how much it was told.
-struct Asked {
+pub(crate) struct Asked {
     requests: Vec<(OpId, RequestKind)>,
     nonces: Vec<Nonce>,
     inputs: u64,
 }
 
 impl Asked {
-    fn input(&mut self, source: &mut Source<'_>, now: Instant) -> Input {
+    pub(crate) fn new() -> Self {
+        Self { requests: Vec::new(), nonces: vec![Nonce::from_bytes([9; 16])], inputs: 0 }
+    }
+
+    pub(crate) fn record(&mut self, op: OpId, kind: RequestKind) {
+        self.requests.push((op, kind));
+        // No store grants what it was never asked for.
+        if !matches!(kind, RequestKind::Watch { .. }) {
+            self.nonces.push(kind.nonce());
+        }
+    }
+
+    pub(crate) fn input(&mut self, source: &mut Source<'_>, now: Instant) -> Input {
         self.inputs += 1;
         match source.below(32) {
             0..4 => Input::Acquire {

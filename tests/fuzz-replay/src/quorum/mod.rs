@@ -3,6 +3,7 @@
 mod judge;
 mod walk;
 
+pub(crate) use walk::input;
 pub use walk::{Step, walk};
 
 pub(crate) fn target(bytes: &[u8]) {

@@ -53,7 +53,7 @@ pub fn walk<const N: usize>(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseC
     (config, INSTANCE)
 }
 
-fn input<const N: usize>(
+pub(crate) fn input<const N: usize>(
     asked: &[(OpId, NodeRequest)],
     number: u64,
     source: &mut Source<'_>,

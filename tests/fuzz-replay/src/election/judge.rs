@@ -1,0 +1,154 @@
+//! The rules for publishing and observing, checked against a record of inputs and outputs.
+
+use std::collections::BTreeSet;
+
+use tenure_core::{ElectionInput, Event, Input, Instant, Leader, LeaseConfig, OpId};
+
+use super::machines::{INSTANCE, Machine, Step};
+use crate::source::{Deductions, at_the_end_of_time};
+
+pub(super) struct Judge {
+    config: LeaseConfig,
+    deductions: Deductions,
+    now: Instant,
+    alarm: Option<Instant>,
+    sequences: BTreeSet<u32>,
+    /// The IDs of every `Proclaim` and `Look`.
+    requests: Vec<OpId>,
+    edition: u32,
+    /// Whether the current edition has been sent since the last grant.
+    sent: bool,
+    /// Whether the last `Proclaim` failed, so that a pause may precede the next.
+    retrying: bool,
+    observing: bool,
+    proclaim: Option<InFlight>,
+    look: Option<InFlight>,
+    /// The last leader that was reported in time, and until which nanosecond that counts.
+    seen: Option<(Leader, u128)>,
+    told: Option<Leader>,
+}
+
+#[derive(Clone, Copy)]
+struct InFlight {
+    sequence: u32,
+    sent: Instant,
+    respond_by: Instant,
+}
+
+impl Judge {
+    pub(super) const fn new(config: LeaseConfig, deductions: Deductions) -> Self {
+        Self {
+            config,
+            deductions,
+            now: Instant::ZERO,
+            alarm: None,
+            sequences: BTreeSet::new(),
+            requests: Vec::new(),
+            edition: 1,
+            sent: false,
+            retrying: false,
+            observing: false,
+            proclaim: None,
+            look: None,
+            seen: None,
+            told: None,
+        }
+    }
+
+    pub(super) const fn alarm(&self) -> Option<Instant> {
+        self.alarm
+    }
+
+    pub(super) fn requests(&self) -> &[OpId] {
+        &self.requests
+    }
+
+    pub(super) fn advance(&mut self, now: Instant) {
+        if now < self.now {
+            (self.seen, self.look) = (None, None);
+        }
+        self.now = now;
+        self.retrying |= self.proclaim.take_if(|sent| sent.respond_by <= now).is_some();
+        self.look.take_if(|sent| sent.respond_by <= now);
+    }
+
+    pub(super) fn failed(&mut self, op: OpId) {
+        self.retrying |= answered(&mut self.proclaim, op).is_some();
+        answered(&mut self.look, op);
+    }
+
+    pub(super) fn input(&mut self, input: ElectionInput) {
+        match input {
+            ElectionInput::Lease(Input::Failed { op, .. }) => self.failed(op),
+            ElectionInput::Lease(_) => {}
+            ElectionInput::Proclaim => (self.edition, self.sent) = (self.edition + 1, false),
+            ElectionInput::Observe => self.observing = true,
+            ElectionInput::Proclaimed { op } => drop(answered(&mut self.proclaim, op)),
+            ElectionInput::Seen { op, leader, remaining } => {
+                let Some(look) = answered(&mut self.look, op) else { return };
+                let usable = self.deductions.usable(remaining.unwrap_or(self.config.term()));
+                self.seen = leader.map(|leader| (leader, nanos(look.sent) + usable));
+            }
+        }
+    }
+
+    pub(super) fn output(&mut self, machine: &impl Machine, step: Step) {
+        let held = machine.held(self.now);
+        if let Some(leader) = machine.leader(self.now) {
+            let fresh = |(seen, until)| seen == leader && nanos(self.now) < until;
+            assert!(self.seen.is_some_and(fresh), "S31: {leader:?} is not a fresh report");
+        }
+        match step {
+            Step::Event(Event::Acquired { .. }) => {
+                (self.proclaim, self.sent, self.retrying) = (None, false, false);
+            }
+            Step::Event(_) => {}
+            Step::LockRequest(op) => self.is_new(op),
+            Step::Proclaim { op, leader, respond_by } => {
+                assert_eq!(held.map(|held| held.token), Some(leader.token), "S28");
+                assert_eq!(leader.edition, self.edition, "S32");
+                assert!(self.proclaim.is_none(), "two values are in flight");
+                self.proclaim = Some(self.send(op, respond_by));
+                (self.sent, self.retrying) = (true, false);
+            }
+            Step::Look { op, respond_by } => {
+                assert!(self.observing && self.look.is_none(), "an unexpected look");
+                self.look = Some(self.send(op, respond_by));
+            }
+            Step::LeaderChanged(leader) => {
+                assert_ne!(leader, self.told, "C1: the same leader is reported twice");
+                self.told = leader;
+            }
+            Step::Wait(alarm) => {
+                self.alarm = alarm;
+                assert_eq!(machine.leader(self.now), self.told, "S31: an unreported change");
+                assert!(alarm.is_none_or(|alarm| alarm > self.now), "C4: {alarm:?} has passed");
+                let published = self.sent || self.proclaim.is_some() || self.retrying;
+                assert!(held.is_none() || published, "L9: the leader's value is not published");
+                let wakes_for = |request: Option<InFlight>| {
+                    request.is_none_or(|sent| alarm.is_some_and(|at| at <= sent.respond_by))
+                };
+                let wakes = wakes_for(self.look) && (held.is_none() || wakes_for(self.proclaim));
+                assert!(wakes || at_the_end_of_time(self.now), "C4: no timer for a request");
+            }
+        }
+    }
+
+    fn send(&mut self, op: OpId, respond_by: Instant) -> InFlight {
+        self.is_new(op);
+        self.requests.push(op);
+        InFlight { sequence: op.sequence, sent: self.now, respond_by }
+    }
+
+    fn is_new(&mut self, op: OpId) {
+        assert!(self.sequences.insert(op.sequence), "S6: {op} is used twice");
+    }
+}
+
+fn answered(request: &mut Option<InFlight>, op: OpId) -> Option<InFlight> {
+    request.take_if(|sent| op.instance == INSTANCE && op.sequence == sent.sequence)
+}
+
+fn nanos(instant: Instant) -> u128 {
+    u128::from(instant.as_micros()) * 1_000
+}

@@ -1,0 +1,77 @@
+//! `Election` and `QuorumElection` under any sequence of inputs.
+//!
+//! The `lease` and `quorum` targets check the lock. This one checks what an election adds.
+
+mod judge;
+mod machines;
+
+use tenure_core::{ElectionInput, Input, Leader, Nonce, OpId};
+
+use self::{
+    judge::Judge,
+    machines::{Machine, OnLease, OnQuorum, Step},
+};
+use crate::source::Source;
+
+/// More outputs than a machine can have between two waits.
+const MANY: usize = 120;
+
+pub(crate) fn target(bytes: &[u8]) {
+    match bytes.split_first() {
+        Some((kind, rest)) if kind % 2 == 0 => walk::<OnLease>(rest),
+        Some((_, rest)) => walk::<OnQuorum>(rest),
+        None => {}
+    }
+}
+
+fn walk<M: Machine>(bytes: &[u8]) {
+    let mut source = Source::new(bytes);
+    let (config, deductions) = source.config();
+    let mut now = source.origin();
+    let mut machine = M::new(config);
+    let mut judge = Judge::new(config, deductions);
+    while !source.is_empty() {
+        now = source.instant(now, judge.alarm());
+        judge.advance(now);
+        if source.one_in(3) {
+            let input = election_input(&mut source, judge.requests());
+            judge.input(input);
+            machine.handle(now, input);
+        } else if let Some(op) = machine.handle_lock_input(now, &mut source) {
+            judge.failed(op);
+        }
+        // A driver that stops polling early gets the rest later.
+        let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MANY };
+        for polled in 1..=polls {
+            let step = machine.poll();
+            judge.output(&machine, step);
+            if matches!(step, Step::Wait(_)) {
+                break;
+            }
+            assert!(polled < MANY, "poll never waits");
+        }
+    }
+}
+
+fn election_input(source: &mut Source<'_>, requests: &[OpId]) -> ElectionInput {
+    let recent = &requests[requests.len().saturating_sub(3)..];
+    let mut op = OpId { instance: source.any(), generation: 1, sequence: 1 };
+    if !recent.is_empty() {
+        let own = source.pick(recent);
+        op = if source.one_in(8) { OpId { instance: op.instance, ..own } } else { own };
+    }
+    match source.below(8) {
+        0 => ElectionInput::Proclaim,
+        1 => ElectionInput::Observe,
+        2 => Input::Failed { op, failure: source.failure() }.into(),
+        3 | 4 => ElectionInput::Proclaimed { op },
+        _ => {
+            let leader = (!source.one_in(4)).then(|| Leader {
+                nonce: Nonce::from_bytes(source.nonce_bytes()),
+                token: source.token(),
+                edition: source.below(3).into(),
+            });
+            ElectionInput::Seen { op, leader, remaining: source.maybe_span() }
+        }
+    }
+}
