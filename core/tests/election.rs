@@ -14,7 +14,8 @@ mod common;
 use common::{TERM, config, granted, ms, refused, span, token};
 use tenure_core::{
     Drift, Election, ElectionInput, ElectionOutput, Event, Failure, Input, Leader, LossReason,
-    Nonce, OpId, Output, Reply, RequestKind, Wait,
+    Nonce, OpId, Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput,
+    QuorumOutput, Reply, RequestKind, Wait,
 };
 
 /// How long after an answer an observer looks again, by the configuration of these tests.
@@ -310,4 +311,21 @@ fn equal_futures_are_equal_states() {
     };
     // The entropy of these tests is the instant, modulo 256.
     assert_eq!(state(1_000, 0), state(1_000 + 256 * 300, 2));
+}
+
+#[test]
+fn a_quorum_election_never_reuses_a_request_id() {
+    let mut election = QuorumElection::<3>::new(config().build().unwrap(), 7);
+    let acquire = QuorumInput::Acquire { entropy: [1; 16], wait: Wait::Forever };
+    let mut sequences = Vec::new();
+    for input in [QuorumElectionInput::Observe, acquire.into()] {
+        election.handle(ms(1), input);
+        while let QuorumElectionOutput::Look { op, .. }
+        | QuorumElectionOutput::Quorum(QuorumOutput::Request { op, .. }) = election.poll()
+        {
+            assert!(!sequences.contains(&op.sequence), "{op} after {sequences:?}");
+            sequences.push(op.sequence);
+        }
+    }
+    assert_eq!(sequences.len(), 4, "one look, and one request to each node");
 }

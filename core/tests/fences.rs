@@ -61,6 +61,9 @@ fn one_holder_s_writes_stay_in_order() {
 
 #[test]
 fn a_fence_is_restored_from_what_was_stored() {
+    for fence in [Fence::new(), Fence::restored(token(9))] {
+        assert_eq!(Fence::from_highest(fence.highest()), fence);
+    }
     let mut fence = Fence::restored(token(9));
     assert_eq!(fence.admit(token(8)), Err(stale(8, 9)));
     fence.admit(token(9)).unwrap();
