@@ -9,13 +9,18 @@ pub trait Clock: Send + Sync + 'static {
 
 /// The host's monotonic clock, including time spent in suspend where possible.
 ///
-/// It reads `CLOCK_BOOTTIME` on Linux and Android. Elsewhere it reads `CLOCK_MONOTONIC`, which
-/// includes suspend on macOS and OpenBSD but not on FreeBSD.
+/// | System | Clock | Includes suspend |
+/// |---|---|---|
+/// | Linux, Android | `CLOCK_BOOTTIME` | Yes |
+/// | macOS, OpenBSD | `CLOCK_MONOTONIC` | Yes |
+/// | Windows 10 and later | `QueryInterruptTimePrecise` | Yes |
+/// | FreeBSD | `CLOCK_MONOTONIC` | No |
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct SystemClock;
 
 impl Clock for SystemClock {
+    #[cfg(unix)]
     fn now(&self) -> Instant {
         #[cfg(any(target_os = "linux", target_os = "android"))]
         const CLOCK: rustix::time::ClockId = rustix::time::ClockId::Boottime;
@@ -24,5 +29,15 @@ impl Clock for SystemClock {
         let time = rustix::time::clock_gettime(CLOCK);
         let micros = time.tv_sec.unsigned_abs() * 1_000_000 + time.tv_nsec.unsigned_abs() / 1_000;
         Instant::from_micros(micros)
+    }
+
+    #[cfg(windows)]
+    fn now(&self) -> Instant {
+        use windows_sys::Win32::System::WindowsProgramming::QueryInterruptTimePrecise;
+
+        let mut tenths_of_micros = 0;
+        // SAFETY: the pointer is valid for one write of a `u64`, and the function cannot fail.
+        unsafe { QueryInterruptTimePrecise(&raw mut tenths_of_micros) };
+        Instant::from_micros(tenths_of_micros / 10)
     }
 }

@@ -155,7 +155,13 @@ impl fmt::Display for ConnectError {
                     ErrorKind::NotInitialised => "the store is not initialised",
                     ErrorKind::UnsafeSettings => "the store's settings are unsafe",
                     ErrorKind::Overloaded => "the store is overloaded",
-                    ErrorKind::InvalidAddress | ErrorKind::Other => "the store refused the request",
+                    ErrorKind::InvalidAddress
+                    | ErrorKind::Busy
+                    | ErrorKind::LeaseLost
+                    | ErrorKind::StaleToken
+                    | ErrorKind::InvalidArgument
+                    | ErrorKind::Unsupported
+                    | ErrorKind::Other => "the store refused the request",
                 };
                 write!(f, "{summary}: {error}")
             }

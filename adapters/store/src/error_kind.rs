@@ -24,6 +24,16 @@ pub enum ErrorKind {
     InvalidAddress,
     /// The server or this client is at capacity. The request may succeed later.
     Overloaded,
+    /// The lock had another holder for as long as the caller was willing to wait.
+    Busy,
+    /// The lease was lost while it was in use.
+    LeaseLost,
+    /// A fence has seen a higher token.
+    StaleToken,
+    /// A lock's name or settings are invalid.
+    InvalidArgument,
+    /// The store lacks a feature or a guarantee that the caller asked for.
+    Unsupported,
     /// Any other cause. A later release may give such an error a kind of its own.
     Other,
 }
@@ -41,6 +51,11 @@ impl ErrorKind {
             Self::UnsafeSettings => "unsafe_settings",
             Self::InvalidAddress => "invalid_address",
             Self::Overloaded => "overloaded",
+            Self::Busy => "busy",
+            Self::LeaseLost => "lease_lost",
+            Self::StaleToken => "stale_token",
+            Self::InvalidArgument => "invalid_argument",
+            Self::Unsupported => "unsupported",
             Self::Other => "other",
         }
     }

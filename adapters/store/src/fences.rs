@@ -2,7 +2,19 @@ use std::{error::Error, fmt, pin::Pin, time::Duration};
 
 use tenure_core::{Failure, StaleToken, Token};
 
-use crate::{Clock as _, StoreError, SystemClock};
+use crate::{Clock as _, ErrorKind, LockName, StoreError, SystemClock};
+
+/// The holder of a lock, such as a `tenure::Guard`.
+///
+/// Tokens of different locks are not comparable, so a fence belongs to one lock. The fence calls
+/// that take a `Holder` name the fence after the lock.
+pub trait Holder: Sync {
+    /// Returns the name of the lock.
+    fn lock_name(&self) -> &LockName;
+
+    /// Returns the holder's fencing token.
+    fn token(&self) -> Token;
+}
 
 /// Fencing token checks for data that is kept in the store itself.
 ///
@@ -73,6 +85,17 @@ pub enum FenceError {
     /// The store did not answer, or refused the request. No write was admitted, but the token may
     /// have been installed.
     Store(StoreError),
+}
+
+impl FenceError {
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Stale(_) => ErrorKind::StaleToken,
+            Self::Store(error) => error.kind(),
+        }
+    }
 }
 
 impl From<StaleToken> for FenceError {

@@ -19,7 +19,7 @@ mod url;
 pub use clock::{Clock, SystemClock};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
-pub use fences::{Admitting, FenceError, Fences, until_committed};
+pub use fences::{Admitting, FenceError, Fences, Holder, until_committed};
 pub use guarantees::{
     Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Tenancy, Unmet,
 };

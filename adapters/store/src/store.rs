@@ -67,6 +67,13 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// Returns whether this store's leases are driven on Tenure's own thread instead of the caller's
+    /// runtime, as those of `tenure::connect` are. The default is `false`. A store that wraps another
+    /// one should forward this method.
+    fn uses_background_thread(&self) -> bool {
+        false
+    }
+
     /// Duplicates the file descriptor that holds `lock`, if this store locks local files. The lock
     /// outlives this process for as long as the duplicate is open. The default is `Ok(None)`.
     ///
@@ -118,6 +125,10 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         (**self).pruner()
+    }
+
+    fn uses_background_thread(&self) -> bool {
+        (**self).uses_background_thread()
     }
 
     #[cfg(unix)]
