@@ -32,6 +32,9 @@ the world:
   --delayed-restart  nodes lose their data and stay away for a term: must break S13
   --gate-forgets     the resource loses its fence: must break S17 or S18
   --clones           two hosts draw the same entropy: must break S1
+  --clock-tokens     tokens follow the store's clock, and the store often loses its data
+  --clock-behind     the same, but its clock goes back with each loss: must break S13
+  --clock-mixed      the same, but one client only increments the counter: must break S13
   --clients N        at most so many clients
   --seconds N        faults only for so long
   --without A,B      without these faults

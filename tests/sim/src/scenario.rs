@@ -7,7 +7,7 @@ use crate::{
     clock::{MILLIS, Micros, SECONDS},
     random::{Ppm, Random},
     settings::{Settings, Weather},
-    store::StorePlan,
+    store::{ClockTokens, StorePlan},
     violation::Violation,
 };
 
@@ -238,7 +238,9 @@ impl Scenario {
 
     fn swarm(seed: u64, random: &mut Random, weather: Weather) -> Self {
         let nodes = [Kind::Quorum3, Kind::Quorum4, Kind::Quorum5];
+        let clock_tokens = ClockTokens::of(weather);
         let kinds = match weather {
+            _ if clock_tokens.is_some() => &[Kind::Polled, Kind::Hinted][..],
             Weather::Amnesia | Weather::DelayedRestart => &nodes[..],
             _ => &Kind::ALL[..],
         };
@@ -309,6 +311,11 @@ impl Scenario {
         if weather == Weather::GateForgets {
             faults.gate_restart_every = random.between(5, 25) * SECONDS;
         }
+        if clock_tokens.is_some() {
+            faults.flush_every = random.between(10, 60) * SECONDS;
+            let store = &mut scenario.sites[0].store;
+            (store.clock_tokens, store.counts_from) = (clock_tokens, 0);
+        }
         scenario.faults = faults;
         scenario
     }
@@ -361,6 +368,10 @@ impl Scenario {
         }
     }
 
+    pub(crate) fn has_clock_tokens(&self) -> bool {
+        self.sites[0].store.clock_tokens.is_some()
+    }
+
     /// How long an operator waits until nothing of an attempt can be under way any more.
     pub(crate) fn longest_wait(&self) -> Micros {
         2 * self.longest_term()
@@ -370,6 +381,18 @@ impl Scenario {
         let asked = self.clients.iter().map(|plan| plan.config.term().as_micros() as Micros).max();
         let granted = self.sites.iter().map(|site| site.store.terms.0).max();
         asked.max(granted).unwrap_or(0)
+    }
+}
+
+impl ClockTokens {
+    fn of(weather: Weather) -> Option<Self> {
+        let sound = Self { setback: 0, old_client: None };
+        match weather {
+            Weather::ClockTokens => Some(sound),
+            Weather::ClockTokensBehind => Some(Self { setback: 60 * SECONDS, ..sound }),
+            Weather::ClockTokensMixed => Some(Self { old_client: Some(0), ..sound }),
+            _ => None,
+        }
     }
 }
 
@@ -395,6 +418,7 @@ impl StorePlan {
                 _ => 0,
             },
             lies: matches!(kind, Kind::Polled | Kind::Hinted) && random.between(0, 15) == 0,
+            clock_tokens: None,
         }
     }
 
@@ -410,6 +434,7 @@ impl StorePlan {
             renews_exactly: false,
             counts_from: 0,
             lies: false,
+            clock_tokens: None,
         }
     }
 }

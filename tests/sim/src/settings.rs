@@ -29,11 +29,19 @@ pub enum Weather {
     GateForgets,
     /// Two hosts draw the same entropy, as a machine and its clone may. Both hold at once (S1).
     Clones,
+    /// A token is the greater of the counter plus one and the store's time in microseconds, and the
+    /// store often loses its data. Tokens keep rising (S13).
+    ClockTokens,
+    /// The same, but the store's clock is behind the last token after it has lost its data. Tokens
+    /// go back (S13).
+    ClockTokensBehind,
+    /// The same as `ClockTokens`, but one client only increments the counter. Tokens go back (S13).
+    ClockTokensMixed,
 }
 
 impl Weather {
     /// The flags of the command line, and what they choose.
-    pub const FLAGS: [(&str, Self); 7] = [
+    pub const FLAGS: [(&str, Self); 10] = [
         ("--drift-at-bound", Self::DriftAtBound),
         ("--drift-beyond", Self::DriftBeyondBound),
         ("--no-install", Self::NoInstall),
@@ -41,6 +49,9 @@ impl Weather {
         ("--delayed-restart", Self::DelayedRestart),
         ("--gate-forgets", Self::GateForgets),
         ("--clones", Self::Clones),
+        ("--clock-tokens", Self::ClockTokens),
+        ("--clock-behind", Self::ClockTokensBehind),
+        ("--clock-mixed", Self::ClockTokensMixed),
     ];
 }
 

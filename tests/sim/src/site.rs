@@ -11,7 +11,7 @@ use crate::{
     scenario::{ClockPlan, Kind},
     store::{Arrival, Effects, Store, StorePlan},
     trace::What,
-    violation::Violation,
+    violation::{Violation, require},
     world::{Happens, World},
 };
 
@@ -217,6 +217,10 @@ impl World {
             let client = self.nonces.get(&grant.nonce).map(|(client, ..)| *client);
             self.trace.note(self.now, What::Granted(client, grant.token));
             self.grants.insert(grant.nonce, grant.token);
+            let last = self.last_granted.replace(grant.token);
+            require(!self.scenario.has_clock_tokens() || last < Some(grant.token), "S13", || {
+                format!("token {} after {last:?}", grant.token)
+            })?;
         }
         if let Some(nonce) = effects.taken {
             let client = self.nonces.get(&nonce).map(|(client, ..)| *client);

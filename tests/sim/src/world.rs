@@ -49,6 +49,7 @@ pub(crate) struct World {
     /// Which client's machine has used a nonce, and in which of its lives and generations (S12).
     pub(crate) nonces: BTreeMap<Nonce, (usize, u32, u32)>,
     pub(crate) grants: BTreeMap<Nonce, Token>,
+    pub(crate) last_granted: Option<Token>,
     /// Which nodes have accepted a token last for which attempt.
     pub(crate) tokens: BTreeMap<Token, Vec<(usize, Nonce)>>,
     /// Requests to take the lock that a store has executed.
@@ -133,6 +134,7 @@ impl World {
             board: Board::default(),
             nonces: BTreeMap::new(),
             grants: BTreeMap::new(),
+            last_granted: None,
             tokens: BTreeMap::new(),
             executed: BTreeSet::new(),
             taken: BTreeSet::new(),
@@ -206,6 +208,11 @@ impl World {
         self.now >= self.scenario.calm_from
     }
 
+    /// Returns whether the store still promises that each token is higher than all before it.
+    pub(crate) fn tokens_rise(&self) -> bool {
+        !self.forgot || self.scenario.has_clock_tokens()
+    }
+
     /// The clients that share its host, itself among them.
     pub(crate) fn on_host(&self, client: usize) -> Range<usize> {
         if self.scenario.same_host && client < 2 { 0..2 } else { client..client + 1 }
@@ -261,7 +268,8 @@ impl World {
             Happens::StoreAdvances(site) => self.advance_store(site),
             Happens::SessionEnds(nonce) => self.end_session(nonce),
             Happens::Install { client, life, token } => {
-                let accepted = self.resource.read(token, self.scenario.installs, !self.forgot)?;
+                let accepted =
+                    self.resource.read(token, self.scenario.installs, self.tokens_rise())?;
                 self.trace.note(self.now, What::Install { client, token, accepted });
                 if !accepted {
                     self.coverage.note(Seen::StaleInstallRefused);
@@ -390,7 +398,7 @@ impl World {
 
     fn write(&mut self, client: usize, token: Token, number: u64) -> Result<(), Violation> {
         let ordered = self.scenario.ordered;
-        let written = self.resource.write(token, number, ordered, !self.forgot)?;
+        let written = self.resource.write(token, number, ordered, self.tokens_rise())?;
         let verdict = written.verdict;
         self.trace.note(self.now, What::Write { client, token, verdict });
         match verdict {
@@ -501,7 +509,7 @@ impl World {
             format!("{event:?}, though nothing went wrong")
         })?;
         let went_back = matches!(event, Event::TokenWentBack { .. });
-        require(self.forgot || !went_back, "S13", || {
+        require(!self.tokens_rise() || !went_back, "S13", || {
             format!("{event:?}, though the store has forgotten nothing")
         })?;
         self.note_event(client, event);

@@ -55,3 +55,15 @@ fn a_fence_that_forgets_fences_nothing() {
     assert!(!invariants.is_empty());
     assert!(invariants.is_subset(&["S17", "S18"].into()), "{invariants:?}");
 }
+
+#[test]
+fn clock_tokens_keep_rising_when_the_store_loses_its_data() {
+    assert_eq!(broken(Weather::ClockTokens, 1_000), (0, BTreeSet::new()));
+}
+
+#[test]
+fn clock_tokens_go_back_with_a_slow_clock_or_an_old_client() {
+    for weather in [Weather::ClockTokensBehind, Weather::ClockTokensMixed] {
+        assert_eq!(broken(weather, 200).1, ["S13"].into(), "{weather:?}");
+    }
+}

@@ -42,6 +42,17 @@ pub(crate) struct StorePlan {
     pub(crate) counts_from: u64,
     /// It breaks its contract: a renewal of what it has freed succeeds.
     pub(crate) lies: bool,
+    /// Tokens are at least the store's time in microseconds.
+    pub(crate) clock_tokens: Option<ClockTokens>,
+}
+
+/// How a store derives tokens from its clock.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClockTokens {
+    /// How far its time of day goes back each time it loses its data.
+    pub(crate) setback: Micros,
+    /// A client that only increments the counter.
+    pub(crate) old_client: Option<usize>,
 }
 
 impl StorePlan {

@@ -11,6 +11,8 @@ pub(crate) struct TermStore {
     plan: StorePlan,
     record: Option<Record>,
     counter: u64,
+    /// The time of day at which the store's monotonic clock read zero.
+    epoch: Micros,
     watchers: BTreeSet<usize>,
 }
 
@@ -23,7 +25,9 @@ struct Record {
 
 impl TermStore {
     pub(super) fn new(plan: StorePlan) -> Self {
-        Self { counter: plan.counts_from, plan, record: None, watchers: BTreeSet::new() }
+        // Early in 2026.
+        let epoch = 1_770_000_000_000_000;
+        Self { counter: plan.counts_from, epoch, plan, record: None, watchers: BTreeSet::new() }
     }
 
     pub(super) fn execute(
@@ -35,7 +39,7 @@ impl TermStore {
     ) {
         let reply = match kind {
             RequestKind::Acquire { nonce, term, .. } => {
-                match self.acquire(now, nonce, term, effects) {
+                match self.acquire(now, arrival.client, nonce, term, effects) {
                     Some(reply) => reply,
                     None => return effects.refused = Some(true),
                 }
@@ -79,15 +83,18 @@ impl TermStore {
     pub(super) fn flush(&mut self) {
         self.record = None;
         self.counter = 0;
+        self.epoch -= self.plan.clock_tokens.map_or(0, |tokens| tokens.setback);
     }
 
     fn acquire(
         &mut self,
         now: Micros,
+        client: usize,
         nonce: Nonce,
         asked: Duration,
         effects: &mut Effects,
     ) -> Option<Reply> {
+        let time_of_day = self.epoch + now;
         let now = ticked(now, self.plan.tick);
         if let Some(record) = self.record {
             let rest = record.expires - now;
@@ -104,6 +111,9 @@ impl TermStore {
         let term = self.plan.grants(asked);
         if is_used_up(self.counter) {
             return None;
+        }
+        if self.plan.clock_tokens.is_some_and(|tokens| tokens.old_client != Some(client)) {
+            self.counter = self.counter.max(time_of_day - 1);
         }
         let grant = Grant { nonce, token: next_token(&mut self.counter) };
         self.record = Some(Record { grant, term, expires: now + term });
