@@ -3,7 +3,7 @@
 //! A compatible change only adds lines. So whatever may not grow, such as the variants of an
 //! exhaustive enum or the required methods of a trait, is also listed whole on one line.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -12,21 +12,25 @@ use super::signature::{elements, function, path, tagged, text, ty};
 /// The auto traits that callers rely on.
 const AUTO_TRAITS: [&str; 3] = ["Send", "Sync", "Unpin"];
 
-pub(super) fn of(json: &Value) -> BTreeSet<String> {
-    let mut listing = Listing { index: &json["index"], lines: BTreeSet::new() };
+/// The JSON of each of our crates, by name.
+pub(super) type Crates = BTreeMap<String, Value>;
+
+pub(super) fn of<'j>(json: &'j Value, crates: &'j Crates) -> BTreeSet<String> {
+    let mut listing = Listing { json, crates, lines: BTreeSet::new() };
     let root = listing.get(&json["root"]);
     listing.members(&root["inner"]["module"]["items"], "");
     listing.lines
 }
 
 struct Listing<'j> {
-    index: &'j Value,
+    json: &'j Value,
+    crates: &'j Crates,
     lines: BTreeSet<String>,
 }
 
 impl<'j> Listing<'j> {
     fn get(&self, id: &Value) -> &'j Value {
-        &self.index[id.to_string()]
+        &self.json["index"][id.to_string()]
     }
 
     fn members(&mut self, ids: &Value, prefix: &str) {
@@ -42,9 +46,24 @@ impl<'j> Listing<'j> {
                 self.members(&item["inner"]["module"]["items"], prefix);
             } else if item.is_null() {
                 self.lines.insert(format!("{prefix}{name}: re-export"));
+                self.follow(&import["id"], &format!("{prefix}{name}"));
             } else {
                 self.item(item, &format!("{prefix}{name}"));
             }
+        }
+    }
+
+    /// Lists an item that is re-exported from another of our crates, to which it may have moved.
+    fn follow(&mut self, id: &Value, name: &str) {
+        let summary = &self.json["paths"][id.to_string()];
+        let Some(home) = self.crates.get(text(&summary["path"][0])) else { return };
+        let mut paths = home["paths"].as_object().into_iter().flatten();
+        let same =
+            |other: &Value| other["path"] == summary["path"] && other["kind"] == summary["kind"];
+        if let Some((id, _)) = paths.find(|(_, other)| same(other)) {
+            let importer = std::mem::replace(&mut self.json, home);
+            self.item(&home["index"][id], name);
+            self.json = importer;
         }
     }
 

@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::{Context as _, Result, ensure};
 
+use self::listing::Crates;
 use crate::{
     package,
     shell::{cargo, root, run, target},
@@ -20,11 +21,12 @@ pub(crate) fn is_compatible() -> Result<()> {
     let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
     doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
     run(doc.env("RUSTDOCFLAGS", "-Zunstable-options --output-format=json"))?;
+    let crates = read(&target().join("doc"))?;
     let mut missing = Vec::new();
     for entry in fs::read_dir(root().join(RELEASED))? {
         let file = entry?.path();
         let name = file.file_stem().context("a listing has no name")?.display().to_string();
-        let current = list(&target().join("doc"), &name)?;
+        let current = list(&crates, &name)?;
         let released = fs::read_to_string(&file)?;
         let gone = released.lines().filter(|line| !current.contains(*line));
         missing.extend(gone.map(|line| format!("{name}: {line}")));
@@ -36,17 +38,28 @@ pub(crate) fn is_compatible() -> Result<()> {
 /// Replaces the released listings by those of the rustdoc JSON files in `folder`.
 pub(crate) fn record(folder: &Path) -> Result<()> {
     fs::create_dir_all(root().join(RELEASED))?;
-    // The command has no library.
-    for package in package::published()?.iter().filter(|package| package.name != "tenure-cli") {
-        let name = package.name.replace('-', "_");
-        let lines: String = list(folder, &name)?.into_iter().map(|line| line + "\n").collect();
+    let crates = read(folder)?;
+    for name in crates.keys() {
+        let lines: String = list(&crates, name)?.into_iter().map(|line| line + "\n").collect();
         fs::write(root().join(RELEASED).join(name).with_extension("txt"), lines)?;
     }
     Ok(())
 }
 
-fn list(folder: &Path, name: &str) -> Result<BTreeSet<String>> {
-    let file = folder.join(name).with_extension("json");
-    let json = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
-    Ok(listing::of(&serde_json::from_slice(&json)?))
+/// Reads the rustdoc JSON of every published library.
+fn read(folder: &Path) -> Result<Crates> {
+    let mut crates = Crates::new();
+    // The command has no library.
+    for package in package::published()?.iter().filter(|package| package.name != "tenure-cli") {
+        let name = package.name.replace('-', "_");
+        let file = folder.join(&name).with_extension("json");
+        let json = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+        crates.insert(name, serde_json::from_slice(&json)?);
+    }
+    Ok(crates)
+}
+
+fn list(crates: &Crates, name: &str) -> Result<BTreeSet<String>> {
+    let json = crates.get(name).with_context(|| format!("{name} is no longer published"))?;
+    Ok(listing::of(json, crates))
 }
