@@ -13,8 +13,6 @@ pub mod mariadb;
 pub mod mysql;
 mod node;
 pub mod postgres;
-#[cfg(feature = "proxy")]
-mod proxy;
 pub mod redis;
 pub mod redis_cluster;
 mod server;
@@ -22,7 +20,7 @@ pub mod this_program;
 mod url;
 pub mod zookeeper;
 
-#[cfg(feature = "proxy")]
-pub use proxy::Proxy;
 pub use server::{Place, Server};
+#[cfg(feature = "proxy")]
+pub use tenure_proxy::Proxy;
 pub use url::url;
