@@ -10,7 +10,7 @@ use crate::{
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
     shell::{cargo, command, output, root, run, source_files},
-    tsql, verification,
+    store_mutants, tsql, verification,
 };
 
 /// Runs every check.
@@ -49,6 +49,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the page of figures", verification::page_is_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
     report.step("check: the places of the mutants", sabotage::finds_every_place);
+    report.step("check: the store mutants match their sources", store_mutants::match_their_sources);
     report.step("check: no file names a path of this machine", no_local_paths);
 }
 

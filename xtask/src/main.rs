@@ -28,6 +28,7 @@ mod servers;
 mod setup;
 mod shell;
 mod sim;
+mod store_mutants;
 mod suites;
 mod tsql;
 mod verification;
@@ -44,7 +45,7 @@ Test tiers
                           zookeeper, azure-blob, cosmos), or protocol, c, wasm or embedded
   ci                      lints, simulation, every store and every binding
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
-                          chaos, crowd, elections, compat, package
+                          chaos, crowd, elections, compat, package, store-mutants
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`
@@ -59,6 +60,9 @@ Single steps
   sim [ARGS]              the simulator (`sim --help`)
   model [ARGS]            the model checker (`model --help`)
   sabotage [NAME…]        check that the simulator detects each listed mutant, or the named ones
+  store-mutants [STORE [TEXT]]
+                          check that a test on a real server detects each listed mutant of the
+                          Lua scripts and SQL statements, or those that contain TEXT
   mutants [--from FOLDER…]
                           run cargo-mutants on the core, or read earlier runs from the folders
   fuzz --seconds N [TARGET]
@@ -109,6 +113,7 @@ fn main() -> ExitCode {
         }
         ["sim", args @ ..] => sim::run_with(args),
         ["sabotage", names @ ..] => sabotage::run(names),
+        ["store-mutants", args @ ..] => store_mutants::run_with(args),
         ["model", args @ ..] => model::run_with(args),
         ["fuzz", args @ ..] => fuzz::run_with(args),
         ["mutants", args @ ..] => mutants::run_with(args),

@@ -10,7 +10,7 @@ use crate::{
     sabotage,
     setup::{self, CURRENT_SERVERS},
     shell::{self, WORKSPACE, cargo, cargo_test},
-    sim, wasm,
+    sim, store_mutants, wasm,
 };
 
 /// How long the randomised tests run.
@@ -121,7 +121,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 11] = [
+const LONG: [(&str, Steps); 12] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -130,6 +130,7 @@ const LONG: [(&str, Steps); 11] = [
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
     }),
+    ("store-mutants", |report, _| store_mutants::steps(report)),
     ("interop", |report, _| interop::steps(report)),
     ("chaos", |report, length| chaos::steps(report, &["--seconds", length.chaos_seconds])),
     ("crowd", |report, _| crowd::steps(report, &[])),
