@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod address;
 mod clock;
 mod error;
 mod error_kind;
@@ -12,10 +13,12 @@ mod notices;
 mod prune;
 mod renewals;
 mod secret;
+mod secret_file;
 mod store;
 mod unanswered;
 mod url;
 
+pub use address::StoreAddress;
 pub use clock::{Clock, SystemClock};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
@@ -30,6 +33,7 @@ pub use notices::Notices;
 pub use prune::{Pruner, Pruning};
 pub use renewals::{Renewal, Renewals, Renewing};
 pub use secret::Secret;
+pub use secret_file::read_secret_file;
 pub use store::{Answer, Call, Executing, Inspecting, Inspection, Profile, Store};
 pub use unanswered::Unanswered;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};

@@ -11,8 +11,14 @@ mod tls_files;
 
 use std::fmt;
 
-use self::text::{decode, mentions_secret};
+use percent_encoding::percent_decode_str;
+
+use self::text::decode;
 pub use self::{error::UrlError, host::Host, options::UrlOptions, tls_files::TlsFiles};
+pub(crate) use self::{
+    options::may_continue_password,
+    text::{fold, mentions_secret},
+};
 use crate::Secret;
 
 /// A parsed store address: `scheme://user:password@host:port,host:port/path?name=value`.
@@ -76,9 +82,24 @@ impl StoreUrl {
     ///
     /// [`UrlError`], which names the cause and repeats no part of `text`.
     pub fn parse_with(text: &str, rule: AtAfterSlash) -> Result<Self, UrlError> {
+        let (url, password) = Self::parse_apart(text, rule)?;
+        let password = password.map(String::from_utf8).transpose();
+        Ok(Self { password: password.map_err(|_| UrlError::Encoding)?.map(Secret::new), ..url })
+    }
+
+    /// Like [`parse_with`](Self::parse_with), for a server whose passwords need not be UTF-8. The
+    /// decoded password is returned beside the URL, which has none.
+    ///
+    /// # Errors
+    ///
+    /// [`UrlError`], which names the cause and repeats no part of `text`.
+    pub fn parse_apart(
+        text: &str,
+        rule: AtAfterSlash,
+    ) -> Result<(Self, Option<Vec<u8>>), UrlError> {
         let (scheme, rest) = split_scheme(text.trim()).ok_or(UrlError::Scheme)?;
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        if place.contains(':') && options::may_continue_password(query) {
+        if place.contains(':') && may_continue_password(query) {
             return Err(UrlError::AtInOptions);
         }
         let slash = place.find('/').unwrap_or(place.len());
@@ -105,25 +126,26 @@ impl StoreUrl {
             return Err(UrlError::SecretInPath);
         }
         let secret = |text| decode(text).map(Secret::new);
-        Ok(Self {
+        let url = Self {
             scheme: scheme.to_owned(),
             user: Some(user).filter(|user| !user.is_empty()).map(secret).transpose()?,
-            password: password.map(secret).transpose()?,
+            password: None,
             hosts: Host::parse_list(hosts)?,
             raw_path: raw_path.to_owned(),
             path,
             raw_query: Secret::new(query),
             options: UrlOptions::parse(query)?,
             ambiguous: at_in_path && rule == AtAfterSlash::InPath && authority.contains(':'),
-        })
+        };
+        Ok((url, password.map(|password| percent_decode_str(password).collect())))
     }
 
     /// Returns a form of any `text` that is safe to print: the scheme, hosts and path where they
     /// are certain to be no part of a secret, and a placeholder otherwise.
     #[must_use]
     pub fn redact(text: &str) -> String {
-        match (Self::parse_with(text, AtAfterSlash::InPath), split_scheme(text.trim())) {
-            (Ok(url), _) => url.to_string(),
+        match (Self::parse_apart(text, AtAfterSlash::InPath), split_scheme(text.trim())) {
+            (Ok((url, _)), _) => url.to_string(),
             (Err(_), Some((scheme, _))) => format!("{scheme}://{HIDDEN}"),
             (Err(_), None) => HIDDEN.to_owned(),
         }

@@ -1,6 +1,9 @@
 use std::fmt;
 
-use super::{error::UrlError, text::decode};
+use super::{
+    error::UrlError,
+    text::{decode, fold},
+};
 use crate::{ConnectError, Finding, Secret};
 
 /// The options of an address. A store takes the ones that it honours, then ends with
@@ -42,6 +45,15 @@ impl UrlOptions {
     /// Removes the option `name` and returns each of its values, in the order written.
     pub fn take_all(&mut self, name: &str) -> Vec<String> {
         let taken = self.0.extract_if(.., |option| option.name == name && option.value.is_some());
+        taken.filter_map(|option| Some(option.value?.expose().to_owned())).collect()
+    }
+
+    /// Like [`take_all`](Self::take_all), but ignores letter case and `_`, `-`, `.` and spaces in
+    /// names, so that `poolsize` also takes `pool_size` and `poolSize`.
+    pub fn take_like(&mut self, name: &str) -> Vec<String> {
+        let name = fold(name);
+        let taken =
+            self.0.extract_if(.., |option| fold(&option.name) == name && option.value.is_some());
         taken.filter_map(|option| Some(option.value?.expose().to_owned())).collect()
     }
 
@@ -143,7 +155,7 @@ impl UrlOption {
 /// Shows the name only where it looks like one: `?hunter2` may be a password.
 impl fmt::Display for UrlOption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plain = |byte: u8| byte.is_ascii_alphabetic() || b"_-.".contains(&byte);
+        let plain = |byte: u8| byte.is_ascii_alphabetic() || b"_-. ".contains(&byte);
         match self.value {
             Some(_) if self.name.len() <= 40 && self.name.bytes().all(plain) => {
                 write!(f, "`{}`", self.name)
@@ -155,7 +167,7 @@ impl fmt::Display for UrlOption {
 }
 
 /// Whether `query` may be the rest of a password that contains a `?`, followed by `@host`.
-pub(super) fn may_continue_password(query: &str) -> bool {
+pub(crate) fn may_continue_password(query: &str) -> bool {
     // Options that hold a login, a label or a path, where an unescaped `@` is ordinary.
     const PARTS: [&str; 11] = [
         "user", "pass", "name", "cert", "key", "ssl", "host", "socket", "options", "client", "file",

@@ -1,0 +1,114 @@
+//! Folder paths and `file:` URLs.
+
+use std::{
+    env,
+    path::{self, Path, PathBuf},
+};
+
+use percent_encoding::{percent_decode_str, percent_encode};
+
+use super::parts::{RESERVED_IN_PATH, invalid};
+use crate::{ConnectError, url::mentions_secret};
+
+/// Returns the `file:` URL, if `text` is one or is a path.
+pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
+    let after_scheme = text.split_once(':').filter(|(name, _)| name.eq_ignore_ascii_case("file"));
+    match after_scheme.map(|(_, rest)| rest) {
+        Some(rest) if rest.starts_with('/') => of_url(rest).map(Some),
+        Some(path) if is_path(path) => of_path(path).map(Some),
+        None if is_path(text) => of_path(text).map(Some),
+        Some(_) | None => Ok(None),
+    }
+}
+
+pub(super) fn to_url(folder: &Path) -> Result<String, ConnectError> {
+    match path::absolute(folder) {
+        Ok(folder) => Ok(encode(folder.as_os_str().as_encoded_bytes())),
+        Err(_) => invalid("the file store needs a folder's path"),
+    }
+}
+
+/// Returns the path for what follows `file://` in a clean URL.
+pub(super) fn decode(path: &str) -> PathBuf {
+    #[cfg(unix)]
+    return <std::ffi::OsString as std::os::unix::ffi::OsStringExt>::from_vec(
+        percent_decode_str(path).collect(),
+    )
+    .into();
+    #[cfg(not(unix))]
+    return percent_decode_str(path).decode_utf8_lossy().into_owned().into();
+}
+
+fn is_path(text: &str) -> bool {
+    // `//host/db` is a URL without its scheme.
+    !text.is_empty()
+        && !text.starts_with("//")
+        && matches!(text.split('/').next(), Some("" | "." | ".." | "~"))
+}
+
+fn of_path(path: &str) -> Result<String, ConnectError> {
+    if path.contains("://") || mentions_secret(path) {
+        return invalid("a folder's path cannot contain a URL or credentials: write one address");
+    }
+    let name = path.rsplit('/').next().unwrap_or(path);
+    if name.contains(".sock") || name.starts_with(".s.PGSQL") {
+        return invalid(
+            "the path looks like a server's socket: write unix:///PATH for Redis, \
+             postgres:///DB?host=FOLDER, mysql://localhost/DB?socket=PATH, or file:///PATH if it is \
+             a folder",
+        );
+    }
+    let Some(within_home) = path.strip_prefix('~') else { return to_url(Path::new(path)) };
+    match env::home_dir().filter(|home| home.is_absolute()) {
+        Some(home) => to_url(&home.join(within_home.trim_start_matches('/'))),
+        None => invalid("the path starts with ~, but HOME is not set: write the full path"),
+    }
+}
+
+/// Reads what follows `file:` by the rules of the WHATWG URL standard.
+fn of_url(rest: &str) -> Result<String, ConnectError> {
+    let rest = rest.replace(['\t', '\r', '\n'], "").replace('\\', "/");
+    let (place, extra) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
+    let (host, path) = match place.strip_prefix("//") {
+        Some(place) => place.split_at(place.find('/').unwrap_or(place.len())),
+        None => ("", place),
+    };
+    if !(host.is_empty() || host.eq_ignore_ascii_case("localhost")) {
+        return invalid("a file store is on this machine: write file:///FOLDER");
+    }
+    if !matches!(extra, "" | "?" | "#" | "?#") {
+        return invalid(
+            "a file:// URL takes no options and no fragment: remove them, or write ? as %3F and # as \
+             %23 if they are part of the folder's name",
+        );
+    }
+    let mut segments: Vec<Vec<u8>> = Vec::new();
+    let mut ends_with_dots = false;
+    for segment in path.trim_start_matches('/').split('/') {
+        let segment: Vec<u8> = percent_decode_str(segment).collect();
+        ends_with_dots = matches!(&*segment, b"." | b"..");
+        if segment == b".." {
+            segments.pop();
+        } else if !ends_with_dots {
+            segments.push(segment);
+        }
+    }
+    segments.extend(ends_with_dots.then(Vec::new));
+    let path = segments.join(&b'/');
+    let slashes = path.iter().take_while(|byte| **byte == b'/').count();
+    Ok(encode(&[b"/", path.split_at(slashes).1].concat()))
+}
+
+/// Hides `.` and `..` from the URL rules: after a symbolic link, only the system can resolve them.
+fn encode(path: &[u8]) -> String {
+    let path = percent_encode(path, RESERVED_IN_PATH).to_string();
+    let mut url = "file://".to_owned();
+    let mut after_dots = false;
+    for (index, segment) in path.trim_start_matches('/').split('/').enumerate() {
+        let is_dots = matches!(segment, "." | "..");
+        url.push_str(if after_dots || (is_dots && index > 0) { "%2F" } else { "/" });
+        url.push_str(segment);
+        after_dots = is_dots && index == 0;
+    }
+    if after_dots { url + "%2F" } else { url }
+}

@@ -1,0 +1,112 @@
+//! Addresses of the form `scheme://…`.
+
+use super::{
+    key_value, options,
+    parts::{Parts, decode, fold, invalid},
+    scheme::{Family, Scheme},
+};
+use crate::ConnectError;
+
+/// Returns `None` for an HTTP URL that may belong to several stores.
+pub(super) fn normalise(
+    name: &str,
+    rest: &str,
+    jdbc: bool,
+    expected: Option<&Scheme>,
+) -> Result<Option<String>, ConnectError> {
+    let name = name.to_ascii_lowercase();
+    let is_http = name == "http" || name == "https";
+    let scheme = if is_http { of_http(&name, rest, expected) } else { Scheme::parse(&name) };
+    let Some(mut scheme) = scheme else {
+        return Ok((!is_http).then(|| format!("{name}://{rest}")));
+    };
+    if scheme.family == Family::SqlServer
+        && let Some(parts) = key_value::of_jdbc_properties(scheme, rest, jdbc)?
+    {
+        return options::translate(parts, jdbc).map(Some);
+    }
+    let rest = match scheme.family {
+        Family::Etcd => without_member_schemes(&mut scheme, rest, name == "http")?,
+        _ => rest.to_owned(),
+    };
+    let Some(mut parts) = Parts::split(scheme, &rest) else {
+        return Ok(Some(format!("{}://{rest}", scheme.name)));
+    };
+    if parts.hosts.contains(',') {
+        parts.hosts = parts.hosts.split(',').map(str::trim).collect::<Vec<_>>().join(",");
+    }
+    if scheme.family == Family::MySql
+        && let Some(host) = parts.hosts.strip_prefix("tcp(").and_then(|host| host.strip_suffix(')'))
+    {
+        parts.hosts = host.to_owned();
+    }
+    if scheme.name.ends_with("+sentinel") {
+        move_primary_name_to_path(&mut parts);
+    }
+    if jdbc {
+        for value in parts.options.iter_mut().filter_map(|(_, value)| value.as_mut()) {
+            *value = value.replace('+', "%20");
+        }
+    }
+    options::translate(parts, jdbc).map(Some)
+}
+
+fn of_http(name: &str, rest: &str, expected: Option<&Scheme>) -> Option<Scheme> {
+    let host = rest.split(['/', '?']).next()?.rsplit('@').next()?.to_ascii_lowercase();
+    let base = match host.split('.').collect::<Vec<_>>()[..] {
+        [_, "blob", "core", ..] => "azure-blob",
+        [_, "table", "core" | "cosmos", ..] => "azure-table",
+        [_, "documents", "azure", ..] => "cosmos",
+        _ => expected.filter(|own| own.family == Family::Etcd || own.family.is_azure())?.name,
+    };
+    Scheme::parse(&format!("{base}+{name}"))
+}
+
+/// Reads `etcd://http://a:2379,http://b:2379`, where the list is as `etcdctl` takes it.
+fn without_member_schemes(
+    scheme: &mut Scheme,
+    rest: &str,
+    mut plain: bool,
+) -> Result<String, ConnectError> {
+    let (place, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
+    let (login, members) = place.split_at(place.rfind('@').map_or(0, |at| at + 1));
+    if !members.contains("://") {
+        return Ok(rest.to_owned());
+    }
+    let mut tls = scheme.name == "etcds";
+    let mut hosts = Vec::new();
+    for member in members.split(',').map(str::trim) {
+        let (own, host) = member.split_once("://").unwrap_or(("", member));
+        match &*own.to_ascii_lowercase() {
+            "" => {}
+            "http" => plain = true,
+            "https" => tls = true,
+            _ => return invalid("an etcd member is written HOST:PORT, without a scheme"),
+        }
+        hosts.push(host.trim_end_matches('/'));
+    }
+    if tls && plain {
+        return invalid(
+            "the address mixes http:// with TLS: write etcd://HOST:PORT,HOST:PORT, or etcds://… for TLS",
+        );
+    }
+    scheme.name = if tls { "etcds" } else { "etcd" };
+    Ok(format!("{login}{}{query}", hosts.join(",")))
+}
+
+/// Reads Lettuce's `redis-sentinel://HOST/DB#NAME` and `?sentinelMasterId=NAME`.
+fn move_primary_name_to_path(parts: &mut Parts) {
+    let location = format!("{}{}", parts.hosts, parts.path);
+    let (location, fragment) = location.split_once('#').unwrap_or((&location, ""));
+    let (hosts, database) = location.split_once('/').unwrap_or((location, ""));
+    if !database.bytes().all(|byte| byte.is_ascii_digit()) {
+        return;
+    }
+    let is_name = |name: &str| fold(&decode(name)) == "sentinelmasterid";
+    let name = match parts.options.iter().position(|(name, _)| is_name(name)) {
+        _ if !fragment.is_empty() => fragment.to_owned(),
+        Some(index) => parts.options.remove(index).1.unwrap_or_default(),
+        None => return,
+    };
+    parts.set_location(format!("{hosts}/{name}/{database}").trim_end_matches('/'));
+}

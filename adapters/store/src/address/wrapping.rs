@@ -1,0 +1,50 @@
+//! Removes what surrounds an address that was copied from a `.env` file, a shell or a document.
+
+use crate::ConnectError;
+
+const QUOTES: [(char, char); 6] =
+    [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’'), ('<', '>')];
+
+pub(super) fn strip(text: &str) -> Result<&str, ConnectError> {
+    let mut text = trim(text);
+    // An assignment, and quotes within quotes, as YAML around a `.env` value leaves them.
+    for _ in 0..4 {
+        text = trim(without_assignment(text));
+        let Some((open, close)) = QUOTES.into_iter().find(|(open, _)| text.starts_with(*open))
+        else {
+            break;
+        };
+        let inner = text.split_at(open.len_utf8()).1.rsplit_once(close);
+        let Some((inner, _)) = inner.filter(|(_, after)| is_trailer(after)) else {
+            return Err(ConnectError::Invalid(
+                "the address starts with a quote that does not end with it: remove the quote"
+                    .into(),
+            ));
+        };
+        text = trim(inner);
+    }
+    Ok(text)
+}
+
+fn trim(text: &str) -> &str {
+    text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}'))
+}
+
+/// Whether `text` may follow the closing quote.
+fn is_trailer(text: &str) -> bool {
+    let text = trim(text);
+    matches!(text, "" | ";" | ",") || text.starts_with('#')
+}
+
+/// Removes `NAME=` or `export NAME=`, where the name is one that variables for addresses have.
+fn without_assignment(text: &str) -> &str {
+    const ENDINGS: [&str; 5] = ["_URL", "_URI", "_DSN", "_STORE", "_STRING"];
+    let is_variable = |name: &str| {
+        name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_')
+            && ENDINGS.iter().any(|ending| name.ends_with(ending))
+    };
+    match text.strip_prefix("export ").unwrap_or(text).split_once('=') {
+        Some((name, value)) if is_variable(name.trim()) => value,
+        Some(_) | None => text,
+    }
+}

@@ -1,0 +1,32 @@
+use std::{fs::File, io::Read as _};
+
+use crate::{ConnectError, Secret, url::mentions_secret};
+
+const MAX_LEN: usize = 16 * 1024;
+
+/// Reads the password in the file at `path`, which the URL `option` names, without its line end.
+///
+/// # Errors
+///
+/// [`ConnectError::Invalid`] if the file cannot be read, or is not one line of at most 16 KiB.
+pub fn read_secret_file(option: &str, path: &str) -> Result<Secret, ConnectError> {
+    // The password itself may have been written in the place of the path.
+    let is_path = (path.starts_with('/') || path.starts_with("./"))
+        && path.len() <= 200
+        && !mentions_secret(path)
+        && !path.contains(char::is_control);
+    let file = if is_path { path } else { "the file" };
+    let mut text = String::new();
+    let read = File::open(path).and_then(|f| f.take(MAX_LEN as u64 + 1).read_to_string(&mut text));
+    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let cause = match read {
+        Err(error) => error.to_string(),
+        Ok(length) if length > MAX_LEN => format!("it has more than {MAX_LEN} bytes"),
+        Ok(_) if secret.is_empty() => "it is empty".to_owned(),
+        Ok(_) if secret.contains('\n') => "it has several lines".to_owned(),
+        Ok(_) => return Ok(Secret::new(secret)),
+    };
+    Err(ConnectError::Invalid(format!(
+        "cannot read a password from {file} for the option `{option}`: {cause}"
+    )))
+}
