@@ -4,6 +4,7 @@
 
 mod background;
 mod batch;
+mod connect;
 mod driver;
 mod election;
 mod engine;
@@ -17,8 +18,10 @@ pub mod metric_names;
 mod metrics;
 mod nap;
 mod observer;
+mod registry;
 mod status;
 
+pub use connect::{AllClientsUpgraded, connect, init, prune, schema};
 pub use election::{Election, Leader, Leadership};
 pub use error::{AcquireError, LockError, Lost};
 pub use guard::{Guard, Released, TokenWentBack};
@@ -51,7 +54,8 @@ pub use tenure_sqlserver as sqlserver;
 pub use tenure_store::{
     AtAfterSlash, Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError,
     Fences, Fencing, Finding, Guarantees, Host, Inspection, LockName, Requirements, Secret, Store,
-    StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError, UrlOptions,
+    StoreAddress, StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError,
+    UrlOptions,
 };
 #[cfg(feature = "zookeeper")]
 pub use tenure_zookeeper as zookeeper;

@@ -1,0 +1,157 @@
+//! The table of stores. A new store is one entry.
+
+use super::provider::{Provider, client};
+
+pub(super) static PROVIDERS: &[Provider] = &[
+    Provider {
+        name: "Redis",
+        schemes: &["redis", "rediss", "unix", "redis+sentinel", "rediss+sentinel"],
+        feature: "redis",
+        usage: Some("redis://HOST, redis+sentinel://HOST,HOST/NAME"),
+        keeps_free_locks: false,
+        client: client!("redis", tenure_redis::RedisStore::connect),
+    },
+    Provider {
+        name: "RedLock",
+        schemes: &["redlock", "redlocks"],
+        feature: "redis",
+        usage: Some("redlock://HOST,HOST,HOST"),
+        keeps_free_locks: false,
+        client: client!("redis", tenure_redis::Redlock::connect_url),
+    },
+    Provider {
+        name: "PostgreSQL",
+        schemes: &["postgres"],
+        feature: "postgres",
+        usage: Some("postgres://HOST/DB"),
+        keeps_free_locks: true,
+        client: client!("postgres", tenure_postgres::PostgresStore::connect,
+            init: tenure_postgres::init, schema: || tenure_dialects::postgres::SCHEMA.to_owned()),
+    },
+    Provider {
+        name: "PostgreSQL",
+        schemes: &["postgres+advisory"],
+        feature: "postgres",
+        usage: None,
+        keeps_free_locks: false,
+        client: client!("postgres", tenure_postgres::PostgresAdvisoryStore::connect,
+            init: tenure_postgres::init, schema: || tenure_dialects::postgres::SCHEMA.to_owned()),
+    },
+    Provider {
+        name: "MySQL",
+        schemes: &["mysql"],
+        feature: "mysql",
+        usage: Some("mysql://HOST/DB"),
+        keeps_free_locks: true,
+        client: client!("mysql", tenure_mysql::MySqlStore::connect,
+            init: tenure_mysql::init, schema: || tenure_dialects::mysql::SCHEMA.to_owned()),
+    },
+    Provider {
+        name: "MySQL",
+        schemes: &["mysql+getlock"],
+        feature: "mysql",
+        usage: None,
+        keeps_free_locks: true,
+        client: client!("mysql", tenure_mysql::MySqlGetLockStore::connect,
+            init: tenure_mysql::init, schema: || tenure_dialects::mysql::SCHEMA.to_owned()),
+    },
+    Provider {
+        name: "SQL Server",
+        schemes: &["sqlserver"],
+        feature: "sqlserver",
+        usage: Some("sqlserver://HOST/DB"),
+        keeps_free_locks: true,
+        client: client!("sqlserver", tenure_sqlserver::SqlServerStore::connect,
+            init: tenure_sqlserver::init, schema: || tenure_dialects::sqlserver::SCHEMA.join("GO\n")),
+    },
+    Provider {
+        name: "SQL Server",
+        schemes: &["sqlserver+applock"],
+        feature: "sqlserver",
+        usage: None,
+        keeps_free_locks: true,
+        client: client!("sqlserver", tenure_sqlserver::SqlServerAppLockStore::connect,
+            init: tenure_sqlserver::init, schema: || tenure_dialects::sqlserver::SCHEMA.join("GO\n")),
+    },
+    Provider {
+        name: "etcd",
+        schemes: &["etcd", "etcds"],
+        feature: "etcd",
+        usage: Some("etcd://HOST"),
+        keeps_free_locks: false,
+        client: client!("etcd", tenure_etcd::EtcdStore::connect),
+    },
+    Provider {
+        name: "ZooKeeper",
+        schemes: &["zookeeper", "zookeepers"],
+        feature: "zookeeper",
+        usage: Some("zookeeper://HOST"),
+        keeps_free_locks: false,
+        client: client!("zookeeper", tenure_zookeeper::ZooKeeperStore::connect),
+    },
+    Provider {
+        name: "Azure Blob Storage",
+        schemes: &["azure-blob", "azure-blob+http"],
+        feature: "azure-blob",
+        usage: Some("azure-blob://ACCOUNT/CONTAINER?SIGNATURE"),
+        keeps_free_locks: true,
+        client: client!("azure-blob", tenure_azure_blob::AzureBlobStore::connect,
+            init: tenure_azure_blob::init),
+    },
+    Provider {
+        name: "Cosmos DB",
+        schemes: &["cosmos", "cosmos+http"],
+        feature: "cosmos",
+        usage: Some("cosmos://:KEY@ACCOUNT/DB/CONTAINER"),
+        keeps_free_locks: true,
+        client: client!("cosmos", tenure_cosmos::RecordStore::connect, init: tenure_cosmos::init),
+    },
+    Provider {
+        name: "Azure Table Storage",
+        schemes: &["azure-table", "azure-table+http"],
+        feature: "cosmos",
+        usage: Some("azure-table://ACCOUNT/TABLE?SIGNATURE"),
+        keeps_free_locks: true,
+        client: client!("cosmos", tenure_cosmos::RecordStore::connect, init: tenure_cosmos::init),
+    },
+    Provider {
+        name: "the file store",
+        schemes: &["file"],
+        feature: "file",
+        usage: Some("file:///FOLDER"),
+        keeps_free_locks: true,
+        client: client!("file", open_folder),
+    },
+    Provider {
+        name: "the memory store",
+        schemes: &["memory"],
+        feature: "memory",
+        usage: None,
+        keeps_free_locks: false,
+        client: client!("memory", open_memory),
+    },
+];
+
+#[cfg(feature = "file")]
+async fn open_folder(url: &str) -> Result<tenure_file::FileStore, tenure_store::ConnectError> {
+    tenure_file::FileStore::open(
+        tenure_store::StoreAddress::parse(url)?.folder().unwrap_or_default(),
+    )
+}
+
+/// `memory://NAME` is the same store throughout the process, as any other address is.
+#[cfg(feature = "memory")]
+async fn open_memory(url: &str) -> Result<tenure_memory::MemoryStore, tenure_store::ConnectError> {
+    use std::{
+        collections::BTreeMap,
+        sync::{Mutex, PoisonError},
+    };
+
+    static STORES: Mutex<BTreeMap<String, tenure_memory::MemoryStore>> =
+        Mutex::new(BTreeMap::new());
+    let url = tenure_store::StoreUrl::parse(url);
+    let mut url = url.map_err(|error| error.for_store("memory", "memory://NAME"))?;
+    url.options().refuse_rest("none")?;
+    let mut stores = STORES.lock().unwrap_or_else(PoisonError::into_inner);
+    Ok(stores.entry(url.to_string()).or_default().clone())
+}
