@@ -19,8 +19,9 @@ pub struct Version {
 }
 
 impl Version {
-    /// `None` if it is longer than any that a service of ours gives.
-    pub(crate) fn read(text: &str) -> Option<Self> {
+    /// Creates a version from a service's text. Returns `None` if that is longer than 80 bytes.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
         let mut bytes = [0; 80];
         bytes.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
         Some(Self { bytes, length: text.len() })

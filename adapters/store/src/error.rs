@@ -53,6 +53,12 @@ impl StoreError {
         Self::refused("the caller is not the leader, or has already published a later value")
     }
 
+    /// Changes the error's class, and keeps its kind, code and message.
+    #[must_use]
+    pub fn with_failure(self, failure: Failure) -> Self {
+        Self { failure, ..self }
+    }
+
     /// Sets the error's kind.
     #[must_use]
     pub fn with_kind(self, kind: ErrorKind) -> Self {

@@ -1,10 +1,15 @@
 #![doc = include_str!("../README.md")]
 
+mod attempts;
 mod connect_gate;
+#[cfg(feature = "http")]
+pub mod http;
 mod mutex;
 mod pool;
 mod race;
 mod reconnect;
+#[cfg(feature = "record")]
+pub mod record;
 mod server_text;
 #[cfg(feature = "sql")]
 pub mod sql;
@@ -13,6 +18,7 @@ pub mod timeouts;
 pub mod tls;
 mod waiters;
 
+pub use attempts::{Attempt, Attempts};
 pub use connect_gate::ConnectGate;
 pub use mutex::locked;
 pub use pool::{Pool, PoolConnector};

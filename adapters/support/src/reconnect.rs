@@ -57,8 +57,16 @@ impl<C: Connector> Reconnecting<C> {
         if let Some(connection) = self.current() {
             return Ok(connection);
         }
+        self.get_within(timeouts::before_sending(time_left)).await
+    }
+
+    /// Like [`get`](Self::get), but waits for all of `limit`.
+    ///
+    /// # Errors
+    ///
+    /// The connector's error, or a timeout. The caller's request has not been sent.
+    pub async fn get_within(&self, limit: Duration) -> Result<Arc<C::Connection>, StoreError> {
         let open = || Arc::clone(&self.shared).open();
-        let limit = timeouts::before_sending(time_left);
         self.gate.get_or_open(self.connector(), limit, || self.current(), open).await
     }
 

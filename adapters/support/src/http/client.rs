@@ -1,0 +1,220 @@
+use std::{
+    error::Error,
+    fmt, iter,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, header, uri::Authority};
+use http_body_util::Full;
+use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
+use tenure_core::{Failure, Instant};
+use tenure_store::{Clock as _, ConnectError, ErrorKind, StoreError, SystemClock};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    sync::Semaphore,
+    time::timeout,
+};
+use tokio_rustls::TlsConnector;
+
+use super::response::{BodyError, MAX_BODY, MAX_HEAD, Response};
+use crate::{mutex::locked, timeouts, tls};
+
+/// The timeout of [`HttpClient::background_with_timeout`].
+pub const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The most requests in flight, each on its own connection. Further requests wait.
+const MAX_CONNECTIONS: usize = 4;
+
+/// How long an idle connection is kept. Some servers close it after 5 s, and a request that meets
+/// the close has an unknown outcome.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+
+type Connection = SendRequest<Full<Bytes>>;
+
+/// A pool of HTTP/1.1 connections to one server. It displays as the server's host and port.
+pub struct HttpClient {
+    host: Authority,
+    tls: Option<TlsConnector>,
+    ca_option: &'static str,
+    /// Each with the time of its last use, the most recent last.
+    idle: Mutex<Vec<(Connection, Instant)>>,
+    permits: Semaphore,
+    background_permits: Semaphore,
+}
+
+impl HttpClient {
+    /// Creates a pool for `host`, which may include a port. It uses TLS if there are settings for
+    /// it, and connects on the first request.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] for a malformed host, which it does not repeat, or for a
+    /// certificate or key that cannot be used.
+    pub fn new(host: &str, tls: Option<&tls::Settings>) -> Result<Self, ConnectError> {
+        let host = host.parse().ok().filter(|host: &Authority| !host.as_str().contains('@'));
+        let host = host.ok_or_else(|| ConnectError::Invalid("the host name is invalid".into()))?;
+        let config = tls.map(tls::Settings::client_config).transpose()?;
+        Ok(Self {
+            host,
+            tls: config.map(|config| Arc::new(config).into()),
+            ca_option: "the environment variable SSL_CERT_FILE",
+            idle: Mutex::default(),
+            permits: Semaphore::new(MAX_CONNECTIONS),
+            background_permits: Semaphore::new(MAX_CONNECTIONS - 1),
+        })
+    }
+
+    /// Sets how errors tell the user to name a CA, such as `cacert=FILE`. The default names
+    /// `SSL_CERT_FILE`.
+    #[must_use]
+    pub fn with_ca_option(self, ca_option: &'static str) -> Self {
+        Self { ca_option, ..self }
+    }
+
+    /// Runs a sequence of requests that no lease depends on. Their concurrency is limited so that
+    /// one connection always remains for renewals.
+    pub async fn background<T>(&self, requests: impl Future<Output = T>) -> T {
+        let _permit = self.background_permits.acquire().await;
+        requests.await
+    }
+
+    /// Like [`background`](Self::background), for requests that no state machine times.
+    ///
+    /// # Errors
+    ///
+    /// The error of `requests`, or an `Unknown` error after [`BACKGROUND_TIMEOUT`].
+    pub async fn background_with_timeout<T>(
+        &self,
+        requests: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        timeout(BACKGROUND_TIMEOUT, self.background(requests)).await.unwrap_or_else(|_| {
+            Err(StoreError::unknown(format!("{self}: no response within {BACKGROUND_TIMEOUT:?}")))
+        })
+    }
+
+    /// Sends a request and reads the whole response. Dropping the future closes its connection.
+    ///
+    /// # Errors
+    ///
+    /// [`NotSent`](Failure::NotSent) if there was no connection, else
+    /// [`Unknown`](Failure::Unknown). A response with an error status is no error here.
+    pub async fn send(&self, request: Request<Bytes>) -> Result<Response, StoreError> {
+        let _permit = self.permits.acquire().await.map_err(StoreError::not_sent)?;
+        let length = request.body().len();
+        let mut request = request.map(Full::new);
+        if matches!(*request.method(), Method::PUT | Method::POST) {
+            // hyper omits it for an empty body, but some services require it.
+            request.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+        }
+        let host = HeaderValue::from_str(self.host.as_str()).map_err(StoreError::not_sent)?;
+        request.headers_mut().insert(header::HOST, host);
+        loop {
+            let (mut connection, is_new) = match self.take_idle().await {
+                Some(connection) => (connection, false),
+                None => (timeouts::connection(self, timeouts::DEFAULT, self.open()).await?, true),
+            };
+            let mut error = match connection.try_send_request(request).await {
+                Ok(response) => return self.finish(connection, Response::read(response).await),
+                Err(error) => error,
+            };
+            // hyper returns the request only if it has written none of it.
+            match error.take_message() {
+                Some(unsent) if !is_new => request = unsent,
+                Some(_) => return Err(self.failure(Failure::NotSent, error.error())),
+                None => return Err(self.failure(Failure::Unknown, error.error())),
+            }
+        }
+    }
+
+    fn finish(
+        &self,
+        connection: Connection,
+        response: Result<Response, BodyError>,
+    ) -> Result<Response, StoreError> {
+        let response = response.map_err(|error| match error {
+            BodyError::Interrupted(error) => self.failure(Failure::Unknown, &*error),
+            BodyError::TooLarge => StoreError::unknown(format!(
+                "{self}: the response is larger than the limit of {} MiB; check that the address \
+                 names the right service",
+                MAX_BODY >> 20
+            ))
+            .with_kind(ErrorKind::Other),
+        })?;
+        // After a failover the old server refuses requests, and its name leads to another one.
+        if response.status != 403 && response.status < 500 && !connection.is_closed() {
+            locked(&self.idle).push((connection, SystemClock::default().now()));
+        }
+        Ok(response)
+    }
+
+    async fn take_idle(&self) -> Option<Connection> {
+        loop {
+            let (mut connection, last_used) = locked(&self.idle).pop()?;
+            let is_recent = SystemClock::default().now().saturating_since(last_used) < IDLE_TIMEOUT;
+            if is_recent && connection.ready().await.is_ok() {
+                return Some(connection);
+            }
+        }
+    }
+
+    async fn open(&self) -> Result<Connection, StoreError> {
+        let opened: Result<_, Box<dyn Error + Send + Sync>> = async {
+            let host = self.host.host().trim_matches(['[', ']']);
+            let default_port = if self.tls.is_some() { 443 } else { 80 };
+            let port = self.host.port_u16().unwrap_or(default_port);
+            let stream = TcpStream::connect((host, port)).await?;
+            stream.set_nodelay(true)?;
+            let Some(tls) = &self.tls else { return Ok(handshake(stream).await?) };
+            let name = ServerName::try_from(host.to_owned())?;
+            Ok(handshake(tls.connect(name, stream).await?).await?)
+        }
+        .await;
+        opened.map_err(|error| self.failure(Failure::NotSent, &*error))
+    }
+
+    fn failure(&self, failure: Failure, error: &(dyn Error + 'static)) -> StoreError {
+        // With TLS 1.3, a client certificate is rejected only after the request has been written.
+        if let Some(error) = tls::find_error(error) {
+            let text = format!("{self}: {}", tls::explain(error, self.ca_option));
+            return StoreError::new(failure, text).with_kind(ErrorKind::Tls);
+        }
+        let cause = iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error);
+        let text = if failure == Failure::NotSent {
+            format!("{self}: {cause}; check the host and port, and that the service is running")
+        } else {
+            format!("{self}: no response, so the request may have been executed: {cause}")
+        };
+        StoreError::new(failure, text)
+    }
+}
+
+/// Starts HTTP on `stream`, with a task that serves it until either side closes it.
+async fn handshake<S>(stream: S) -> hyper::Result<Connection>
+where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let (connection, io) =
+        Builder::new().max_buf_size(MAX_HEAD).handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(io);
+    Ok(connection)
+}
+
+impl fmt::Display for HttpClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.host.fmt(f)
+    }
+}
+
+impl fmt::Debug for HttpClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "HttpClient({self})")
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,8 @@
+//! An HTTP/1.1 client that sends each request at most once, and reports whether a failed request
+//! may have reached the server.
+
+mod client;
+mod response;
+
+pub use client::{BACKGROUND_TIMEOUT, HttpClient};
+pub use response::{MAX_BODY, MAX_HEAD, Response};

@@ -1,0 +1,16 @@
+//! Locks, fences and elections on any service that can compare and swap a record.
+//!
+//! The protocol is in [`tenure_dialects::record`]. A store supplies a [`Backend`], which reads and
+//! writes one record, and runs its own self-check to obtain the guarantees.
+
+mod backend;
+mod cache;
+mod leaders;
+mod store;
+
+pub use backend::{Backend, Key, Stored};
+pub use store::RecordStore;
+pub use tenure_dialects::record::{Holder, Record, Version, leader::Value};
+
+#[cfg(test)]
+mod tests;

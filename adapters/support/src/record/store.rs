@@ -1,0 +1,171 @@
+use std::time::Duration;
+
+use tenure_core::{Instant, Nonce, Reply, Token};
+use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, fence};
+use tenure_store::{
+    Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees, Inspecting, Inspection,
+    Leaders, LockName, Profile, Store, StoreError, SystemClock,
+};
+
+use super::{
+    backend::{Backend, Key},
+    cache::RecordCache,
+};
+use crate::attempts::Attempts;
+
+/// A store that keeps each lock, fence and leader value as one record of a [`Backend`].
+#[derive(Debug)]
+pub struct RecordStore<B> {
+    backend: B,
+    guarantees: Guarantees,
+    scope: String,
+    cache: RecordCache,
+    attempts: Attempts,
+}
+
+/// A lease that may still be valid.
+pub(super) struct Lease {
+    pub(super) token: Token,
+    pub(super) nonce: Nonce,
+    /// An upper bound.
+    pub(super) remaining: Duration,
+}
+
+impl<B: Backend> RecordStore<B> {
+    /// Creates a store with the `guarantees` that its self-check found. `scope` is the text of
+    /// [`Store::scope`].
+    pub fn new(backend: B, guarantees: Guarantees, scope: String) -> Self {
+        let (cache, attempts) = Default::default();
+        Self { backend, guarantees, scope, cache, attempts }
+    }
+
+    /// Returns the backend.
+    pub const fn backend(&self) -> &B {
+        &self.backend
+    }
+
+    /// Reads the lock's record, and returns its lease unless that has certainly expired.
+    pub(super) async fn lease(&self, lock: &LockName) -> Result<Option<Lease>, StoreError> {
+        let Some(stored) = self.backend.read(Key::Lock(lock.as_bytes())).await? else {
+            return Ok(None);
+        };
+        let now = now();
+        let seen = Seen::at(now, stored.record, stored.version, stored.age);
+        let remaining = self.cache.put(lock, seen, now).remaining(now);
+        match (stored.record.holder.zip(remaining), stored.record.token) {
+            (None, _) => Ok(None),
+            (Some((holder, remaining)), Some(token)) => {
+                Ok(Some(Lease { token, nonce: holder.nonce, remaining }))
+            }
+            (Some(_), None) => Err(self.error(Trouble::NoRecord)),
+        }
+    }
+
+    async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let attempt = self.attempts.begin(call.request);
+        let (mut conversation, mut step) =
+            record::start(call.request, self.cache.get(call.lock), now());
+        let error = loop {
+            let operation = match step {
+                Step::Send(operation) => operation,
+                Step::Done(Ok(reply)) => return Ok(reply),
+                Step::Done(Err(trouble)) => break self.error(trouble),
+            };
+            if let Err(cancelled) = attempt.ensure_active() {
+                break cancelled;
+            }
+            let answer = match self.send(Key::Lock(call.lock.as_bytes()), operation).await {
+                Ok(answer) => answer,
+                Err(error) => break error,
+            };
+            let now = now();
+            step = conversation.next(answer, now);
+            // Cached before the next write is sent, so that a release that overtakes the write
+            // knows which version it must invalidate.
+            if let Some(seen) = conversation.seen() {
+                self.cache.put(call.lock, seen, now);
+            }
+        };
+        let failure = conversation.interrupted(error.failure());
+        Err(error.with_failure(failure))
+    }
+
+    async fn send(&self, key: Key<'_>, operation: Operation) -> Result<Answer, StoreError> {
+        let (record, expected) = match operation {
+            Operation::Read => {
+                let stored = self.backend.read(key).await?;
+                let found = stored.map(|it| Answer::Found(it.record, it.version, it.age));
+                return Ok(found.unwrap_or(Answer::Missing));
+            }
+            Operation::Create(record) => (record, None),
+            Operation::Replace(record, version) => (record, Some(version)),
+        };
+        let version = self.backend.write(key, record, None, expected).await?;
+        Ok(version.map_or(Answer::Changed, Answer::Written))
+    }
+
+    /// Converts an error that the protocol found. The backend reports the service's errors.
+    fn error(&self, trouble: Trouble) -> StoreError {
+        let contended = trouble == Trouble::Contended;
+        let kind = if contended { ErrorKind::Overloaded } else { ErrorKind::Other };
+        StoreError::new(trouble.failure(), format!("{}: {trouble}", self.backend)).with_kind(kind)
+    }
+}
+
+fn now() -> Instant {
+    SystemClock::default().now()
+}
+
+impl<B: Backend> Store for RecordStore<B> {
+    fn profile(&self) -> Profile {
+        self.backend.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.scope)
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move { self.run(call).await.map(Into::into) })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        Box::pin(async move {
+            let lease = self.backend.background(self.lease(lock)).await?;
+            Ok(lease.map_or(Inspection::Free, |lease| Inspection::Held {
+                token: Some(lease.token),
+                remaining: Some(lease.remaining),
+                holder: None,
+            }))
+        })
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        Some(self)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+}
+
+impl<B: Backend> Fences for RecordStore<B> {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        let verdict = self.backend.background(async move {
+            let (mut check, mut step) = fence::install(token);
+            loop {
+                step = match step {
+                    Step::Send(operation) => {
+                        check.next(self.send(Key::Fence(resource), operation).await?)
+                    }
+                    Step::Done(verdict) => return verdict.map_err(|trouble| self.error(trouble)),
+                };
+            }
+        });
+        Box::pin(async move { Ok(verdict.await??) })
+    }
+}
