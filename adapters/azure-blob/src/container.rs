@@ -1,23 +1,19 @@
 use std::{
     fmt::{self, Display},
     sync::Arc,
-    time::Duration,
 };
 
 use bytes::Bytes;
 use tenure_azure::{
-    Answer, Attempts, Identity,
+    Identity, service_error,
     storage::{Account, Asked, Service},
 };
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::azure_blob::{self, BlobName, Operation, Step, Trouble};
-use tenure_store::{ConnectError, Finding, StoreError};
-use tokio::time::timeout;
+use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
+use tenure_support::{Attempts, http::Response};
 
-/// How long whoever is no machine waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
-
-/// A container, and the way to it. Shows no secret.
+/// A container and the connections to it. It never prints a secret.
 #[derive(Debug)]
 pub(crate) struct Container {
     account: Account,
@@ -39,81 +35,92 @@ impl Container {
         self.account.findings()
     }
 
-    /// Has a whole conversation about the blob of a lock.
-    pub(crate) async fn converse(
-        &self,
-        lock: &[u8],
-        request: RequestKind,
-    ) -> Result<Reply, StoreError> {
+    /// Executes a lock request, which may take several operations.
+    pub(crate) async fn run(&self, lock: &[u8], request: RequestKind) -> Result<Reply, StoreError> {
         let blob = BlobName::of(lock);
         let attempt = self.attempts.begin(request);
         let (mut conversation, mut step) = azure_blob::start(request);
-        loop {
-            // Once it has the lease it goes on, so that the machine hears of what is to be given back.
-            if let Step::Send(Operation::Create | Operation::Acquire { .. }) = step {
-                attempt.goes_on()?;
+        let mut responses = Vec::new();
+        let error = loop {
+            let operation = match step {
+                Step::Send(operation) => operation,
+                Step::Done(Ok(reply)) => return Ok(reply),
+                Step::Done(Err(trouble)) => break self.error(trouble, &responses),
+            };
+            // Once the lease is acquired the request continues, so that the machine learns of it.
+            if let Operation::Create | Operation::Acquire { .. } = operation {
+                attempt.ensure_active()?;
             }
-            match step {
-                Step::Send(operation) => match self.ask(&blob, &operation, Bytes::new()).await {
-                    Ok(answer) => step = conversation.next(read(&answer)),
-                    Err(error) => {
-                        return Err(StoreError::new(
-                            conversation.interrupted(error.failure()),
-                            error,
-                        ));
-                    }
-                },
-                Step::Done(outcome) => {
-                    return outcome.map_err(|trouble| {
-                        let failure = conversation.interrupted(trouble.failure());
-                        StoreError::new(failure, format!("{self}: {trouble}"))
-                    });
+            match self.send(&blob, &operation, Bytes::new()).await {
+                Ok(response) => {
+                    step = conversation.next(read(&response));
+                    responses.extend((response.status >= 300).then_some(response));
                 }
+                Err(error) => break error,
             }
-        }
+        };
+        let failure = conversation.interrupted(error.failure());
+        Err(error.with_failure(failure))
     }
 
-    pub(crate) async fn ask(
+    pub(crate) async fn send(
         &self,
         blob: &(impl Display + Sync),
         operation: &Operation,
         body: Bytes,
-    ) -> Result<Answer, StoreError> {
+    ) -> Result<Response, StoreError> {
         let path = format!("/{}/{blob}", self.name);
         let headers = operation.headers().to_string();
         let (method, query) = (operation.method(), operation.query());
         self.account.ask(Asked { method, path: &path, query, headers: &headers, body }).await
     }
 
-    /// Asks about the container itself, and not for longer than a person waits.
-    pub(crate) async fn ask_of_itself(
+    /// Sends a request about the container itself, with a timeout.
+    pub(crate) async fn send_to_container(
         &self,
         method: &str,
         query: &str,
-    ) -> Result<Answer, StoreError> {
+    ) -> Result<Response, StoreError> {
         let path = format!("/{}", self.name);
         let headers = &format!("x-ms-version: {}", azure_blob::VERSION);
-        let asked = Asked { method, path: &path, query, headers, body: Bytes::new() };
-        self.patiently(self.account.ask(asked)).await
+        let request = Asked { method, path: &path, query, headers, body: Bytes::new() };
+        self.background(self.account.ask(request)).await
     }
 
-    pub(crate) async fn patiently<T>(
+    /// Runs requests that no state machine times, with a timeout.
+    pub(crate) async fn background<T>(
         &self,
-        asking: impl Future<Output = Result<T, StoreError>>,
+        requests: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        timeout(PATIENCE, self.account.link.aside(asking)).await.unwrap_or_else(|_| {
-            Err(StoreError::unknown(format!("{self}: no answer within {PATIENCE:?}")))
-        })
+        self.account.link.client().background_with_timeout(requests).await
     }
 
-    pub(crate) fn trouble(&self, trouble: Trouble) -> StoreError {
-        StoreError::new(trouble.failure(), format!("{self}: {trouble}"))
+    /// Reads `response` with one of the dialect's functions.
+    pub(crate) fn decode<'r, T>(
+        &self,
+        response: &'r Response,
+        decode: impl FnOnce(azure_blob::Answer<'r>) -> Result<T, Trouble>,
+    ) -> Result<T, StoreError> {
+        decode(read(response)).map_err(|trouble| self.error(trouble, [response]))
+    }
+
+    /// Converts `trouble`, and quotes the one of `responses` that caused it, if any.
+    pub(crate) fn error<'r>(
+        &self,
+        trouble: Trouble,
+        responses: impl IntoIterator<Item = &'r Response>,
+    ) -> StoreError {
+        match responses.into_iter().find(|response| Trouble::of(read(response)) == trouble) {
+            Some(response) => service_error(self, response, trouble.failure(), &trouble),
+            None => StoreError::new(trouble.failure(), format!("{self}: {trouble}"))
+                .with_kind(ErrorKind::Other),
+        }
     }
 }
 
-/// An answer, as the dialect takes it.
-pub(crate) fn read(answer: &Answer) -> azure_blob::Answer<'_> {
-    azure_blob::Answer::new(answer.status, &answer.headers)
+/// Returns the part of a response that the dialect reads.
+pub(crate) fn read(response: &Response) -> azure_blob::Answer<'_> {
+    azure_blob::Answer::new(response.status, &response.headers)
 }
 
 impl Display for Container {

@@ -11,10 +11,10 @@ use crate::container::{Container, read};
 /// does not respond or refuses the request.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let container = Container::parse(url, None)?;
-    let answer = container.ask_of_itself("PUT", "restype=container").await;
+    let answer = container.send_to_container("PUT", "restype=container").await;
     let answer = answer.map_err(ConnectError::Unreachable)?;
     match answer.status {
         201 | 409 => Ok(()),
-        _ => Err(ConnectError::Unreachable(container.trouble(Trouble::of(read(&answer))))),
+        _ => Err(ConnectError::Unreachable(container.error(Trouble::of(read(&answer)), [&answer]))),
     }
 }

@@ -3,7 +3,7 @@ use tenure_core::Leader;
 use tenure_dialects::azure_blob::{BlobName, leader};
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
-use crate::{AzureBlobStore, container::read};
+use crate::store::AzureBlobStore;
 
 impl Leaders for AzureBlobStore {
     fn proclaim<'a>(
@@ -14,16 +14,15 @@ impl Leaders for AzureBlobStore {
     ) -> Proclaiming<'a> {
         Box::pin(async move {
             let (container, blob) = (self.container(), BlobName::of_leader(lock.as_bytes()));
-            let trouble = |trouble| container.trouble(trouble);
             if !self.is_held_by(lock, leader).await? {
                 return Err(StoreError::deposed());
             }
             loop {
-                let shown = container.ask(&blob, &leader::look(), Bytes::new()).await?;
-                let shown = leader::read(read(&shown)).map_err(trouble)?;
+                let shown = container.send(&blob, &leader::look(), Bytes::new()).await?;
+                let shown = container.decode(&shown, leader::read)?;
                 let show = leader::show(leader, shown).ok_or_else(StoreError::deposed)?;
-                let written = container.ask(&blob, &show, Bytes::copy_from_slice(value)).await?;
-                if leader::is_shown(read(&written)).map_err(trouble)? {
+                let written = container.send(&blob, &show, Bytes::copy_from_slice(value)).await?;
+                if container.decode(&written, leader::is_shown)? {
                     return Ok(());
                 }
             }
@@ -33,10 +32,10 @@ impl Leaders for AzureBlobStore {
     fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
         Box::pin(async move {
             let (container, blob) = (self.container(), BlobName::of_leader(lock.as_bytes()));
-            // The value first: who has the lock after that has had it since.
+            // The value comes first: if its leader still holds the lock afterwards, it was current.
             let look = leader::look();
-            let shown = container.patiently(container.ask(&blob, &look, Bytes::new())).await?;
-            let who = leader::read(read(&shown)).map_err(|trouble| container.trouble(trouble))?;
+            let shown = container.background(container.send(&blob, &look, Bytes::new())).await?;
+            let who = container.decode(&shown, leader::read)?;
             let Some((leader, _)) = who else { return Ok(None) };
             let leads = self.is_held_by(lock, leader).await?;
             // The service does not say what is left of a lease.
@@ -49,7 +48,7 @@ impl AzureBlobStore {
     async fn is_held_by(&self, lock: &LockName, leader: Leader) -> Result<bool, StoreError> {
         let (container, blob) = (self.container(), BlobName::of(lock.as_bytes()));
         let look = leader::look_under(leader);
-        let answer = container.patiently(container.ask(&blob, &look, Bytes::new())).await?;
-        leader::leads(read(&answer)).map_err(|trouble| container.trouble(trouble))
+        let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
+        container.decode(&answer, leader::leads)
     }
 }

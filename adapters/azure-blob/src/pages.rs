@@ -6,13 +6,13 @@ use tenure_dialects::azure_blob::{
 };
 use tenure_store::{FenceError, StoreError};
 
-use crate::{AzureBlobStore, container::read};
+use crate::{container::read, store::AzureBlobStore};
 
 /// A page, in bytes.
 const PAGE: usize = 512;
 
 /// The most that is written at once, in bytes.
-const MOST: usize = 4 << 20;
+const MAX_WRITE: usize = 4 << 20;
 
 /// Fencing for page blobs in the same container. The service compares the blob's sequence number
 /// atomically with each write.
@@ -49,11 +49,11 @@ impl AzureBlobStore {
         let whole = pages.len().is_multiple_of(PAGE) && start.is_multiple_of(PAGE as u64);
         match last.and_then(|end| end.checked_sub(1)) {
             // The emulator takes more than the service.
-            Some(last) if whole && (1..=MOST).contains(&pages.len()) => {
+            Some(last) if whole && (1..=MAX_WRITE).contains(&pages.len()) => {
                 self.offer(blob, fence::write(token, (start, last)), pages).await
             }
             _ => Err(StoreError::refused(
-                "pages are written whole: multiples of 512 bytes, from such a multiple on, and at most 4 MiB",
+                "the offset and length of a page write must be multiples of 512, and the length at most 4 MiB",
             )
             .into()),
         }
@@ -67,6 +67,7 @@ impl AzureBlobStore {
     ) -> Result<(), FenceError> {
         let container = self.container();
         let blob = BlobName::of(blob.as_bytes());
+        let mut last = None;
         loop {
             match step {
                 Step::Send(operation) => {
@@ -74,11 +75,12 @@ impl AzureBlobStore {
                     let body =
                         if operation.query() == "comp=page" { pages.clone() } else { Bytes::new() };
                     let answer =
-                        container.patiently(container.ask(&blob, &operation, body)).await?;
+                        container.background(container.send(&blob, &operation, body)).await?;
                     step = offer.next(read(&answer));
+                    last = Some(answer);
                 }
                 Step::Done(verdict) => {
-                    return Ok(verdict.map_err(|trouble| container.trouble(trouble))??);
+                    return Ok(verdict.map_err(|trouble| container.error(trouble, &last))??);
                 }
             }
         }

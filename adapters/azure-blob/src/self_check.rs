@@ -9,17 +9,17 @@ use tenure_store::{
 
 use crate::container::{Container, read};
 
-/// Asks the service whether we may use the container, and how the account is kept.
+/// Checks that this client may read the container, and judges the account's redundancy.
 pub(crate) async fn self_check(container: &Container) -> Result<Guarantees, ConnectError> {
     let looked = async {
-        let nobody = BlobName::of(b"tenure self-check");
-        let answer = container.ask(&nobody, &inspect(), Bytes::new()).await?;
-        Sight::read(read(&answer)).map_err(|trouble| container.trouble(trouble))?;
+        let probe = BlobName::of(b"tenure self-check");
+        let answer = container.send(&probe, &inspect(), Bytes::new()).await?;
+        container.decode(&answer, Sight::read)?;
         Ok::<_, StoreError>(())
     };
-    container.patiently(looked).await.map_err(ConnectError::Unreachable)?;
+    container.background(looked).await.map_err(ConnectError::Unreachable)?;
     // The probe for hidden headers is not needed: CORS does not apply to this client.
-    let about = container.ask_of_itself(ACCOUNT_METHOD, ACCOUNT_QUERY).await;
+    let about = container.send_to_container(ACCOUNT_METHOD, ACCOUNT_QUERY).await;
     let about = about.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(read(&about))?;
     guarantees.findings.extend_from_slice(container.findings());

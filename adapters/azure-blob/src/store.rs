@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tenure_azure::Identity;
+use tenure_azure::{Identity, service_error};
 use tenure_core::{Token, Waiting};
 use tenure_dialects::{
     azure_blob::{BlobName, LONGEST_TERM, LeaseId, SHORTEST_TERM, Sight, inspect, mark},
@@ -92,8 +92,8 @@ impl AzureBlobStore {
     async fn sight(&self, lock: &LockName) -> Result<Sight, StoreError> {
         let container = self.container();
         let (blob, look) = (BlobName::of(lock.as_bytes()), inspect());
-        let answer = container.patiently(container.ask(&blob, &look, Bytes::new())).await?;
-        Sight::read(read(&answer)).map_err(|trouble| container.trouble(trouble))
+        let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
+        container.decode(&answer, Sight::read)
     }
 
     async fn mark(
@@ -102,17 +102,23 @@ impl AzureBlobStore {
         (mut offer, mut step): (Offer, Step<Verdict>),
     ) -> Result<(), FenceError> {
         let (container, blob) = (self.container(), BlobName::of_fence(resource));
-        let verdict = container.patiently(async {
+        let verdict = container.background(async {
+            let mut last = None;
             loop {
                 match step {
                     Step::Send(operation) => {
                         let asked = mark::ask(operation);
-                        let answer = container.ask(&blob, &asked, Bytes::new()).await?;
+                        let answer = container.send(&blob, &asked, Bytes::new()).await?;
                         step = offer.next(mark::read(operation, read(&answer)));
+                        last = Some(answer);
                     }
                     Step::Done(verdict) => {
                         break verdict.map_err(|trouble| {
-                            StoreError::new(trouble.failure(), format!("{container}: {trouble}"))
+                            let failure = trouble.failure();
+                            match &last {
+                                Some(last) => service_error(container, last, failure, &trouble),
+                                None => StoreError::new(failure, format!("{container}: {trouble}")),
+                            }
                         });
                     }
                 }
@@ -142,7 +148,7 @@ impl Store for AzureBlobStore {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
-            self.container().converse(call.lock.as_bytes(), call.request).await.map(Into::into)
+            self.container().run(call.lock.as_bytes(), call.request).await.map(Into::into)
         })
     }
 

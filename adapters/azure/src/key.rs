@@ -6,9 +6,8 @@ use std::{
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
-use tenure_store::StoreError;
-
-use crate::Answer;
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::http::Response as Answer;
 
 /// How far a date may be off; less than the service allows, whose answer has the date of a moment later.
 const TOLERANCE: Duration = Duration::from_secs(14 * 60);
@@ -51,12 +50,14 @@ pub fn date() -> String {
 ///
 /// A temporary refusal that names the clock skew.
 pub fn dated(date: &str, answer: Answer) -> Result<Answer, StoreError> {
-    let theirs = answer.headers.lines().find_map(|line| line.strip_prefix("date: "));
-    let theirs = theirs.unwrap_or_default();
+    let theirs = answer.header("date").unwrap_or_default();
     if matches!(answer.status, 401 | 403) && apart(date, theirs) > Some(TOLERANCE) {
         return Err(StoreError::refused_for_now(format!(
-            "this host's date is wrong, which lets nobody in: {date}, where the service has {theirs}"
-        )));
+            "the service rejected the request because of clock skew: local time is {date}, server \
+             time is {theirs}; correct this host's clock"
+        ))
+        .with_kind(ErrorKind::Authentication)
+        .with_code(answer.status));
     }
     Ok(answer)
 }
@@ -94,7 +95,7 @@ mod tests {
             (200, "Sun, 20 Dec 2020 08:00:00 GMT", true),
         ] {
             let headers = format!("server: x\ndate: {theirs}\n");
-            let heard = dated(date, Answer { status, headers, body: Bytes::new() });
+            let heard = dated(date, Answer::new(status, headers, Bytes::new()));
             assert_eq!(heard.is_ok(), passes, "{status} {theirs}");
         }
     }

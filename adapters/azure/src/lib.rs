@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
-mod attempts;
+mod error;
 mod identity;
 mod key;
 mod link;
@@ -9,7 +9,8 @@ mod sas;
 pub mod storage;
 
 pub use address::Address;
-pub use attempts::{Attempt, Attempts};
+pub use error::{identity_error, service_error};
 pub use identity::{Identity, Telling};
 pub use key::{Key, date, dated};
-pub use link::{Answer, Link};
+pub use link::Link;
+pub use tenure_support::{Attempt, Attempts, http::Response as Answer};

@@ -147,9 +147,10 @@ impl Account {
                 query.push_str(signature.expose());
             }
             Entry::Identity(identity) => {
-                let token = identity.token(SCOPE).await.map_err(|error| {
-                    StoreError::not_sent(format!("{}: no token of Entra: {error}", self.link))
-                })?;
+                let token = identity
+                    .token(SCOPE)
+                    .await
+                    .map_err(|error| crate::error::identity_error(&self.link, &error))?;
                 put(&mut headers, "authorization", &format!("Bearer {token}"))?;
             }
         }
@@ -214,7 +215,7 @@ fn text(headers: &HeaderMap, name: HeaderName) -> &str {
 
 fn unsendable() -> StoreError {
     StoreError::refused(
-        "this cannot be written as an HTTP request: is the signature or the token whole?",
+        "the request has a character that HTTP does not allow: check the signature or the token",
     )
 }
 

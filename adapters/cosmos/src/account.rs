@@ -77,9 +77,10 @@ impl Account {
                 format!("type=master&ver=1.0&sig={}", key.sign(&signed))
             }
             Entry::Identity(identity) => {
-                let token = identity.token(&self.scope).await.map_err(|error| {
-                    StoreError::not_sent(format!("{self}: no token of Entra: {error}"))
-                })?;
+                let token = identity
+                    .token(&self.scope)
+                    .await
+                    .map_err(|error| tenure_azure::identity_error(self, &error))?;
                 format!("type=aad&ver=1.0&sig={token}")
             }
         };
@@ -95,7 +96,9 @@ impl Account {
             request = request.header(name, value);
         }
         let request = request.body(Bytes::from(body));
-        let request = request.map_err(|_| StoreError::refused("no HTTP request can say this"))?;
+        let request = request.map_err(|_| {
+            StoreError::refused("the path or a header is not valid in an HTTP request")
+        })?;
         let answer = self.link.ask(request).await?;
         // Tokens of databases and containers belong to another log.
         if kind == "docs" {

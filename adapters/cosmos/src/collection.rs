@@ -1,35 +1,26 @@
 use std::{
     fmt::{self, Display},
     sync::Arc,
-    time::Duration,
 };
 
-use bytes::Bytes;
 use tenure_azure::{
-    Identity,
+    Identity, service_error,
     storage::{self, Asked},
 };
-use tenure_dialects::record::{Answer, Exchange, Id, Operation, Service, Trouble, leader::Value};
+use tenure_dialects::record::{Answer, Exchange, Operation, Service, Trouble};
 use tenure_store::{ConnectError, StoreError};
-use tokio::time::timeout;
+use tenure_support::{
+    http::Response,
+    record::{Backend, Key, Record, Stored, Value, Version},
+};
 
 use crate::account::Account;
 
-/// How long whoever is no machine waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
-
-/// Where the records are.
+/// The container or table that holds the records.
 #[derive(Debug)]
 pub(crate) enum Collection {
     Cosmos { account: Account, database: String, container: String },
     Table { account: storage::Account, table: String },
-}
-
-/// What the service said, and what it means.
-pub(crate) struct Heard {
-    pub(crate) answer: Answer,
-    pub(crate) headers: String,
-    pub(crate) body: Bytes,
 }
 
 impl Collection {
@@ -45,34 +36,32 @@ impl Collection {
         Ok(Self::Cosmos { account, database, container })
     }
 
-    /// Does something with a record, once.
-    pub(crate) async fn ask(&self, id: Id<'_>, operation: Operation) -> Result<Answer, StoreError> {
-        Ok(self.hear(id, operation, None).await?.answer)
-    }
-
-    /// The same, with what a leader shows, and all that the service said.
-    pub(crate) async fn hear(
+    /// Sends one operation, and returns the response with its meaning, which is never a failure.
+    pub(crate) async fn send(
         &self,
-        id: Id<'_>,
+        key: Key<'_>,
         operation: Operation,
         value: Option<Value<'_>>,
-    ) -> Result<Heard, StoreError> {
+    ) -> Result<(Answer, Response), StoreError> {
         let service = match self {
             Self::Cosmos { .. } => Service::Cosmos,
             Self::Table { .. } => Service::AzureTable,
         };
-        let exchange = Exchange { service, id, operation, value };
+        let exchange = Exchange { service, id: key.id(), operation, value };
         let (method, path) = (exchange.method(), format!("{}{}", self.path(), exchange.path()));
         let (headers, body) = (exchange.headers().to_string(), exchange.body().to_string());
-        let answer = match self {
+        let response = match self {
             Self::Cosmos { account, .. } => account.ask(method, &path, &headers, body).await?,
             Self::Table { account, .. } => {
                 let (path, headers, body) = (&path, &headers, body.into());
                 account.ask(Asked { method, path, query: "", headers, body }).await?
             }
         };
-        let meaning = exchange.read(answer.status, &answer.headers, &answer.body);
-        Ok(Heard { answer: meaning, headers: answer.headers, body: answer.body })
+        let answer = exchange.read(response.status, &response.headers, &response.body);
+        if let Answer::Failed(trouble) = answer {
+            return Err(self.error(trouble, &response));
+        }
+        Ok((answer, response))
     }
 
     pub(crate) fn scope(&self) -> String {
@@ -91,21 +80,61 @@ impl Collection {
         }
     }
 
-    pub(crate) async fn patiently<T>(
+    /// Returns the error for a response whose status the caller did not expect.
+    pub(crate) fn unexpected(&self, response: &Response) -> StoreError {
+        self.error(Trouble::of(response.status, &response.headers), response)
+    }
+
+    pub(crate) fn error(&self, trouble: Trouble, response: &Response) -> StoreError {
+        service_error(self, response, trouble.failure(), &trouble)
+    }
+}
+
+impl Backend for Collection {
+    async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
+        let (answer, response) = self.send(key, Operation::Read, None).await?;
+        match answer {
+            Answer::Missing => Ok(None),
+            Answer::Found(record, version, age) => {
+                let stored = Stored::new(record, version).with_age(age);
+                let Key::Leader(_) = key else { return Ok(Some(stored)) };
+                let mut buffer = vec![0; response.body.len()];
+                Ok(Some(stored.with_value(Value::read(&response.body, &mut buffer))))
+            }
+            Answer::Written(_) | Answer::Changed | Answer::Failed(_) => {
+                Err(self.error(Trouble::Nonsense, &response))
+            }
+        }
+    }
+
+    async fn write(
         &self,
-        asking: impl Future<Output = Result<T, StoreError>>,
+        key: Key<'_>,
+        record: Record,
+        value: Option<Value<'_>>,
+        expected: Option<Version>,
+    ) -> Result<Option<Version>, StoreError> {
+        let replace = expected.map(|version| Operation::Replace(record, version));
+        let operation = replace.unwrap_or(Operation::Create(record));
+        let (answer, response) = self.send(key, operation, value).await?;
+        match answer {
+            Answer::Written(version) => Ok(Some(version)),
+            Answer::Changed => Ok(None),
+            Answer::Found(..) | Answer::Missing | Answer::Failed(_) => {
+                Err(self.error(Trouble::Nonsense, &response))
+            }
+        }
+    }
+
+    async fn background<T: Send>(
+        &self,
+        requests: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         let link = match self {
             Self::Cosmos { account, .. } => &account.link,
             Self::Table { account, .. } => &account.link,
         };
-        timeout(PATIENCE, link.aside(asking)).await.unwrap_or_else(|_| {
-            Err(StoreError::unknown(format!("{self}: no answer within {PATIENCE:?}")))
-        })
-    }
-
-    pub(crate) fn trouble(&self, trouble: Trouble) -> StoreError {
-        StoreError::new(trouble.failure(), format!("{self}: {trouble}"))
+        link.client().background_with_timeout(requests).await
     }
 }
 

@@ -2,8 +2,8 @@ use std::fmt::Display;
 
 use serde_json::json;
 use tenure_azure::{Answer, storage::Asked};
-use tenure_dialects::record::Trouble;
 use tenure_store::ConnectError;
+use tenure_support::record::Backend as _;
 
 use crate::collection::Collection;
 
@@ -18,10 +18,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let collection = Collection::parse(url, None)?;
     let done = |answer: Answer| match answer.status {
         201 | 204 | 409 => Ok(()),
-        status => {
-            let trouble = Trouble::of(status, &answer.headers);
-            Err(ConnectError::Unreachable(collection.trouble(trouble)))
-        }
+        _ => Err(ConnectError::Unreachable(collection.unexpected(&answer))),
     };
     match &collection {
         Collection::Cosmos { account, database, container } => {
@@ -37,7 +34,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
             ] {
                 let asked = account.ask("POST", path, headers, made.to_string());
                 let answer =
-                    collection.patiently(asked).await.map_err(ConnectError::Unreachable)?;
+                    collection.background(asked).await.map_err(ConnectError::Unreachable)?;
                 done(answer)?;
             }
             Ok(())
@@ -48,7 +45,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
                             accept: application/json;odata=nometadata\nprefer: return-no-content";
             let body = json!({ "TableName": table }).to_string().into();
             let asked = Asked { method: "POST", path: "/Tables", query: "", headers, body };
-            let answer = collection.patiently(account.ask(asked)).await;
+            let answer = collection.background(account.ask(asked)).await;
             done(answer.map_err(ConnectError::Unreachable)?)
         }
     }

@@ -2,8 +2,9 @@ use serde_json::{Map, Value};
 use tenure_core::Token;
 use tenure_dialects::record::{Trouble, fence::verdict};
 use tenure_store::{FenceError, StoreError};
+use tenure_support::record::Backend as _;
 
-use crate::{RecordStore, collection::Collection};
+use crate::{collection::Collection, store::RecordStore};
 
 /// The field of an item that holds the highest token it has seen, as a text of digits.
 const FIELD: &str = "tenure_token";
@@ -40,7 +41,7 @@ impl RecordStore {
         let collection = self.collection();
         let Collection::Cosmos { account, .. } = collection else {
             return Err(StoreError::refused(
-                "a table's entities are changed with a client of its own",
+                "`change` works only on Cosmos DB; change a table's entities with your own client",
             )
             .into());
         };
@@ -60,45 +61,41 @@ impl RecordStore {
         );
         loop {
             let read =
-                collection.patiently(account.ask("GET", &path, &headers, String::new())).await?;
+                collection.background(account.ask("GET", &path, &headers, String::new())).await?;
             let mut fields: Map<String, Value> = match read.status {
                 200 => serde_json::from_slice(&read.body).map_err(StoreError::refused)?,
                 404 if Trouble::of(404, &read.headers) != Trouble::Lagging => Map::new(),
-                status => {
-                    return Err(collection.trouble(Trouble::of(status, &read.headers)).into());
-                }
+                _ => return Err(collection.unexpected(&read).into()),
             };
             let highest = match fields.get(FIELD) {
                 None => None,
                 Some(digits) => {
                     let number = digits.as_str().and_then(|digits| digits.parse().ok());
                     let seen = number.and_then(Token::new);
-                    Some(seen.ok_or_else(|| collection.trouble(Trouble::NoRecord))?)
+                    Some(seen.ok_or_else(|| collection.error(Trouble::NoRecord, &read))?)
                 }
             };
             verdict(highest, token)?;
             change(&mut fields);
             fields.insert("id".to_owned(), item.into());
             fields.insert(FIELD.to_owned(), token.to_string().into());
-            // The container may have a time to live for all that say nothing of it.
+            // The container may have a default time to live.
             fields.entry("ttl").or_insert((-1).into());
             let body = Value::Object(fields).to_string();
-            let etag = read.headers.lines().find_map(|line| line.strip_prefix("etag: "));
+            let etag = read.header("etag");
             let written = match etag.filter(|_| read.status == 200) {
                 Some(etag) => {
                     let headers = format!("{headers}\nif-match: {etag}");
-                    collection.patiently(account.ask("PUT", &path, &headers, body)).await?
+                    collection.background(account.ask("PUT", &path, &headers, body)).await?
                 }
-                None => collection.patiently(account.ask("POST", &docs, &headers, body)).await?,
+                None => collection.background(account.ask("POST", &docs, &headers, body)).await?,
             };
             match written.status {
                 200 | 201 => return Ok(()),
-                // Somebody else was faster. Where there was no item, 404 says that there is no container.
+                // Another client wrote first. After a create, 404 means that the container is gone.
                 404 if read.status == 200 => {}
                 409 | 412 | 449 => {}
-                status => {
-                    return Err(collection.trouble(Trouble::of(status, &written.headers)).into());
-                }
+                _ => return Err(collection.unexpected(&written).into()),
             }
         }
     }

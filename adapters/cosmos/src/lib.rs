@@ -4,10 +4,8 @@ mod account;
 mod collection;
 mod init;
 mod item;
-mod leaders;
 mod self_check;
 mod session;
-mod sights;
 mod store;
 
 pub use init::init;

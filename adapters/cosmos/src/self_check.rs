@@ -1,21 +1,14 @@
 use serde_json::Value;
-use tenure_dialects::record::{Answer, Id, Operation, Trouble};
+use tenure_dialects::record::Operation;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
+use tenure_support::record::{Backend as _, Key};
 
-use crate::{
-    account::Account,
-    collection::{Collection, Heard},
-};
+use crate::{account::Account, collection::Collection};
 
-/// Asks the service whether we may use the records, and how they are kept.
+/// Checks that this client may read the records, and judges the account's settings.
 pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, ConnectError> {
-    let unreachable = ConnectError::Unreachable;
-    let nobody = Id::of_lock(b"tenure self-check");
-    let looked = collection.patiently(collection.hear(nobody, Operation::Read, None)).await;
-    let Heard { answer, headers, .. } = looked.map_err(unreachable)?;
-    if let Answer::Failed(trouble) = answer {
-        return Err(unreachable(collection.trouble(trouble)));
-    }
+    let probe = collection.send(Key::Lock(b"tenure self-check"), Operation::Read, None);
+    let (_, response) = collection.background(probe).await.map_err(ConnectError::Unreachable)?;
     let mut guarantees = match collection {
         Collection::Table { account, .. } => {
             let mut guarantees = of_table();
@@ -27,7 +20,7 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
             assess(&about, &ask(collection, account, &collection.path()).await?)?
         }
     };
-    if is_emulated(&headers) {
+    if is_emulated(&response.headers) {
         guarantees.fencing = Fencing::LostWithData;
         let text = "this is an emulator: what it holds may be gone tomorrow";
         guarantees.findings.push(Finding::new(text));
@@ -35,36 +28,37 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
     Ok(guarantees)
 }
 
-/// Cosmos DB says which version of its gateway answered, and Azurite who it is.
+/// The real services identify themselves in these headers.
 fn is_emulated(headers: &str) -> bool {
     !headers.contains("x-ms-gatewayversion: ") && !headers.contains("server: Windows-Azure-Table")
 }
 
-/// What the service says of a thing.
+/// Reads the properties of the account or the container.
 async fn ask(
     collection: &Collection,
     account: &Account,
     path: &str,
 ) -> Result<Value, ConnectError> {
     let asked = account.ask("GET", path, &"x-ms-version: 2018-12-31", String::new());
-    let answer = collection.patiently(asked).await.map_err(ConnectError::Unreachable)?;
+    let answer = collection.background(asked).await.map_err(ConnectError::Unreachable)?;
     if answer.status == 200 {
         return Ok(serde_json::from_slice(&answer.body).unwrap_or_default());
     }
-    Err(ConnectError::Unreachable(collection.trouble(Trouble::of(answer.status, &answer.headers))))
+    Err(ConnectError::Unreachable(collection.unexpected(&answer)))
 }
 
 fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> {
     if about["enableMultipleWriteLocations"] != Value::Bool(false) {
         return Err(ConnectError::Unsafe(
-            "the account takes writes in several regions, and two of them may both give the lock: use an \
-             account with one region for writes"
+            "the account accepts writes in several regions, and each of them can grant the same \
+             lock: use an account with one write region"
                 .into(),
         ));
     }
     if container["partitionKey"]["paths"] != serde_json::json!(["/id"]) {
         return Err(ConnectError::Unsafe(
-            "the container is not partitioned by /id: let `tenure store init` create one of its own".into(),
+            "the container is not partitioned by /id: create a new one with `tenure store init`"
+                .into(),
         ));
     }
     let mut findings = Vec::new();

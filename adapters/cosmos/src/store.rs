@@ -1,31 +1,19 @@
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use tenure_azure::{Attempts, Identity};
-use tenure_core::{Instant, Reply, Token, Waiting};
-use tenure_dialects::record::{
-    self, Id, Seen, Step,
-    fence::{self, Offer, Verdict},
-};
+use tenure_azure::Identity;
+use tenure_core::{Leader, Token};
 use tenure_store::{
-    Admitting, Call, Clock as _, ConnectError, Executing, FenceError, Fences, Guarantees,
-    Inspecting, Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
+    Admitting, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName,
+    Looking, Proclaiming, Profile, Store,
 };
+use tenure_support::record;
 
-use crate::{collection::Collection, self_check::self_check, sights::Sights};
+use crate::{collection::Collection, self_check::self_check};
 
 /// A store that keeps each lock as a record in Cosmos DB or Azure Table Storage. Clones share up to
 /// four connections.
 #[derive(Clone, Debug)]
-pub struct RecordStore(Arc<Shared>);
-
-#[derive(Debug)]
-struct Shared {
-    collection: Collection,
-    sights: Sights,
-    attempts: Attempts,
-    guarantees: Guarantees,
-    scope: String,
-}
+pub struct RecordStore(Arc<record::RecordStore<Collection>>);
 
 impl RecordStore {
     /// Connects, checks that the container or table exists, and checks the account's settings.
@@ -58,102 +46,34 @@ impl RecordStore {
     async fn open(url: &str, identity: Option<Arc<dyn Identity>>) -> Result<Self, ConnectError> {
         let collection = Collection::parse(url, identity)?;
         let guarantees = self_check(&collection).await?;
-        let (sights, attempts) = (Sights::default(), Attempts::default());
         let scope = collection.scope();
-        Ok(Self(Arc::new(Shared { collection, sights, attempts, guarantees, scope })))
+        Ok(Self(Arc::new(record::RecordStore::new(collection, guarantees, scope))))
     }
 
     pub(crate) fn collection(&self) -> &Collection {
-        &self.0.collection
-    }
-
-    async fn converse(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        let Shared { collection, sights, attempts, .. } = &*self.0;
-        let attempt = attempts.begin(call.request);
-        let id = Id::of_lock(call.lock.as_bytes());
-        let seen = sights.get(call.lock);
-        let (mut conversation, mut step) =
-            record::start(call.request, seen, SystemClock::default().now());
-        let outcome = loop {
-            let operation = match step {
-                Step::Send(operation) => operation,
-                Step::Done(outcome) => {
-                    break outcome.map_err(|trouble| collection.trouble(trouble));
-                }
-            };
-            if let Err(given_up) = attempt.goes_on() {
-                break Err(given_up);
-            }
-            match collection.ask(id, operation).await {
-                Ok(answer) => {
-                    let now = SystemClock::default().now();
-                    step = conversation.next(answer, now);
-                    // Before anything is sent that rests on it: a release may overtake that, and must know.
-                    if let Some(seen) = conversation.seen() {
-                        self.saw(call.lock, seen, now);
-                    }
-                }
-                Err(error) => break Err(error),
-            }
-        };
-        outcome.map_err(|error| StoreError::new(conversation.interrupted(error.failure()), error))
-    }
-
-    /// Remembers what was seen of a lock, unless the same was seen earlier.
-    pub(crate) fn saw(&self, lock: &LockName, seen: Seen, now: Instant) -> Seen {
-        self.0.sights.put(lock, seen, now)
-    }
-
-    async fn sight(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        let held = self.collection().patiently(self.held(lock)).await?;
-        Ok(held.map_or(Inspection::Free, |(token, _, left)| Inspection::Held {
-            token: Some(token),
-            remaining: Some(left),
-            holder: None,
-        }))
-    }
-
-    async fn offer(
-        &self,
-        resource: &[u8],
-        (mut offer, mut step): (Offer, Step<Verdict>),
-    ) -> Result<(), FenceError> {
-        let (collection, id) = (self.collection(), Id::of_fence(resource));
-        let verdict = collection.patiently(async {
-            loop {
-                match step {
-                    Step::Send(operation) => {
-                        step = offer.next(collection.ask(id, operation).await?)
-                    }
-                    Step::Done(verdict) => {
-                        break verdict.map_err(|trouble| collection.trouble(trouble));
-                    }
-                }
-            }
-        });
-        Ok(verdict.await??)
+        self.0.backend()
     }
 }
 
 impl Store for RecordStore {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::Poll, Duration::from_millis(1))
+        self.0.profile()
     }
 
     fn guarantees(&self) -> &Guarantees {
-        &self.0.guarantees
+        self.0.guarantees()
     }
 
     fn scope(&self) -> Option<&str> {
-        Some(&self.0.scope)
+        self.0.scope()
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move { self.converse(call).await.map(Into::into) })
+        self.0.execute(call)
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        Box::pin(self.sight(lock))
+        self.0.inspect(lock)
     }
 
     fn fences(&self) -> Option<&dyn Fences> {
@@ -167,6 +87,21 @@ impl Store for RecordStore {
 
 impl Fences for RecordStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        Box::pin(self.offer(resource, fence::install(token)))
+        self.0.install(resource, token)
+    }
+}
+
+impl Leaders for RecordStore {
+    fn proclaim<'a>(
+        &'a self,
+        lock: &'a LockName,
+        leader: Leader,
+        value: &'a [u8],
+    ) -> Proclaiming<'a> {
+        self.0.proclaim(lock, leader, value)
+    }
+
+    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+        self.0.look(lock)
     }
 }

@@ -4,7 +4,7 @@ use tenure_azure::Key;
 use tenure_azure_blob::{AzureBlobStore, Identity, Telling, init};
 use tenure_core::Failure;
 use tenure_servers::azurite::{ACCOUNT, KEY};
-use tenure_store::{ConnectError, Failover, Fencing, Store as _};
+use tenure_store::{ConnectError, ErrorKind, Failover, Fencing, Store as _};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
@@ -37,6 +37,7 @@ async fn without_its_container_it_says_how_to_make_it() {
     };
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
     assert!(error.to_string().contains("tenure store init"), "{error}");
+    assert_eq!(error.kind(), ErrorKind::NotInitialised);
     for _ in 0..2 {
         init(&container.url()).await.unwrap();
     }
@@ -51,29 +52,54 @@ async fn a_wrong_key_is_refused_and_never_shown() {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
         assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
         let text = format!("{error} {error:?}");
-        assert!(text.contains("does not let us in") && !text.contains("secr"), "{text}");
+        assert!(text.contains("rejected the credentials") && !text.contains("secr"), "{text}");
+        assert!(text.contains("Server failed to authenticate"), "{text}");
+        assert_eq!(error.kind(), ErrorKind::Authentication);
     }
     let store = format!("{:?}", container.store().await);
     assert!(store.contains("test-") && !store.contains("Eby8"), "{store}");
 }
 
 /// <https://learn.microsoft.com/rest/api/storageservices/create-account-sas>
-#[tokio::test]
-async fn a_signature_that_may_read_write_and_create_is_enough() {
-    let container = Container::new().await;
-    let signed = format!("{ACCOUNT}\nrwc\nb\no\n\n2099-01-01T00:00:00Z\n\n\n2018-11-09\n");
+fn signed_url(container: &Container, permissions: &str) -> String {
+    let signed =
+        format!("{ACCOUNT}\n{permissions}\nb\no\n\n2099-01-01T00:00:00Z\n\n\n2018-11-09\n");
     let signature = Key::read(KEY).unwrap().sign(&signed).replace('+', "%2B").replace('/', "%2F");
     let place = container.url().replace("azure-blob+http://", "");
     let place = place.rsplit('@').next().unwrap();
-    let url = format!(
-        "azure-blob+http://{place}?sp=rwc&ss=b&srt=o&se=2099-01-01T00:00:00Z&sv=2018-11-09&sig={signature}"
-    );
+    format!(
+        "azure-blob+http://{place}?sp={permissions}&ss=b&srt=o&se=2099-01-01T00:00:00Z&sv=2018-11-09&sig={signature}"
+    )
+}
+
+#[tokio::test]
+async fn a_signature_that_may_read_write_and_create_is_enough() {
+    let container = Container::new().await;
+    let url = signed_url(&container, "rwc");
     let (store, lock) = (AzureBlobStore::connect(&url).await.unwrap(), name("nightly"));
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     for request in [renew(1), release(1)] {
         ask(&store, &lock, request).await.unwrap();
     }
     assert!(!format!("{store:?}").contains("sig"), "{store:?}");
+}
+
+#[tokio::test]
+async fn signature_that_may_only_read_gives_a_permission_error() {
+    let container = Container::new().await;
+    let store = AzureBlobStore::connect(&signed_url(&container, "r")).await.unwrap();
+    let error = ask(&store, &name("nightly"), acquire(1)).await.unwrap_err();
+    let expected = (ErrorKind::Permission, Some("AuthorizationPermissionMismatch"));
+    assert_eq!((error.kind(), error.code()), expected, "{error}");
+    assert!(error.to_string().contains("read, write and create"), "{error}");
+}
+
+#[tokio::test]
+async fn signature_is_removed_from_the_text_of_the_service() {
+    let (port, _) = scripted(&["400 Bad query sig=hunter%2B2 or hunter+2"]).await;
+    let url = format!("azure-blob+http://127.0.0.1:{port}/me/locks?sig=hunter%2B2");
+    let error = AzureBlobStore::connect(&url).await.unwrap_err().to_string();
+    assert!(error.contains("(HTTP 400: Bad query sig=*** or ***)"), "{error}");
 }
 
 #[tokio::test]
@@ -150,9 +176,10 @@ async fn an_identity_enters_with_a_token_and_what_passes_is_waited_out() {
     let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
     let retry_after = Some(Duration::from_secs(7));
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
+    assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some("429")));
     let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
-    assert!(error.to_string().contains("this host's date is wrong"), "{error}");
+    assert!(error.to_string().contains("clock skew"), "{error}");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ async fn a_page_blob_takes_no_older_holders_write() {
     let container = Container::new().await;
     let store = container.store().await;
     let error = store.install_pages("orders", token(33)).await.unwrap_err().to_string();
-    assert!(error.contains("create it"), "{error}");
+    assert!(error.contains("create the blob"), "{error}");
     let blank = "x-ms-blob-type: PageBlob\nx-ms-blob-content-length: 1024";
     assert_eq!(container.send("PUT", "orders", blank, "").await.status, 201);
 
@@ -52,7 +52,7 @@ async fn what_the_service_would_refuse_is_not_sent() {
     for (start, length) in [(0, 0), (0, 511), (1, 512), (u64::MAX - 511, 512), (0, (4 << 20) + 512)]
     {
         let written = store.write_pages("orders", token(33), start, vec![0; length]).await;
-        assert!(written.unwrap_err().to_string().contains("512 bytes"), "{start} {length}");
+        assert!(written.unwrap_err().to_string().contains("multiples of 512"), "{start} {length}");
     }
 }
 

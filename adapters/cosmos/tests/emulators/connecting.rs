@@ -2,7 +2,7 @@ use std::{sync::mpsc, time::Duration};
 
 use tenure_core::Failure;
 use tenure_cosmos::{RecordStore, init};
-use tenure_store::{ConnectError, Failover, Fencing, Inspection, Store as _};
+use tenure_store::{ConnectError, ErrorKind, Failover, Fencing, Inspection, Store as _};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
@@ -17,6 +17,7 @@ async fn without_its_place_it_says_how_to_make_it() {
             panic!()
         };
         assert!(error.to_string().contains("tenure store init"), "{error}");
+        assert_eq!(error.kind(), ErrorKind::NotInitialised);
         for _ in 0..2 {
             init(&place.url()).await.unwrap();
         }
@@ -35,7 +36,9 @@ async fn a_wrong_key_is_refused_and_never_shown() {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
         assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
         let text = format!("{error} {error:?}");
-        assert!(text.contains("does not let us in") && !text.contains("secr"), "{text}");
+        assert!(text.contains("rejected the credentials") && !text.contains("secr"), "{text}");
+        assert!(text.contains("Server failed to authenticate"), "{text}");
+        assert_eq!(error.kind(), ErrorKind::Authentication);
     }
 }
 
@@ -66,9 +69,10 @@ async fn what_passes_is_waited_out() {
     let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
     let retry_after = Some(Duration::from_millis(70));
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
+    assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some("429")));
     let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
-    assert!(error.to_string().contains("this host's date is wrong"), "{error}");
+    assert!(error.to_string().contains("clock skew"), "{error}");
 }
 
 #[tokio::test]

@@ -68,9 +68,11 @@ impl Trouble {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unsupported => "a blob's lease has no queue and no session: poll",
-            Self::Denied => "the storage account does not let us in: it takes read, write and create",
-            Self::NoContainer => "there is no such container: create it, as `tenure store init` does",
+            Self::Unsupported => "blob leases have no queue and no sessions: waiters must poll",
+            Self::Denied => {
+                "access was denied: this client needs the read, write and create permissions"
+            }
+            Self::NoContainer => "the container does not exist: create it with `tenure store init`",
             Self::NoToken => {
                 "cannot read the token counter, the blob's metadata item tenure1: allow reads and, \
                  for browsers, expose x-ms-* and etag in the CORS rule; if the item was lost, set \
@@ -79,12 +81,12 @@ impl fmt::Display for Trouble {
             Self::InvalidName => "the storage account rejects the name of the container or blob",
             Self::HiddenHeaders => "response headers are hidden: expose x-ms-* in the CORS rule",
             Self::NoSequenceNumber => {
-                "no page blob shows its sequence number: create it, not under a lock's name, and let a \
-                 browser read x-ms- headers"
+                "cannot read the page blob's sequence number: create the blob, not under a lock's \
+                 name, and for browsers expose x-ms-* in the CORS rule"
             }
-            Self::Throttled { .. } => "the storage account has too much to do",
+            Self::Throttled { .. } => "the storage account throttled the request: try later",
             Self::Answered(status) => {
-                return write!(f, "the storage account answered with the status {status}");
+                return write!(f, "unexpected status {status}: check the service and any proxy");
             }
         })
     }

@@ -73,21 +73,27 @@ fn retry_after(headers: &str) -> Option<Duration> {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unsupported => "a record has no queue and no session: poll",
-            Self::Contended => "others were faster again and again",
-            Self::Denied => "the service does not let us in: it takes the right to read, create and replace",
+            Self::Unsupported => "this store has no queue and no sessions: waiters must poll",
+            Self::Contended => "other clients kept changing the record first: try again",
+            Self::Denied => {
+                "access was denied: this client needs permission to read, create and replace records"
+            }
             Self::NoCollection => {
-                "there is no such collection or table: create it, as `tenure store init` does"
+                "the container or table does not exist: create it with `tenure store init`"
             }
             Self::NoRecord => {
-                "the record's token, nonce or term makes no sense: find out who changed it, and set the \
-                 token to the highest ever given"
+                "the record's token, nonce or term is malformed: find out what changed it, and set \
+                 the token to the highest ever issued"
             }
-            Self::Nonsense => "the service answered what it was not asked",
-            Self::Lagging => "no replica has caught up with this client's last write yet",
-            Self::Moving => "the account is moving to another region",
-            Self::Throttled { .. } => "the service has too much to do",
-            Self::Answered(status) => return write!(f, "the service answered with the status {status}"),
+            Self::Nonsense => "the response does not match the request: check for a proxy",
+            Self::Lagging => "no replica has caught up with this client's last write: try again",
+            Self::Moving => "the account is changing its write region: try again",
+            Self::Throttled { .. } => {
+                "the service throttled the request: try later, or raise the provisioned throughput"
+            }
+            Self::Answered(status) => {
+                return write!(f, "unexpected status {status}: check the service and any proxy");
+            }
         })
     }
 }
