@@ -5,7 +5,7 @@ use tenure_core::Nonce;
 use super::Script;
 
 /// The most keys and arguments of a script.
-const MOST: usize = 7;
+const MOST: usize = 8;
 
 /// A Redis command: an array of byte strings, starting with the command's name.
 #[derive(Clone)]
@@ -22,25 +22,28 @@ enum Verb {
     /// Runs a script that the server has; otherwise it answers `NOSCRIPT`.
     Run {
         script: Script,
-        keys: &'static str,
+        keys: u8,
     },
     /// Hands the script over and runs it.
     LoadAndRun {
         script: Script,
-        keys: &'static str,
+        keys: u8,
     },
-    Subscribe {
-        channel: &'static str,
-    },
+    Subscribe,
 }
 
 impl<'a> Command<'a> {
     /// Returns the command's name, followed by its arguments.
     pub fn args(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
+        let count = |keys| match keys {
+            1 => "1",
+            2 => "2",
+            _ => "3",
+        };
         let (head, size) = match self.verb {
-            Verb::Run { script, keys } => (["EVALSHA", script.sha1, keys], 3),
-            Verb::LoadAndRun { script, keys } => (["EVAL", script.source, keys], 3),
-            Verb::Subscribe { channel } => (["SUBSCRIBE", channel, ""], 2),
+            Verb::Run { script, keys } => (["EVALSHA", script.sha1, count(keys)], 3),
+            Verb::LoadAndRun { script, keys } => (["EVAL", script.source, count(keys)], 3),
+            Verb::Subscribe => (["SUBSCRIBE", "", ""], 1),
         };
         (0..self.len.saturating_add(size)).map(move |at| {
             let word = match at.checked_sub(size) {
@@ -57,18 +60,48 @@ impl<'a> Command<'a> {
         args: [Word<'a>; A],
     ) -> Self {
         const { assert!(0 < K && K <= 3 && K + A <= MOST, "no script takes more") };
-        let count = match K {
-            1 => "1",
-            2 => "2",
-            _ => "3",
-        };
+        let count = u8::try_from(K).unwrap_or(0);
         let mut rest = [Word::given(b""); MOST];
         rest.iter_mut().zip(keys.into_iter().chain(args)).for_each(|(place, word)| *place = word);
         Self { verb: Verb::Run { script, keys: count }, rest, len: K.saturating_add(A) }
     }
 
     pub(super) const fn subscribe(channel: &'static str) -> Self {
-        Self { verb: Verb::Subscribe { channel }, rest: [Word::given(b""); MOST], len: 0 }
+        let mut rest = [Word::given(b""); MOST];
+        rest[0] = Word::given(channel.as_bytes());
+        Self { verb: Verb::Subscribe, rest, len: 1 }
+    }
+
+    /// Returns whether it runs the script with this hash.
+    pub(super) fn runs(&self, sha1: &str) -> bool {
+        match self.verb {
+            Verb::Run { script, .. } | Verb::LoadAndRun { script, .. } => script.sha1 == sha1,
+            Verb::Subscribe => false,
+        }
+    }
+
+    pub(super) fn keys(&self) -> &[Word<'a>] {
+        self.rest.get(..self.key_count()).unwrap_or_default()
+    }
+
+    pub(super) fn keys_mut(&mut self) -> &mut [Word<'a>] {
+        let count = self.key_count();
+        self.rest.get_mut(..count).unwrap_or_default()
+    }
+
+    /// Sets an argument after the keys, counted from 0. Missing ones before it are empty.
+    pub(super) fn set_arg(&mut self, index: usize, word: Word<'a>) {
+        let index = index.saturating_add(self.key_count());
+        if let Some(place) = self.rest.get_mut(index) {
+            (*place, self.len) = (word, self.len.max(index.saturating_add(1)));
+        }
+    }
+
+    fn key_count(&self) -> usize {
+        match self.verb {
+            Verb::Run { keys, .. } | Verb::LoadAndRun { keys, .. } => keys.into(),
+            Verb::Subscribe => 0,
+        }
     }
 
     /// The same with the script's text, if it runs one.

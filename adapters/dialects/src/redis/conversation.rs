@@ -3,7 +3,7 @@ use core::time::Duration;
 use tenure_core::{Promise, Reply, RequestKind, Token};
 
 use super::resp::Value;
-use super::{CHANNEL, Command, ErrorReply, Layout, RESERVED, Script, Trouble, Word};
+use super::{CHANNEL, Command, ErrorReply, Layout, Script, Trouble, Word, is_reserved};
 
 /// Starts a state machine's `request` for `lock`.
 ///
@@ -228,7 +228,7 @@ fn command(
 }
 
 pub(super) fn lock_key(lock: &[u8]) -> Result<Word<'_>, Trouble> {
-    if lock.starts_with(RESERVED.as_bytes()) {
+    if is_reserved(lock) {
         return Err(Trouble::ReservedName);
     }
     Ok(Word::given(lock))

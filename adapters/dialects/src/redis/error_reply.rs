@@ -43,6 +43,12 @@ impl ErrorReply {
         }
     }
 
+    /// Returns the error's meaning and remedy, or `None` for an unrecognised error.
+    #[must_use]
+    pub fn advice(self) -> Option<&'static str> {
+        RULES.iter().find(|(sign, _)| sign == self.0).map(|&(_, advice)| advice)
+    }
+
     pub(super) fn is_no_script(self) -> bool {
         self.0.code == "NOSCRIPT"
     }
@@ -52,9 +58,11 @@ impl ErrorReply {
 /// the client sent, including a password.
 impl fmt::Display for ErrorReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match RULES.iter().find(|(sign, _)| sign == self.0) {
-            Some((Sign { code, .. }, advice)) => write!(f, "{advice} ({code})"),
-            None => f.write_str("the server answered with an error that Tenure does not know"),
+        match self.advice() {
+            Some(advice) => write!(f, "{advice} ({})", self.code()),
+            None => {
+                f.write_str("the server replied with an error: see its log and INFO errorstats")
+            }
         }
     }
 }
@@ -107,7 +115,8 @@ const fn rule(
 }
 
 /// For a refusal that reads differently in a script, and there by the server's version.
-const RIGHTS: &str = "this user lacks a right: see the README of tenure-redis";
+const RIGHTS: &str =
+    "this user lacks a permission: see ACL LOG, and grant the command, key or channel";
 
 /// The first that fits counts. That a reply means "not executed" rests on two facts: the server
 /// checks these before it runs a command, and our scripts pass an error on before the write that
@@ -122,32 +131,32 @@ const RULES: &[Rule] = &[
     rule("TRYAGAIN", "", Meaning::Later, "this lock's hash slot is moving to another node of the cluster"),
     rule("CLUSTERDOWN", "", Meaning::Later, "the cluster is down: see CLUSTER INFO"),
     rule("MASTERDOWN", "", Meaning::Later, "the replica has lost its primary"),
-    rule("LOADING", "", Meaning::Later, "the server is loading its data"),
+    rule("LOADING", "", Meaning::Later, "the server is loading its data: retry when it has finished"),
     rule("MISCONF", "", Meaning::Later, "the server cannot save to disk and refuses writes: see its log"),
     rule("NOREPLICAS", "", Meaning::Later, "too few replicas follow the server: see min-replicas-to-write"),
-    rule("OOM", "", Meaning::Later, "the server has no memory left: see maxmemory"),
-    rule("BUSY", "", Meaning::Later, "the server is busy with somebody's script: see SCRIPT KILL"),
+    rule("OOM", "", Meaning::Later, "the server is out of memory: free some, or raise maxmemory"),
+    rule("BUSY", "", Meaning::Later, "the server is busy with another client's script: wait, or stop it with SCRIPT KILL"),
     rule("TENURENODE", "", Meaning::Later, "this server has lost its data, or another took its address: it does not vote until it is readmitted"),
-    rule("ERR", "max number of clients", Meaning::Later, "the server has too many clients: see maxclients"),
+    rule("ERR", "max number of clients", Meaning::Later, "the server has too many clients: close some, or raise maxclients"),
 
-    rule("NOAUTH", "", Meaning::Never, "the server wants a password: put it into the address, redis://user:password@host"),
-    rule("WRONGPASS", "", Meaning::Never, "the server does not accept this user and password"),
+    rule("NOAUTH", "", Meaning::Never, "the server requires a password: put it in the address, redis://user:password@host"),
+    rule("WRONGPASS", "", Meaning::Never, "the server does not accept this user and password: check both, and that the user is enabled"),
     rule("ERR", "without any password configured", Meaning::Never, "the server has no password set: leave it out of the address"),
     rule("NOPERM", "", Meaning::Never, RIGHTS),
     rule("ERR", "ACL failure in script", Meaning::Never, RIGHTS),
     rule("ERR", "The user executing the script", Meaning::Never, RIGHTS),
     rule("DENIED", "", Meaning::Never, "the server is in protected mode and refuses other hosts: set a password, or see protected-mode"),
-    rule("WRONGTYPE", "", Meaning::Never, "the key is no lock: it holds a value of another kind; give the lock another name"),
-    rule("CROSSSLOT", "", Meaning::Never, "this is a cluster, and INFO was refused: allow +info"),
+    rule("WRONGTYPE", "", Meaning::Never, "the key holds a value of another type: give the lock another name"),
+    rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),
     rule("NOPROTO", "", Meaning::Never, "the server does not speak RESP3: Redis 6.0 or later is needed"),
     rule("TENURECOUNTER", "", Meaning::Never, "a token counter under __tenure:1: holds no token: set it above every token ever granted"),
     rule("TENUREFENCE", "", Meaning::Never, "the fence's key holds no token: set it to the highest token ever installed"),
     // "unknown command", and of a script "Unknown Redis command".
-    rule("ERR", "nknown ", Meaning::Never, "the server does not know a command: Redis 6.0.6 or later with scripts enabled is needed"),
+    rule("ERR", "nknown ", Meaning::Never, "a required command is disabled, renamed or missing: enable it, and use Redis 6.0.6 or later"),
     rule("ERR", "DB index is out of range", Meaning::Never, "the server has no database of this number: see `databases`"),
     rule("ERR", "invalid DB index", Meaning::Never, "the server has no database of this number: see `databases`"),
     rule("ERR", "SELECT is not allowed in cluster mode", Meaning::Never, "a cluster has database 0 only: leave the number out of the address"),
-    rule("ERR", "invalid expire time", Meaning::Never, "the term is too long for the server"),
+    rule("ERR", "invalid expire time", Meaning::Never, "the TTL is too long for the server"),
 ];
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-local function grant(lock, counter, nonce, term)
+local function grant(lock, counter, nonce, term, clock)
     local raised = redis.pcall('INCR', counter)
     if type(raised) == 'table' then
         for _, fault in ipairs({'WRONGTYPE', 'not an integer', 'overflow'}) do
@@ -8,6 +8,16 @@ local function grant(lock, counter, nonce, term)
     end
     if raised < 1 then return redis.error_reply('TENURECOUNTER ' .. counter) end
     local token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
+    if clock then
+        local time = redis.pcall('TIME')
+        if time.err then return time end
+        local now = time[1] .. string.sub('00000' .. time[2], -6)
+        if tonumber(now) > raised then
+            local set = redis.pcall('SET', counter, now)
+            if set.err then return set end
+            token = now
+        end
+    end
     local value = nonce .. ':' .. token
     local set = redis.pcall('SET', lock, value, 'PX', term)
     if set.err then return set end

@@ -1,10 +1,10 @@
 use super::Word;
 
-/// The prefix of Tenure's own keys. Lock names must not start with it.
+/// The prefix of Tenure's own keys. Lock names must not start with it; see [`is_reserved`].
 pub const RESERVED: &str = "__tenure:";
 
 /// The one counter of a standalone server.
-const COUNTER: &str = "__tenure:1:token";
+pub(super) const COUNTER: &str = "__tenure:1:token";
 
 /// The number of hash slots in a cluster.
 pub const SLOTS: u16 = 16_384;
@@ -29,6 +29,23 @@ impl Layout {
             Self::Cluster => beside(lock, "token", ""),
         }
     }
+}
+
+/// Returns whether `name` cannot be a lock's name: it starts with [`RESERVED`], or contains
+/// `__tenure:1:` and so may be a key in a [`Namespace`](super::Namespace).
+#[must_use]
+pub fn is_reserved(name: &[u8]) -> bool {
+    name.starts_with(RESERVED.as_bytes()) || position(b"__tenure:1:", name).is_some()
+}
+
+/// Returns where `part`, which must not be empty, first occurs in `text`.
+pub(super) fn position(part: &[u8], text: &[u8]) -> Option<usize> {
+    text.windows(part.len()).position(|window| window == part)
+}
+
+/// Returns whether `prefix` alone determines the slot of every key that starts with it.
+pub(super) const fn has_hash_tag(prefix: &[u8]) -> bool {
+    hashed_part(prefix).len() < prefix.len()
 }
 
 /// `__tenure:1:KIND:{tag}` and `end`: a key, or the beginning of one, in the slot of `key`.

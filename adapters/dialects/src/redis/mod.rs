@@ -9,7 +9,8 @@
 //! | the lock's name | `nonce:token` (32 hexadecimal digits and a decimal number), with a TTL |
 //! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
 //!
-//! See [`queue`] for FIFO locks, [`leader`] for elections, and [`quorum`] for RedLock.
+//! See [`queue`] for FIFO locks, [`leader`] for elections, [`quorum`] for RedLock, and
+//! [`Namespace`] for a key prefix and clock-based tokens.
 //!
 //! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
 //! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
@@ -46,10 +47,12 @@
 mod command;
 mod conversation;
 mod error_reply;
+pub mod fallback;
 pub mod fence;
 mod layout;
 pub mod leader;
 mod moved;
+mod namespace;
 pub mod queue;
 pub mod quorum;
 pub mod renewals;
@@ -63,8 +66,9 @@ mod wake;
 pub use command::{Command, Word};
 pub use conversation::{Answer, Ask, Conversation, Look, Sight, Step, inspect, start};
 pub use error_reply::ErrorReply;
-pub use layout::{Layout, RESERVED, SLOTS, slot, tag};
+pub use layout::{Layout, RESERVED, SLOTS, is_reserved, slot, tag};
 pub use moved::Moved;
+pub use namespace::{InvalidPrefix, Namespace};
 pub use script::Script;
 pub use trouble::Trouble;
 pub use wake::{CHANNEL, woken};

@@ -1,5 +1,6 @@
 -- Do ARGV[1] (enqueue, claim, renew or release) at the lock KEYS[1] with the queue KEYS[3], for the nonce ARGV[2]
--- of the client ARGV[3] and a term of ARGV[4] ms. Tokens come from the counter KEYS[2].
+-- of the client ARGV[3] and a term of ARGV[4] ms. Tokens come from the counter KEYS[2], and are raised to the
+-- server's time if ARGV[5] is given.
 --
 -- The queue is a list of nonces, each with its client and for how many ms the lock is handed to it. That a place is
 -- still kept, a key of its own says; it lives beside the queue, has those ms as its value, and expires.
@@ -7,8 +8,10 @@
 -- It runs twice in each turn of a lock. A function that shared these variables would be put together anew every time.
 local call, try, sub = redis.call, redis.pcall, string.sub
 local lock, counter, queue = KEYS[1], KEYS[2], KEYS[3]
-local verb, nonce, client, term = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
-local tag = sub(queue, 18, 24)
+local verb, nonce, client, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
+-- The other keys and the channels have the same prefix as the counter.
+local prefix = sub(counter, 1, string.find(counter, '__tenure:1:', 1, true) - 1)
+local tag = sub(queue, #prefix + 18, #prefix + 24)
 
 local PLACE, TURN = '__tenure:1:place:', '__tenure:1:turn:'
 -- Whoever is handed the lock has it for so many ms, and for a term once it claims or renews it.
@@ -27,7 +30,7 @@ if value and value.err then return value end
 local ours = value and sub(value, 1, 32) == nonce
 
 if verb == 'release' and not ours then
-    local place = PLACE .. tag .. nonce
+    local place = prefix .. PLACE .. tag .. nonce
     local handed = try('GET', place)
     if not handed then return 'gone' end
     if handed.err then return fault(handed) end
@@ -48,24 +51,24 @@ if verb == 'release' or not value then
         end
         local next = sub(first, 1, 32)
         -- A place that is out of reach counts as kept, and runs out where it is.
-        local kept = try('DEL', PLACE .. tag .. next) ~= 0
-        if kept then value, token = grant(lock, counter, next, sub(first, 49)) end
+        local kept = try('DEL', prefix .. PLACE .. tag .. next) ~= 0
+        if kept then value, token = grant(lock, counter, next, sub(first, 49), clock) end
     until kept
 
     if token then
         local called = sub(first, 33, 48)
         -- The server writes first to whom it had something for last. With something for us already, the next
         -- hears of its turn before we hear that we are done, and a lock goes round a fifth faster.
-        if verb == 'release' and called ~= client then try('PUBLISH', TURN .. client, '') end
+        if verb == 'release' and called ~= client then try('PUBLISH', prefix .. TURN .. client, '') end
         -- Whoever may not publish has handed it on all the same: the next finds out when it looks.
-        try('PUBLISH', TURN .. called, value)
+        try('PUBLISH', prefix .. TURN .. called, value)
     elseif verb == 'release' then
         -- If there is no token for the next, the lock is free all the same, and the next is told why when it looks.
         local freed = try('DEL', lock)
         if type(freed) == 'table' then return freed end
-        try('PUBLISH', '__tenure:1:free', lock)
+        try('PUBLISH', prefix .. '__tenure:1:free', lock)
     elseif verb == 'enqueue' and not first then
-        value = grant(lock, counter, nonce, term)
+        value = grant(lock, counter, nonce, term, clock)
     end
     if verb == 'release' then return 'released' end
     if value and value.err then return value end
@@ -79,7 +82,7 @@ end
 
 local millis = tonumber(term)
 local handed = millis < tonumber(HANDED) and term or HANDED
-local place, entry = PLACE .. tag .. nonce, nonce .. client .. handed
+local place, entry = prefix .. PLACE .. tag .. nonce, nonce .. client .. handed
 -- How many are before it, if it has a place.
 local ahead
 if verb == 'enqueue' then

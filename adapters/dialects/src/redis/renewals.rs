@@ -8,7 +8,7 @@ use core::time::Duration;
 use tenure_core::{Failure, Nonce, Reply};
 
 use super::{
-    Answer, ErrorReply, Script, Trouble, Word,
+    Answer, ErrorReply, Namespace, Script, Trouble, Word,
     conversation::{lock_key, time_to_live, whole_millis},
 };
 
@@ -41,6 +41,26 @@ impl<'a> Renewal<'a> {
     pub fn new(lock: &'a [u8], nonce: Nonce, term: Duration) -> Result<Self, Trouble> {
         let (key, time_to_live) = (lock_key(lock)?, time_to_live(term)?);
         Ok(Self { key, nonce, term: whole_millis(term), time_to_live })
+    }
+
+    /// Returns the size of the buffer that [`in_namespace`](Self::in_namespace) needs.
+    #[must_use]
+    pub fn buffer_len(&self, namespace: &Namespace<'_>) -> usize {
+        namespace.buffer_len_of([self.key.as_bytes()].into_iter())
+    }
+
+    /// Returns the renewal of the same lock in `namespace`. Its key is written to the start of
+    /// `buffer`, which is left with the rest. Returns `None` if `buffer` is too short.
+    #[must_use]
+    pub fn in_namespace(
+        self,
+        namespace: &Namespace<'_>,
+        buffer: &mut &'a mut [u8],
+    ) -> Option<Self> {
+        if namespace.prefix().is_empty() {
+            return Some(self);
+        }
+        Some(Self { key: Word::given(namespace.lock_key(self.key.as_bytes(), buffer)?), ..self })
     }
 }
 

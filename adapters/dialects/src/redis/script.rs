@@ -16,14 +16,16 @@ pub struct Script {
 
 impl Script {
     /// Acquires the lock `KEYS[1]` for the nonce `ARGV[1]` and `ARGV[2]` ms, with a token from the
-    /// counter `KEYS[2]`.
+    /// counter `KEYS[2]`. If `ARGV[3]` is given, the counter is raised to the server's time in
+    /// microseconds.
     ///
     /// The counter is incremented first, because scripts are not rolled back and a lock must never
     /// lack a token. From 2^31 the counter is read back as text: `%d` may have only 32 bits, and
-    /// Lua numbers are exact only up to 2^53.
+    /// Lua numbers are exact only up to 2^53. The time is joined as text for the same reason, and
+    /// rounding cannot make it compare as greater than a counter that it does not exceed.
     pub const ACQUIRE: Self = Self {
         source: concat!(include_str!("grant.lua"), include_str!("acquire.lua")),
-        sha1: "a681aee658ccb3f30deca85fbc43967639eeb49d",
+        sha1: "b20818d6ca3cc757d12a2034ea462f182ed27956",
     };
 
     /// Renews the lock `KEYS[1]`, held by the nonce `ARGV[1]`, for `ARGV[2]` ms. Never creates it.
@@ -39,16 +41,17 @@ impl Script {
     };
 
     /// Releases the lock `KEYS[1]` if the nonce `ARGV[1]` holds it, and wakes waiters on
-    /// [`CHANNEL`](super::CHANNEL). The release succeeds even if the user may not publish.
+    /// [`CHANNEL`](super::CHANNEL), or on `ARGV[2]` if given. The release succeeds even if the user
+    /// may not publish.
     pub const RELEASE: Self = Self {
         source: include_str!("release.lua"),
-        sha1: "b8a63a0853543b0d0b8714bc30674621f6913381",
+        sha1: "40dc99727d284299d22f43550419073646315889",
     };
 
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = Self {
         source: concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        sha1: "da62bfb6f440ca458bf86bfc476621b438d80e03",
+        sha1: "43cc8cc48bc1dcae506a0ba2e0f530d250bf42d8",
     };
 
     /// Reads the state of a lock.

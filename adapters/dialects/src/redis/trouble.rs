@@ -8,7 +8,7 @@ use super::{ErrorReply, RESERVED};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// The lock's name begins with [`RESERVED`].
+    /// The lock's name [is reserved](super::is_reserved).
     ReservedName,
     /// The TTL is under 1 ms, so Redis would delete the key immediately.
     TermTooShort,
@@ -40,17 +40,17 @@ impl fmt::Display for Trouble {
         match self {
             Self::ReservedName => write!(
                 f,
-                "names that begin with \"{RESERVED}\" are kept for the token counters: \
-                 give the lock another name"
+                "names that begin with \"{RESERVED}\" or contain \"{RESERVED}1:\" are reserved \
+                 for Tenure's own keys: give the lock another name"
             ),
-            Self::TermTooShort => f.write_str("Redis counts in milliseconds: ask for at least 1ms"),
+            Self::TermTooShort => f.write_str("the TTL must be at least 1ms on Redis"),
             Self::Unsupported => {
-                f.write_str("Redis has no sessions, and a queue only where one is asked for")
+                f.write_str("Redis has no sessions, and has a queue only with ?queue=fair")
             }
             Self::Answered(error) => error.fmt(f),
             Self::Garbled => f.write_str(
-                "the server's answer is none of a Tenure script: \
-                 is a proxy, or something else than Redis, in between?",
+                "the reply is not one that Tenure's script returns: check that the address \
+                 leads to Redis, and that no proxy changes replies",
             ),
         }
     }

@@ -28,7 +28,7 @@ mod tests {
 
     #[test]
     fn a_release_is_told_where_it_is_heard() {
-        assert!(Script::RELEASE.source.contains(&alloc::format!("'PUBLISH', '{CHANNEL}'")));
+        assert!(Script::RELEASE.source.contains(&alloc::format!("ARGV[2] or '{CHANNEL}'")));
     }
 
     #[test]

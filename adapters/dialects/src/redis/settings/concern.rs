@@ -64,8 +64,8 @@ impl Concern {
     pub const fn text(self) -> &'static str {
         match self {
             Self::Sentinel => {
-                "this is a Sentinel and keeps no data: ask it where the primary is, with SENTINEL \
-                 get-master-addr-by-name, and connect to that"
+                "this is a Sentinel and keeps no data: connect to the primary, which SENTINEL \
+                 get-master-addr-by-name shows"
             }
             Self::Replica => "this server is a replica and takes no locks: connect to its primary",
             Self::EvictsCounter(policy) | Self::EvictsLocks(policy) => policy.text,

@@ -121,6 +121,17 @@ impl Settings {
         }
     }
 
+    /// Records a field of the reply to `HELLO`, which every user may send. It shows the server's
+    /// mode and role even if `INFO` is refused.
+    pub fn read_hello(&mut self, name: &[u8], value: &[u8]) {
+        match (name, value) {
+            (b"mode", b"sentinel") => self.sentinel = true,
+            (b"mode", b"cluster") => self.cluster = true,
+            (b"role", b"replica") => self.replica = true,
+            _ => {}
+        }
+    }
+
     /// Checks an error reply to any query, without its leading `-`. If the server forbids or lacks
     /// the command, the setting stays unknown, which [`concerns`](Self::concerns) reports.
     ///
@@ -137,7 +148,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Returns the key layout to use. It is `Standalone` unless `INFO` shows a cluster.
+    /// Returns the key layout to use. It is `Standalone` unless the server shows a cluster.
     #[must_use]
     pub const fn layout(&self) -> Layout {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
@@ -159,15 +170,15 @@ impl Settings {
     /// Returns every reason to refuse the server, followed by every warning.
     pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
         let eviction = self.eviction.unwrap_or(Some(Concern::EvictionHidden));
+        // In a cluster, a replica redirects requests to its primary.
+        let replica = (self.replica && !self.cluster).then_some(Concern::Replica);
         let concerns = if self.sentinel {
             [Some(Concern::Sentinel), None, None, None, None]
         } else if self.has_info {
-            // In a cluster, a replica redirects requests to its primary.
-            let replica = (self.replica && !self.cluster).then_some(Concern::Replica);
             let version = self.old_version.then_some(Concern::OldVersion);
             [replica, eviction, self.persistence(), version, self.failover()]
         } else {
-            [self.eviction.flatten(), Some(Concern::InfoHidden), None, None, None]
+            [replica, self.eviction.flatten(), Some(Concern::InfoHidden), None, None]
         };
         concerns.into_iter().flatten()
     }
