@@ -1,0 +1,122 @@
+//! Every spelling of an address gives its clean form.
+
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+use std::{env, fs, path::Path};
+
+use tenure_store::StoreAddress;
+
+fn cases() -> impl Iterator<Item = (String, &'static str)> {
+    let lines = include_str!("addresses.tsv").lines();
+    lines.filter(|line| !line.starts_with('#') && line.contains('\t')).map(|line| {
+        let (input, expected) = line.split_once('\t').unwrap();
+        let unescape = |part: &str| {
+            let escapes = [
+                (r"\r", "\r"),
+                (r"\n", "\n"),
+                (r"\t", "\t"),
+                (r"\s", " "),
+                (r"\u{feff}", "\u{feff}"),
+            ];
+            escapes.iter().fold(part.to_owned(), |text, (escape, c)| text.replace(escape, c))
+        };
+        let text = input.split(r"\\").map(unescape).collect::<Vec<_>>().join(r"\");
+        (text, if expected == "=" { input } else { expected })
+    })
+}
+
+#[test]
+fn each_spelling_gives_its_clean_form_or_says_what_to_write() {
+    let wrong = cases().filter_map(|(input, expected)| {
+        let (right, got) = match (StoreAddress::parse(&input), expected.strip_prefix('!')) {
+            (Ok(address), _) => {
+                let stable =
+                    StoreAddress::parse(address.expose()).is_ok_and(|again| again == address);
+                (address.expose() == expected && stable, address.expose().to_owned())
+            }
+            (Err(error), words) => {
+                let text = error.to_string();
+                (words.is_some_and(|words| text.contains(words)) && !text.contains("secret"), text)
+            }
+        };
+        (!right).then(|| format!("{input:?}: expected {expected}, got {got}"))
+    });
+    assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
+    assert!(cases().count() > 100);
+}
+
+#[test]
+fn quotes_and_line_ends_change_no_spelling() {
+    for (input, expected) in cases().filter(|(input, _)| !input.contains(['"', '\''])) {
+        let clean = StoreAddress::parse(&input).ok();
+        for wrapped in [format!("\u{feff} \"{input}\"\r\n"), format!("\t'{input}' ")] {
+            assert_eq!(StoreAddress::parse(&wrapped).ok(), clean, "{expected}");
+        }
+    }
+}
+
+#[test]
+fn a_stores_own_scheme_decides_ambiguous_forms() {
+    let ado = "Server=h;Port=1;Database=app;User Id=u";
+    for (scheme, text, clean) in [
+        ("postgres", ado, "postgres://u@h:1/app"),
+        ("mysql", ado, "mysql://u@h:1/app"),
+        ("sqlserver", ado, "sqlserver://u@h:1/app"),
+        ("etcd", "https://a:1,https://b:2", "etcds://a:1,b:2"),
+        ("azure-blob", "http://h:1/me/locks?sig=s", "azure-blob+http://h:1/me/locks?sig=s"),
+        ("redis", "h:1", "h:1"),
+    ] {
+        assert_eq!(StoreAddress::resolve(scheme, text).unwrap().expose(), clean);
+    }
+}
+
+#[test]
+fn a_password_file_takes_the_place_of_the_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("login");
+    let resolve = |content: &str, text: &str| {
+        fs::write(&file, content).unwrap();
+        let text = text.replace("FILE", file.to_str().unwrap());
+        let url = StoreAddress::resolve("postgres", &text);
+        url.map_or_else(|error| error.to_string(), |url| url.expose().to_owned())
+    };
+    for (content, text, expected) in [
+        ("a@b \r\n", "mysql://u@h/d?password_file=FILE", "mysql://u:a%40b%20@h/d"),
+        ("\u{feff}p", "redis://h?password-file=FILE&queue=fair", "redis://:p@h?queue=fair"),
+        ("p", "unix:///r.sock?password_file=FILE", "unix://:p@/r.sock"),
+        ("p", "Host=h;Username=u;Password File=FILE", "postgres://u:p@h"),
+        ("?sv=1&sig=s\n", "azure-blob://me/c?password_file=FILE", "azure-blob://me/c?sv=1&sig=s"),
+    ] {
+        assert_eq!(resolve(content, text), expected);
+    }
+    for (content, text, cause) in [
+        ("\n", "redis://h?password_file=FILE", "is empty"),
+        ("secret\nsecret", "redis://h?password_file=FILE", "several lines"),
+        (&"secret".repeat(3000), "redis://h?password_file=FILE", "more than"),
+        ("secret", "redis://:secret@h?password_file=FILE", "both"),
+        ("", "redis://h?password_file=FILE.gone", "login.gone"),
+        ("", "redis://h?password_file=secret", "the file"),
+    ] {
+        let error = resolve(content, text);
+        assert!(error.contains(cause) && !error.contains("secret"), "{error}");
+    }
+}
+
+#[test]
+fn a_path_names_the_same_folder_as_to_the_system() {
+    let folder = |text| StoreAddress::parse(text).unwrap().folder().unwrap();
+    assert_eq!(folder("./locks"), env::current_dir().unwrap().join("locks"));
+    assert_eq!(folder("~/locks"), env::home_dir().unwrap().join("locks"));
+    for path in ["/a/link/../b", "/..", "/../a/..", "/a%2Fb\\c \n", "/ä"] {
+        let url = StoreAddress::of_folder(Path::new(path)).unwrap();
+        assert_eq!(StoreAddress::parse(url.expose()).unwrap().folder().unwrap(), Path::new(path));
+    }
+}
+
+#[test]
+fn an_address_has_a_size_limit() {
+    let url = |length| format!("redis://:{}@h", "p".repeat(length - "redis://:@h".len()));
+    StoreAddress::parse(&url(StoreAddress::MAX_LEN)).unwrap();
+    let error = StoreAddress::parse(&url(StoreAddress::MAX_LEN + 1)).unwrap_err().to_string();
+    assert!(error.contains("the limit is 65536") && error.len() < 100, "{error}");
+}
