@@ -1,13 +1,14 @@
 //! Addresses and authentication for Azure Storage accounts.
 
 use std::{
+    env,
     fmt::{self, Display},
     sync::Arc,
 };
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
-use tenure_store::{ConnectError, Finding, Secret, StoreError};
+use tenure_store::{ConnectError, Finding, Secret, StoreAddress, StoreError};
 
 use crate::{Address, Answer, Identity, Key, Link, date, dated, sas};
 
@@ -86,8 +87,28 @@ impl Account {
             Service::Blob => ("azure-blob", "blob.core.windows.net"),
             Service::Table => ("azure-table", "table.core.windows.net"),
         };
+        let mut url = StoreAddress::resolve(scheme, url)?;
+        let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+        let has_credentials = identity.is_some() || url.expose().contains(['@', '?']);
+        let key_variable = variable("AZURE_STORAGE_KEY").filter(|_| !has_credentials);
+        if let Some(signature) = variable("AZURE_STORAGE_SAS_TOKEN")
+            && !has_credentials
+            && key_variable.is_none()
+        {
+            url = Secret::new(format!(
+                "{}?{}",
+                url.expose(),
+                signature.trim().trim_start_matches('?')
+            ));
+        }
         let (Address { link, host, name, key, path }, mut parsed) =
-            Address::try_parse(url, scheme, domain).map_err(|cause| malformed(service, cause))?;
+            Address::try_parse(url.expose(), scheme, domain)
+                .map_err(|cause| malformed(service, cause))?;
+        let read = |key: String| {
+            Key::read(key.trim())
+                .ok_or_else(|| malformed(service, "AZURE_STORAGE_KEY is not Base64"))
+        };
+        let key = key_variable.map(read).transpose()?.or(key);
         let (owner, thing) = match *path {
             [thing] => (None, thing),
             [owner, thing] => (Some(owner), thing),
@@ -230,8 +251,9 @@ fn no_entry(service: Service) -> ConnectError {
     let (name, thing) = (service.name(), thing(service));
     ConnectError::Invalid(format!(
         "the address has neither a key nor a shared access signature: write \
-         azure-{name}://ACCOUNT/{thing}?SIGNATURE or azure-{name}://ACCOUNT:KEY@HOST/{thing}, or enter \
-         with an identity of Entra"
+         azure-{name}://ACCOUNT/{thing}?SIGNATURE or azure-{name}://ACCOUNT:KEY@HOST/{thing}, add \
+         ?password_file=FILE, set AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN, or connect with an \
+         Entra identity"
     ))
 }
 
@@ -292,7 +314,7 @@ mod tests {
         for url in [
             "",
             "secret",
-            "https://me/locks?sig=secret",
+            "ftp://me/locks?sig=secret",
             "azure-table://me/locks?sig=secret",
             "azure-blob://me",
             "azure-blob://me/locks",

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::Request;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use tenure_azure::{Address, Answer, Identity, Key, Link, date, dated};
-use tenure_store::{ConnectError, StoreError};
+use tenure_store::{ConnectError, StoreAddress, StoreError};
 
 use crate::session::Session;
 
@@ -46,9 +46,10 @@ impl Account {
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<(Self, [String; 2]), ConnectError> {
         let domain = "documents.azure.com";
+        let url = StoreAddress::resolve("cosmos", url)?;
         let (Address { link, host, key, path, .. }, mut parsed) =
-            Address::try_parse(url, "cosmos", domain).map_err(malformed)?;
-        parsed.options().refuse_rest("none").map_err(malformed)?;
+            Address::try_parse(url.expose(), "cosmos", domain).map_err(malformed)?;
+        parsed.options().refuse_rest("password_file").map_err(malformed)?;
         let [database, container] = *path else {
             return Err(malformed("the path must name a database and a container"));
         };
@@ -158,7 +159,7 @@ mod tests {
     fn a_bad_address_says_what_to_write_and_not_what_was_written() {
         for url in [
             "",
-            "https://:c2VjcmV0@me/d/c",
+            "ftp://:c2VjcmV0@me/d/c",
             "cosmos://me/d/c",
             "cosmos://:c2VjcmV0@me/d",
             "cosmos://:secret!@me/d/c",

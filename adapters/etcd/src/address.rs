@@ -1,6 +1,8 @@
-use std::{fmt, time::Duration};
+use std::{env, fmt, time::Duration};
 
-use tenure_store::{AtAfterSlash, ConnectError, Host, Secret, StoreUrl, TlsFiles, UrlError};
+use tenure_store::{
+    AtAfterSlash, ConnectError, Host, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
+};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 /// Where etcd listens for clients, unless it is told otherwise.
@@ -27,6 +29,8 @@ pub(crate) struct Member {
 pub(crate) struct Credentials {
     pub(crate) user: String,
     pub(crate) password: Secret,
+    /// The URL has no login, so a cluster without authentication needs none.
+    pub(crate) from_environment: bool,
 }
 
 impl Address {
@@ -34,7 +38,9 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let mut url = StoreUrl::parse_with(url, AtAfterSlash::EndsLogin).map_err(invalid)?;
+        let url = StoreAddress::resolve("etcd", url)?;
+        let mut url =
+            StoreUrl::parse_with(url.expose(), AtAfterSlash::EndsLogin).map_err(invalid)?;
         let tls = match url.scheme() {
             "etcd" => false,
             "etcds" => true,
@@ -46,15 +52,9 @@ impl Address {
         if url.hosts().is_empty() {
             return Err(invalid(UrlError::Host));
         }
-        let credentials = match (url.user(), url.password()) {
-            (Some(user), Some(password)) => {
-                Some(Credentials { user: user.to_owned(), password: password.clone() })
-            }
-            (None, None) => None,
-            _ => return Err(invalid("a login needs both a user and a password")),
-        };
+        let credentials = Credentials::of(&url, |name| env::var(name).ok())?;
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
-        url.options().refuse_rest("cacert, cert, key").map_err(invalid)?;
+        url.options().refuse_rest("cacert, cert, key, password_file").map_err(invalid)?;
         if !tls {
             files.refuse_without_tls("write etcds:// instead of etcd://")?;
         }
@@ -83,6 +83,39 @@ impl fmt::Display for Address {
 impl fmt::Debug for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Address({self})")
+    }
+}
+
+impl Credentials {
+    /// Completes the URL's login from the variables of `etcdctl`.
+    fn of(
+        url: &StoreUrl,
+        env: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, ConnectError> {
+        let env = |name| env(name).filter(|value| !value.is_empty());
+        let listed = env("ETCDCTL_USER");
+        let (listed_user, listed_password) = match (listed.as_deref(), env("ETCDCTL_PASSWORD")) {
+            (user, Some(password)) => (user, Some(password)),
+            (Some(login), None) => match login.split_once(':') {
+                Some((user, password)) => (Some(user), Some(password.to_owned())),
+                None => (Some(login), None),
+            },
+            (None, None) => (None, None),
+        };
+        let user = url.user().or(listed_user);
+        let listed_password =
+            listed_password.filter(|_| listed_user.is_none() || listed_user == user);
+        let from_environment = url.user().is_none() && url.password().is_none();
+        match (user, url.password().cloned().or_else(|| listed_password.map(Secret::new))) {
+            (Some(user), Some(password)) => {
+                Ok(Some(Self { user: user.to_owned(), password, from_environment }))
+            }
+            _ if from_environment => Ok(None),
+            _ => Err(invalid(
+                "a login needs both a user and a password, which may also be in ETCDCTL_PASSWORD or \
+                 in the file of the option `password_file`",
+            )),
+        }
     }
 }
 
@@ -170,7 +203,7 @@ mod tests {
         for url in [
             "",
             "localhost:2379",
-            "http://user:secret@host",
+            "ftp://user:secret@host",
             "etcd://",
             "etcd://user:secret@",
             "etcd://user:secret@host:secret",
@@ -184,6 +217,25 @@ mod tests {
         ] {
             let Err(ConnectError::Invalid(text)) = Address::parse(url) else { panic!("{url}") };
             assert!(text.contains("etcd://host") && !text.contains("secret"), "{text}");
+        }
+    }
+
+    #[test]
+    fn logins_come_from_the_variables_of_etcdctl() {
+        for (login, user, password, expected) in [
+            ("", "me:a:b", "", Some("me a:b")),
+            ("", "me", "pw", Some("me pw")),
+            ("u@", "", "pw", Some("u pw")),
+            ("me@", "me:pw", "", Some("me pw")),
+            ("u:own@", "me:pw", "", Some("u own")),
+            ("", "me", "", None),
+        ] {
+            let url = StoreUrl::parse(&format!("etcd://{login}h")).unwrap();
+            let env =
+                |name: &str| Some(if name == "ETCDCTL_USER" { user } else { password }.into());
+            let found = Credentials::of(&url, env).unwrap();
+            let found = found.map(|login| format!("{} {}", login.user, login.password.expose()));
+            assert_eq!(found.as_deref(), expected, "{login} {user}");
         }
     }
 

@@ -1,15 +1,34 @@
+mod option_files;
+
 use std::{env, fmt, path::PathBuf, time::Duration};
 
-use mysql_async::{ClientIdentity, Opts, OptsBuilder, SslOpts};
+use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
 use rustls::crypto::{CryptoProvider, ring};
-use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError};
+use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
 
 const PORT: u16 = 3306;
+const ACCESS_DENIED: u16 = 1045;
 
-/// Where the server is and who we are there. Shows no secret.
+/// Looks up a variable. An empty one counts as unset.
+type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// The server and the login. Shows no secret.
 #[derive(Clone)]
-pub(crate) struct Address(Opts, Scheme);
+pub(crate) struct Address {
+    opts: Opts,
+    scheme: Scheme,
+    /// `ssl-mode=preferred`.
+    tls_is_optional: bool,
+    /// The login that the URL gives, if the environment or an option file has added to it.
+    own_login: Option<OwnLogin>,
+}
+
+/// A login without a password.
+#[derive(Clone)]
+struct OwnLogin {
+    user: Option<String>,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scheme {
@@ -22,32 +41,36 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        Self::parse_with(url, env::var("MYSQL_TCP_PORT").ok().as_deref())
+        Self::parse_with(url, &|name| env::var(name).ok().filter(|value| !value.is_empty()))
     }
 
-    fn parse_with(url: &str, env_port: Option<&str>) -> Result<Self, ConnectError> {
-        let mut url = StoreUrl::parse(url).map_err(invalid)?;
+    fn parse_with(url: &str, env: Environment<'_>) -> Result<Self, ConnectError> {
+        let url = StoreAddress::resolve("mysql", url)?;
+        let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
         let scheme = match url.scheme() {
-            "mysql" | "mariadb" => Scheme::Lease,
-            "mysql+getlock" | "mariadb+getlock" => Scheme::GetLock,
+            "mysql" => Scheme::Lease,
+            "mysql+getlock" => Scheme::GetLock,
             _ => return Err(invalid(UrlError::Scheme)),
         };
         let mode = url.options().take("ssl-mode");
         let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
         let socket = url.options().take("socket");
-        url.options().refuse_rest("ssl-mode, ssl-ca, ssl-cert, ssl-key and socket")?;
-        let host = match url.hosts() {
-            [host] if !host.name().is_empty() => host,
+        url.options()
+            .refuse_rest("ssl-mode, ssl-ca, ssl-cert, ssl-key, socket and password_file")?;
+        let (host, port) = match url.hosts() {
+            [host] if !host.name().is_empty() => (host.name(), host.port()),
+            [] if socket.is_some() => ("localhost", None),
             _ => return Err(invalid("it must name exactly one host")),
         };
-        let other_port = env_port.is_some_and(|port| !["", "3306"].contains(&port));
-        if other_port && host.port().is_none() && socket.is_none() {
+        let other_port = env("MYSQL_TCP_PORT").is_some_and(|port| port != "3306");
+        if other_port && port.is_none() && socket.is_none() {
             return Err(ConnectError::Invalid(
                 "MYSQL_TCP_PORT is set, but Tenure does not read it: write the port in the URL"
                     .into(),
             ));
         }
-        let tls = tls(mode.as_deref(), &files)?;
+        let tls_is_optional = mode.as_deref() == Some("preferred") && files.first_given().is_none();
+        let tls = tls(mode.as_deref(), &files)?.filter(|_| !(tls_is_optional && socket.is_some()));
         if tls.is_some() && socket.is_some() {
             return Err(ConnectError::Invalid(
                 "the URL option `socket` cannot be combined with TLS: remove it or the ssl- options"
@@ -58,11 +81,14 @@ impl Address {
             // The client library would panic if this process has several and has chosen none.
             let _ = ring::default_provider().install_default();
         }
+        let (user, password) = login(&url, env);
+        let own_user = url.user().map(str::to_owned);
+        let is_completed = url.password().is_none() && (password.is_some() || user != own_user);
         let opts = OptsBuilder::default()
-            .ip_or_hostname(host.name())
-            .tcp_port(host.port().unwrap_or(PORT))
-            .user(url.user())
-            .pass(url.password().map(Secret::expose).filter(|password| !password.is_empty()))
+            .ip_or_hostname(host)
+            .tcp_port(port.unwrap_or(PORT))
+            .user(user)
+            .pass(password)
             .db_name(Some(database(url.raw_path())?))
             .ssl_opts(tls)
             .socket(socket)
@@ -74,20 +100,58 @@ impl Address {
             .max_allowed_packet(Some(1 << 20))
             .wait_timeout(Some(0))
             .connect_attribute("program_name", concat!("tenure/", env!("CARGO_PKG_VERSION")));
-        Ok(Self(opts.into(), scheme))
+        let own_login = is_completed.then_some(OwnLogin { user: own_user });
+        Ok(Self { opts: opts.into(), scheme, tls_is_optional, own_login })
+    }
+
+    /// Calls `connect`, and again without TLS if that is optional and the server has none.
+    ///
+    /// A password from the environment may be meant for another account. If it is rejected, the
+    /// URL's own login is tried, so that an account without a password works.
+    pub(crate) async fn log_in<F: Future<Output = Result<Conn, Error>>>(
+        &self,
+        connect: impl Fn(Opts) -> F,
+    ) -> Result<Conn, Error> {
+        let mut opts = self.opts.clone();
+        let mut outcome = connect(opts.clone()).await;
+        if self.tls_is_optional
+            && matches!(outcome, Err(Error::Driver(DriverError::NoClientSslFlagFromServer)))
+        {
+            opts = OptsBuilder::from_opts(opts).ssl_opts(None).into();
+            outcome = connect(opts.clone()).await;
+        }
+        match (outcome, &self.own_login) {
+            (Err(Error::Server(denied)), Some(own)) if denied.code == ACCESS_DENIED => {
+                let opts = OptsBuilder::from_opts(opts).user(own.user.clone()).pass(None::<String>);
+                connect(opts.into()).await.map_err(|_| Error::Server(denied))
+            }
+            (outcome, _) => outcome,
+        }
     }
 
     pub(crate) fn opts(&self) -> Opts {
-        self.0.clone()
+        self.opts.clone()
     }
 
     pub(crate) fn database(&self) -> &str {
-        self.0.db_name().unwrap_or_default()
+        self.opts.db_name().unwrap_or_default()
     }
 
     pub(crate) fn is_get_lock(&self) -> bool {
-        self.1 == Scheme::GetLock
+        self.scheme == Scheme::GetLock
     }
+}
+
+/// Completes the URL's login as the `mysql` client does: from option files, then from `MYSQL_PWD`.
+fn login(url: &StoreUrl, env: Environment<'_>) -> (Option<String>, Option<String>) {
+    let user = url.user().map(str::to_owned);
+    if let Some(password) = url.password().map(Secret::expose) {
+        return (user, (!password.is_empty()).then(|| password.to_owned()));
+    }
+    let listed = option_files::Login::read(env);
+    let is_for_user = listed.user.is_none() || user.is_none() || listed.user == user;
+    let password = listed.password.filter(|password| is_for_user && !password.is_empty());
+    (user.or(listed.user), password.or_else(|| env("MYSQL_PWD")))
 }
 
 fn database(raw_path: &str) -> Result<String, ConnectError> {
@@ -106,17 +170,17 @@ fn database(raw_path: &str) -> Result<String, ConnectError> {
 /// files again for each connection.
 fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<SslOpts>, ConnectError> {
     let [ca, cert, key] = files.paths().map(|path| path.map(PathBuf::from));
-    let mode = mode.map(|mode| mode.to_ascii_lowercase().replace('_', "-"));
-    let verifies = match mode.as_deref() {
+    let verifies = match mode {
         None if files.first_given().is_none() => return Ok(None),
         Some("disabled") => {
             return files.refuse_without_tls("remove it or ssl-mode=disabled").map(|()| None);
         }
-        None | Some("required") => ca.is_some(),
-        Some("verify-identity") => true,
+        None | Some("preferred" | "required") => ca.is_some(),
+        Some("verify-ca" | "verify-identity") => true,
         Some(_) => {
             return Err(ConnectError::Invalid(
-                "ssl-mode is one of disabled, required and verify-identity".into(),
+                "ssl-mode is one of disabled, preferred, required, verify-ca and verify-identity"
+                    .into(),
             ));
         }
     };
@@ -125,6 +189,7 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<SslOpts>, ConnectE
     let identity = cert.zip(key).map(|(cert, key)| ClientIdentity::new(cert.into(), key.into()));
     let tls = SslOpts::default()
         .with_danger_accept_invalid_certs(!verifies)
+        .with_danger_skip_domain_validation(mode == Some("verify-ca"))
         .with_disable_built_in_roots(ca.is_some())
         .with_root_certs(ca.into_iter().map(Into::into).collect())
         .with_client_identity(identity);
@@ -139,9 +204,12 @@ fn invalid(cause: impl fmt::Display) -> ConnectError {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.socket() {
+        match self.opts.socket() {
             Some(path) => f.write_str(path),
-            None => write!(f, "{}:{}", self.0.ip_or_hostname(), self.0.tcp_port()),
+            None if self.opts.ip_or_hostname().contains(':') => {
+                write!(f, "[{}]:{}", self.opts.ip_or_hostname(), self.opts.tcp_port())
+            }
+            None => write!(f, "{}:{}", self.opts.ip_or_hostname(), self.opts.tcp_port()),
         }
     }
 }
@@ -161,7 +229,7 @@ mod tests {
         for (url, shown) in [
             ("mysql://u:secret@localhost/d", "localhost:3306"),
             ("mariadb://u:secret@10.0.0.1:7000/d", "10.0.0.1:7000"),
-            ("mysql://u:secret@[::1]/d", "::1:3306"),
+            ("mysql://u:secret@[::1]/d", "[::1]:3306"),
             ("mysql+getlock://u:s%40cret@h/d?ssl-mode=REQUIRED", "h:3306"),
             ("mariadb+getlock://u@h/d?socket=/run/mysqld/mysqld.sock", "/run/mysqld/mysqld.sock"),
         ] {
@@ -170,8 +238,8 @@ mod tests {
             assert!(!format!("{address:?}").contains("cret"));
         }
         let address = Address::parse("mysql://u:s%40cret@h/d").unwrap();
-        assert_eq!(address.0.pass(), Some("s@cret"));
-        assert!(!address.0.prefer_socket());
+        assert_eq!(address.opts.pass(), Some("s@cret"));
+        assert!(!address.opts.prefer_socket());
     }
 
     #[test]
@@ -184,7 +252,7 @@ mod tests {
             ("mysql://u:a%23%3F%2F@h/app?ssl-mode=DISABLED&socket=/s", "a#?/", "app"),
         ] {
             let address = Address::parse(url).unwrap();
-            assert_eq!((address.0.pass(), address.database()), (Some(password), database));
+            assert_eq!((address.opts.pass(), address.database()), (Some(password), database));
         }
     }
 
@@ -195,23 +263,52 @@ mod tests {
             ("h/d?ssl-ca=/nowhere.pem", None, "`ssl-ca`"),
             ("h/d?ssl-key=key.pem", None, "ssl-cert"),
             ("h/d?ssl-mode=required&socket=/s", None, "`socket`"),
-            ("h/d?sslmode=require", None, "`sslmode`"),
+            ("h/d?sslcipher=x", None, "`sslcipher`"),
             ("h/d#ssl-mode=required", None, "options start with ?"),
             ("h/d/e", None, "follows the database"),
             ("h/d", Some("3307"), "MYSQL_TCP_PORT"),
             ("u:a?b@h/d", None, "? as %3F"),
         ] {
-            let error = Address::parse_with(&format!("mysql://{rest}"), env_port).unwrap_err();
+            let env = |name: &str| env_port.filter(|_| name == "MYSQL_TCP_PORT").map(String::from);
+            let error = Address::parse_with(&format!("mysql://{rest}"), &env).unwrap_err();
             assert!(error.to_string().contains(word), "{rest}: {error}");
         }
-        Address::parse_with("mysql://h:3306/d", Some("3307")).unwrap();
+        Address::parse_with("mysql://h:3306/d", &|_| Some("3307".into())).unwrap();
+    }
+
+    #[test]
+    fn passwords_come_from_where_the_mysql_client_reads_them() {
+        let folder = tempfile::tempdir().unwrap();
+        let home = folder.path().display().to_string();
+        let included = format!("!includedir {home}\n");
+        std::fs::write(folder.path().join("a.cnf"), "[mysql]\npassword=deep").unwrap();
+        for (file, login, expected) in [
+            ("", "u@", "u env"),
+            ("[client]\npassword = plain # note\n", "u@", "u plain"),
+            ("[client]\r\nuser=me\r\npassword=\"a#b \\\"c\"\r\n", "", "me a#b \"c"),
+            ("[client]\nuser=me\npassword=mine", "u@", "u env"),
+            ("[client]\npassword=file", "u:own@", "u own"),
+            ("[client]\npassword=file", "u:@", "u -"),
+            ("[mysqld]\npassword=server\n[client]\n#password=x", "u@", "u env"),
+            (&included, "u@", "u deep"),
+        ] {
+            std::fs::write(folder.path().join(".my.cnf"), file).unwrap();
+            let env = |name: &str| match name {
+                "HOME" => Some(home.clone()),
+                "MYSQL_PWD" => Some("env".to_owned()),
+                _ => None,
+            };
+            let opts = Address::parse_with(&format!("mysql://{login}h/d"), &env).unwrap().opts;
+            let login = format!("{} {}", opts.user().unwrap(), opts.pass().unwrap_or("-"));
+            assert_eq!(login, expected, "{file}");
+        }
     }
 
     #[test]
     fn a_server_proves_who_it_is_only_if_asked_to() {
         let accepts_anybody = |mode: &str| {
             let address = Address::parse(&format!("mysql://h/d?ssl-mode={mode}")).unwrap();
-            address.0.ssl_opts().map(SslOpts::accept_invalid_certs)
+            address.opts.ssl_opts().map(SslOpts::accept_invalid_certs)
         };
         assert_eq!(accepts_anybody("disabled"), None);
         assert_eq!(accepts_anybody("REQUIRED"), Some(true));

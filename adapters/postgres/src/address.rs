@@ -1,3 +1,5 @@
+mod pgpass;
+
 use std::{
     fmt,
     ops::Range,
@@ -9,9 +11,10 @@ use std::{
     time::Duration,
 };
 
-use tenure_store::{ConnectError, StoreUrl, UrlError};
+use tenure_store::{AtAfterSlash, ConnectError, StoreAddress, StoreUrl, UrlError};
 use tokio_postgres::config::{Config, Host, TargetSessionAttrs};
 
+use self::pgpass::PasswordFile;
 use crate::{
     environment::{self, Environment},
     tls::Tls,
@@ -65,10 +68,12 @@ impl Address {
     }
 
     fn resolve(url: &str, env: Environment<'_>) -> Result<Self, ConnectError> {
-        let mut url = StoreUrl::parse(url).map_err(malformed)?;
+        let url = StoreAddress::resolve("postgres", url)?;
+        let (mut url, password) =
+            StoreUrl::parse_apart(url.expose(), AtAfterSlash::Refuse).map_err(malformed)?;
         let advisory = match url.scheme() {
-            "postgres" | "postgresql" => false,
-            "postgres+advisory" | "postgresql+advisory" => true,
+            "postgres" => false,
+            "postgres+advisory" => true,
             _ => return Err(malformed(UrlError::Scheme)),
         };
         let mut names: Vec<_> = url.hosts().iter().map(|host| host.name().to_owned()).collect();
@@ -90,9 +95,17 @@ impl Address {
         let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
         let mut common = common_config(&mut url, &tls_env)?;
         common.ssl_mode(mode);
+        let password = url.options().take("password").map(String::into_bytes).or(password);
+        let password = password.filter(|password| !password.is_empty());
+        let password = password.or_else(|| env("PGPASSWORD").map(String::into_bytes));
+        let passfile = url.options().take("passfile");
+        let passfile = password.is_none().then(|| PasswordFile::read(passfile, env));
+        let user = common.get_user().map(str::to_owned).or_else(|| whoami::username().ok());
+        let user = user.unwrap_or_default();
         let all = LIBRARY_OPTIONS.join(", ");
         url.options().refuse_rest(&format!(
-            "host, port, password, sslmode, sslrootcert, sslcert, sslkey, {all}"
+            "host, port, password, password_file, passfile, schema, sslmode, sslrootcert, sslcert, \
+             sslkey, {all}"
         ))?;
         environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
 
@@ -100,8 +113,15 @@ impl Address {
             let mut config = common.clone();
             for (place, name) in names.iter().enumerate().take(places.end).skip(places.start) {
                 config.host(name);
-                if let Some(port) = ports.get(place).or_else(|| ports.first()) {
-                    config.port(*port);
+                let port = ports.get(place).or_else(|| ports.first()).copied();
+                if let Some(port) = port {
+                    config.port(port);
+                }
+                let database = common.get_dbname().unwrap_or(&user);
+                let listed =
+                    || passfile.as_ref()?.find(name, port.unwrap_or(5432), database, &user);
+                if let Some(password) = password.clone().or_else(listed) {
+                    config.password(password);
                 }
             }
             if names.len() > 1 {
@@ -177,10 +197,6 @@ fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, Con
     if let (None, Some(database)) = (config.get_dbname(), database) {
         config.dbname(database);
     }
-    let password = url.options().take_secret("password");
-    if let Some(password) = password.as_ref().or_else(|| url.password()) {
-        config.password(password.expose());
-    }
     // Detects a dead server within half a minute. Keepalives are not sent while data is
     // unacknowledged, so that case has its own timeout.
     config
@@ -253,6 +269,7 @@ mod tests {
             "postgresql://app@/app?host=/run/pg&port=1",
             "postgresql://app@%2Frun%2Fpg:1/app",
             "postgres://app:p:w#%zz%40%2F%3F@[::ffff:127.0.0.1]:1",
+            "postgres://app:caf%E9@h:1/app",
             "postgres://app@a,b:2/app?target_session_attrs=read-write",
         ] {
             let (ours, theirs) = (with("", url).unwrap().config, Config::from_str(url).unwrap());
@@ -314,10 +331,45 @@ mod tests {
             let (name, _) = variable.split_once('=').unwrap();
             assert!(text.contains(name) && !text.contains("secret"), "{text}");
         }
-        for name in ["schema", "ssl", "sslmod", "port", "target_session_attrs"] {
+        for name in ["sslcrl", "queue", "sslmod", "port", "target_session_attrs"] {
             let text = with("", &format!("postgres://h/d?{name}=1")).unwrap_err().to_string();
             assert!(text.contains(&format!("`{name}`")), "{text}");
         }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn passwords_come_from_where_libpq_reads_them() {
+        use std::{fs, os::unix::fs::PermissionsExt as _};
+
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join(".pgpass");
+        let lines = "#a:*:*:*:comment\na:1:d:u:first\r\nb:*:*:u:x\\:y\\\\z:rest\n\
+                     localhost:5432:u:u:socket\n\\:\\:1:*:*:*:six\n\\*:*:*:*:star\na:*:*:*:later";
+        fs::write(&file, lines).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
+        let home = format!("HOME={}", folder.path().display());
+        let named = format!("PGPASSFILE={}", file.display());
+        let option = format!("u@a:1/d?passfile={}", file.display());
+        let passwords = |variable: &str, url: &str| {
+            let hosts = with(variable, &format!("postgres://{url}")).unwrap().hosts;
+            let each = hosts.iter().map(|host| host.get_password().unwrap_or(b"-").escape_ascii());
+            each.map(|password| password.to_string()).collect::<Vec<_>>().join(" ")
+        };
+        for (variable, url, expected) in [
+            ("PGPASSWORD=env", "u@a/d", "env"),
+            ("PGPASSWORD=env", "u:own@a/d", "own"),
+            (&home, "u@a:1,b:2,c:3,a:2/d", r"first x:y\\z - later"),
+            (&home, "u:own@a:1/d", "own"),
+            (&home, "u@%2Frun%2Fpg", "socket"),
+            (&home, "u@[::1]/d", "six"),
+            (&named, "u@a:1/d", "first"),
+            ("PGPASSFILE=/nowhere", &option, "first"),
+        ] {
+            assert_eq!(passwords(variable, url), expected, "{variable} {url}");
+        }
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+        assert_eq!(passwords(&home, "u@a:1/d"), "-");
     }
 
     #[test]

@@ -1,10 +1,10 @@
-use std::{fmt, path::PathBuf};
+use std::{env, fmt, path::PathBuf};
 
 use mssql_tds::{
     connection::client_context::ClientContext,
     core::{EncryptionOptions, EncryptionSetting},
 };
-use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError, UrlOptions};
+use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, UrlOptions};
 
 use crate::session::PATIENCE;
 
@@ -27,8 +27,9 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let mut url = StoreUrl::parse(url).map_err(invalid)?;
-        if !["sqlserver", "mssql", "sqlserver+applock", "mssql+applock"].contains(&url.scheme()) {
+        let url = StoreAddress::resolve("sqlserver", url)?;
+        let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
+        if !["sqlserver", "sqlserver+applock"].contains(&url.scheme()) {
             return Err(invalid(UrlError::Scheme));
         }
         let encryption = encryption(url.options())?;
@@ -39,8 +40,12 @@ impl Address {
         if host.is_empty() || !host.bytes().all(plain) {
             return Err(invalid(UrlError::Host));
         }
-        let user = url.user().ok_or_else(|| invalid("the user is missing"))?.to_owned();
-        let password = url.password().cloned().unwrap_or_default();
+        let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+        let user = url.user().map(str::to_owned).or_else(|| variable("SQLCMDUSER"));
+        let user = user.ok_or_else(|| invalid("the user is missing"))?;
+        let password =
+            url.password().cloned().or_else(|| variable("SQLCMDPASSWORD").map(Secret::new));
+        let password = password.unwrap_or_default();
         let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
         let database = database.ok_or_else(|| invalid("the database is missing"))?.to_owned();
         Ok(Self { host, port, user, password, database, encryption })
@@ -92,7 +97,7 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
     // The client library has no client certificates, so all three names are the same.
     let files = TlsFiles::take(options, ["servercertificate"; 3]);
     options.refuse_rest(
-        "encrypt, trustServerCertificate, hostNameInCertificate and serverCertificate",
+        "encrypt, trustServerCertificate, hostNameInCertificate, serverCertificate and password_file",
     )?;
     files.ca()?;
     let [certificate, ..] = files.paths();
@@ -124,7 +129,8 @@ fn invalid(cause: impl fmt::Display) -> ConnectError {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
+        let Self { host, port, .. } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
     }
 }
 

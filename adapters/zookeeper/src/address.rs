@@ -2,7 +2,7 @@ use std::{fmt, time::Duration};
 
 use rustls::crypto::{CryptoProvider, ring};
 use tenure_dialects::zookeeper::Layout;
-use tenure_store::{ConnectError, Secret, StoreUrl, TlsFiles, UrlError};
+use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
 use zookeeper_client::{Acls, Client, SaslOptions, TlsOptions};
 
 /// How long a server may be silent before another one is tried: short enough to connect there in
@@ -33,7 +33,8 @@ struct Login {
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let mut url = StoreUrl::parse(url).map_err(invalid)?;
+        let url = StoreAddress::resolve("zookeeper", url)?;
+        let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
         let tls = match url.scheme() {
             "zookeeper" => false,
             "zookeepers" => true,
@@ -67,7 +68,9 @@ impl Address {
         });
         let tick = tick.transpose()?;
         let files = TlsFiles::take(url.options(), ["ca", "cert", "key"]);
-        url.options().refuse_rest("layout, auth, acl, tickTime, ca, cert, key").map_err(invalid)?;
+        url.options()
+            .refuse_rest("layout, auth, acl, tickTime, ca, cert, key, password_file")
+            .map_err(invalid)?;
         if !tls {
             files.refuse_without_tls("write zookeepers:// instead of zookeeper://")?;
         }
