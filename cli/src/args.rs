@@ -54,7 +54,7 @@ pub(crate) enum Command {
     /// gap that only a check within the write's own transaction closes: see the store's crate.
     #[command(subcommand)]
     Fence(FenceCommand),
-    /// Prepare a store
+    /// Prepare or maintain a store
     #[command(subcommand)]
     Store(StoreCommand),
     /// Show what a fencing token is for
@@ -183,9 +183,8 @@ pub(crate) struct Doctor {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// The store, as a URL [default: TENURE_STORE, or this machine's file store]
-    #[arg(value_name = "URL", value_hint = ValueHint::Url, long_help = STORE)]
-    pub(crate) store: Option<OsString>,
+    #[command(flatten)]
+    pub(crate) store: StoreOperand,
 }
 
 #[derive(Subcommand)]
@@ -212,36 +211,77 @@ pub(crate) struct Fence {
 
 #[derive(Subcommand)]
 pub(crate) enum StoreCommand {
-    /// Create the tables that Tenure needs in a database
+    /// Create the tables or the container that a store needs
     ///
-    /// Needs the right to create tables, which `tenure run` does not. What is there already stays as it is.
-    /// Prints the scope that the URL resolves to.
+    /// Needs the right to create them, which `tenure run` does not. Keeps what exists, and succeeds on
+    /// a store that needs nothing. Prints the scope that the address resolves to.
     Init {
-        /// The database: postgres://[USER[:PASSWORD]@]HOST[:PORT]/DB, mysql://… or sqlserver://…
-        /// [default: TENURE_STORE]
-        #[arg(value_name = "URL", value_hint = ValueHint::Url)]
-        url: Option<OsString>,
+        #[command(flatten)]
+        store: StoreOperand,
+    },
+    /// Print the SQL that `init` runs, for a migration tool
+    ///
+    /// Does not connect to the database.
+    Schema {
+        /// postgres, mysql, sqlserver, or a database's address [default: TENURE_STORE]
+        #[arg(value_name = "STORE", value_hint = ValueHint::Url)]
+        store: Option<OsString>,
+    },
+    /// Remove the rows or files that free locks have left behind
+    ///
+    /// Held locks and fences stay, and a name that is used again gets a higher token than it ever had.
+    /// It is safe to run while the store is in use. Prints how many locks it removed.
+    Prune {
+        /// Confirm that every client of the store is recent enough to have this command (required)
+        ///
+        /// An older client would restart a pruned name at token 1.
+        #[arg(long)]
+        all_clients_upgraded: bool,
+
+        #[command(flatten)]
+        store: StoreOperand,
     },
 }
 
-/// What a person may name as a store.
+/// The long help of an argument that names a store.
 const STORE: &str = "\
-The store, as a URL [default: TENURE_STORE, or this machine's file store]
+The store's address [default: TENURE_STORE, or this machine's file store]
 
-redis://[USER[:PASSWORD]@]HOST[:PORT][/DB], unix:///SOCKET, redlock://HOST,HOST,HOST, postgres://HOST/DB, \
-mysql://HOST/DB, sqlserver://HOST/DB (where it was built in), etcd://HOST[,HOST], \
-zookeeper://HOST[,HOST][/CHROOT], azure-blob://ACCOUNT/CONTAINER?SIGNATURE, \
-cosmos://:KEY@ACCOUNT/DB/CONTAINER, azure-table://ACCOUNT/TABLE?SIGNATURE or file:///FOLDER.
+redis://[USER[:PASSWORD]@]HOST[:PORT][/DB], redis+sentinel://HOST[,HOST]/NAME[/DB], unix:///SOCKET, \
+redlock://HOST,HOST,HOST, postgres://HOST/DB, mysql://HOST/DB, sqlserver://HOST/DB (where it was built \
+in), etcd://HOST[,HOST], zookeeper://HOST[,HOST][/CHROOT], azure-blob://ACCOUNT/CONTAINER?SIGNATURE, \
+cosmos://:KEY@ACCOUNT/DB/CONTAINER, azure-table://ACCOUNT/TABLE?SIGNATURE, or a folder as /PATH, ./PATH \
+or file:///PATH. Other clients' spellings work too: JDBC and SQLAlchemy URLs, and the connection strings \
+of libpq, ADO.NET, Go's MySQL driver, StackExchange.Redis and Azure.
 
-TLS: rediss, redlocks, etcds, zookeepers, and for databases the options of their URLs. Locks of a \
-connection in place of leases: postgres+advisory, mysql+getlock, sqlserver+applock. \
-redis://HOST?queue=fair serves those who wait in order.
+TLS: rediss, redlocks, etcds, zookeepers, and for databases the options of their URLs. Session locks in \
+place of leases: postgres+advisory, mysql+getlock, sqlserver+applock. redis://HOST?queue=fair serves \
+waiters in order.
 
-Every user of this machine can read a command line: put a URL with a password into TENURE_STORE.";
+Every user of this machine can read a command line. Put an address with a password in TENURE_STORE, add \
+?password_file=FILE, or leave the password where the database's own client reads it, such as PGPASSWORD \
+or ~/.pgpass.";
+
+/// A store that may be named by an operand as well as by the usual options.
+#[derive(Args)]
+pub(crate) struct StoreOperand {
+    /// The store's address, as for --store
+    #[arg(value_name = "URL", value_hint = ValueHint::Url, conflicts_with_all = ["store", "store_file"])]
+    url: Option<OsString>,
+
+    #[command(flatten)]
+    options: StoreArgs,
+}
+
+impl From<StoreOperand> for StoreArgs {
+    fn from(StoreOperand { url, options }: StoreOperand) -> Self {
+        Self { store: url.or(options.store), ..options }
+    }
+}
 
 #[derive(Clone, Args)]
 pub(crate) struct StoreArgs {
-    /// The store, as a URL [default: TENURE_STORE, or this machine's file store]
+    /// The store's address [default: TENURE_STORE, or this machine's file store]
     #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "store_file",
           long_help = STORE)]
     pub(crate) store: Option<OsString>,

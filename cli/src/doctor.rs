@@ -7,16 +7,17 @@ use tokio::time::sleep;
 
 use crate::{args, exit::Failure, leader::visible, manual::print, store::Address};
 
-/// Looks at this name to measure the round trip. Looking creates nothing.
-const PROBE: &str = "tenure-doctor";
+/// Looks at this name to measure the round trip. Looking creates nothing, and a Redis user with the
+/// least rights may read only keys under `__tenure:`.
+const PROBE: &str = "__tenure:1:doctor";
 const ROUND_TRIPS: usize = 15;
 /// Long enough to see a clock that is being slewed or was set; short enough to wait for.
 const CLOCK_WATCH: Duration = Duration::from_millis(250);
 
 /// Says what a lock in a store is worth.
 pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
-    let address = Address::of_url(args.store)?;
-    let store = address.open().await?.store();
+    let address = Address::of(args.store.into())?;
+    let store = address.open().await?;
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();

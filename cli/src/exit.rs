@@ -8,7 +8,7 @@ use nix::{
     sys::signal::{SigHandler, Signal, kill, signal},
     unistd::{Pid, getpid},
 };
-use tenure::AcquireError;
+use tenure::{AcquireError, ConnectError, ErrorKind};
 
 /// Nobody leads: as `grep` says that it found nothing.
 pub(crate) const NOBODY: u8 = 1;
@@ -69,31 +69,59 @@ pub(crate) fn leave(code: u8) -> ExitCode {
 pub(crate) struct Failure {
     pub(crate) code: u8,
     pub(crate) text: String,
+    /// The cause, if the store or its address is at fault.
+    pub(crate) kind: Option<ErrorKind>,
+    /// The server's own error code.
+    pub(crate) server_code: Option<String>,
 }
 
 impl Failure {
+    pub(crate) fn new(code: u8, text: impl fmt::Display) -> Self {
+        Self { code, text: text.to_string(), kind: None, server_code: None }
+    }
+
+    /// For an address that the command itself refuses.
+    pub(crate) fn address(text: impl fmt::Display) -> Self {
+        Self::usage(text).caused_by(ErrorKind::InvalidAddress, None)
+    }
+
     pub(crate) fn usage(text: impl fmt::Display) -> Self {
-        Self { code: USAGE, text: text.to_string() }
+        Self::new(USAGE, text)
     }
 
     pub(crate) fn unavailable(text: impl fmt::Display) -> Self {
-        Self { code: UNAVAILABLE, text: text.to_string() }
+        Self::new(UNAVAILABLE, text)
     }
 
     pub(crate) fn system(text: impl fmt::Display) -> Self {
-        Self { code: SYSTEM, text: text.to_string() }
+        Self::new(SYSTEM, text)
+    }
+
+    fn caused_by(self, kind: ErrorKind, server_code: Option<&str>) -> Self {
+        Self { kind: Some(kind), server_code: server_code.map(str::to_owned), ..self }
+    }
+}
+
+impl From<ConnectError> for Failure {
+    fn from(error: ConnectError) -> Self {
+        let code = match error {
+            ConnectError::Unreachable(_) | ConnectError::Unsafe(_) => UNAVAILABLE,
+            ConnectError::Invalid(_) | _ => USAGE,
+        };
+        Self::new(code, &error).caused_by(error.kind(), error.code())
     }
 }
 
 impl From<AcquireError> for Failure {
     fn from(error: AcquireError) -> Self {
-        match error {
+        match &error {
+            AcquireError::Failed(cause) => {
+                Self::unavailable(&error).caused_by(cause.kind(), cause.code())
+            }
             AcquireError::ClockWentBack | AcquireError::Entropy(_) => Self::system(error),
-            AcquireError::Busy(_)
-            | AcquireError::Failed(_)
-            | AcquireError::TooLate
-            | AcquireError::SessionLost
-            | _ => Self::unavailable(error),
+            AcquireError::Busy(_) | AcquireError::TooLate | AcquireError::SessionLost | _ => {
+                Self::unavailable(error)
+            }
         }
     }
 }

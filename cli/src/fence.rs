@@ -16,7 +16,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
         .ok_or_else(|| Failure::usage("a token is a number from 1 to 9223372036854775807"))?;
     let address = Address::of(fence.store.clone())?;
     secrets::check_resource(&fence.resource, !address.is_default())?;
-    let store = address.open().await?.store();
+    let store = address.open().await?;
     let fences = store.fences().ok_or_else(|| {
         Failure::usage(format_args!(
             "{address} keeps no data, so no fence for them: fence where the data are"
@@ -29,9 +29,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     };
     match verdict {
         Ok(()) => Ok(0),
-        Err(FenceError::Stale(stale)) => {
-            Err(Failure { code: exit::STALE, text: stale.to_string() })
-        }
+        Err(FenceError::Stale(stale)) => Err(Failure::new(exit::STALE, stale)),
         Err(error) => Err(Failure::unavailable(error)),
     }
 }

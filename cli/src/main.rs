@@ -1,5 +1,6 @@
 //! The command `tenure`: runs a command under a lock that ends on time.
 
+mod admin;
 mod args;
 mod demo;
 mod doctor;
@@ -7,12 +8,10 @@ mod duration;
 mod elect;
 mod exit;
 mod fence;
-mod init;
 mod leader;
 mod manual;
 mod notes;
 mod run;
-mod scheme;
 mod secrets;
 mod state;
 mod status;
@@ -27,7 +26,7 @@ use clap::{
 };
 use nix::sys::signal::{SigHandler, Signal, signal};
 
-use args::{Cli, Command, StoreCommand};
+use args::{Cli, Command};
 use exit::Failure;
 
 fn main() -> ExitCode {
@@ -45,7 +44,7 @@ fn main() -> ExitCode {
 fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
     match A::try_parse().map(work) {
         Ok(Ok(code)) => code,
-        Ok(Err(Failure { code, text })) => {
+        Ok(Err(Failure { code, text, .. })) => {
             run::say(&text);
             code
         }
@@ -89,7 +88,7 @@ fn obey(cli: Cli) -> Result<u8, Failure> {
         Command::Status(args) => block_on(status::main(args)),
         Command::Doctor(args) => block_on(doctor::main(args)),
         Command::Fence(command) => block_on(fence::main(command)),
-        Command::Store(StoreCommand::Init { url }) => block_on(init::main(url)),
+        Command::Store(command) => block_on(admin::main(command)),
         Command::Demo => demo::main(),
         Command::Man { command } => manual::man(command.as_deref()),
         Command::Completions { shell } => manual::completions(shell),

@@ -155,5 +155,10 @@ const ENVIRONMENT: Section = (
     "\
 TENURE_STORE    the store, if there is neither --store nor --store-file
 XDG_STATE_HOME  the default file store is tenure/locks in this folder,
-                or in ~/.local/state",
+                or in ~/.local/state
+
+If the address has no password, it is read where the store's own client
+reads it: PGPASSWORD, PGPASSFILE or ~/.pgpass; ~/.my.cnf or MYSQL_PWD;
+SQLCMDPASSWORD; REDISCLI_AUTH; ETCDCTL_USER and ETCDCTL_PASSWORD;
+AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.",
 );

@@ -4,7 +4,9 @@
 
 use std::ffi::{OsStr, OsString};
 
-use crate::{exit::Failure, scheme::Kind};
+use tenure::{StoreAddress, StoreUrl};
+
+use crate::exit::Failure;
 
 const ADVICE: &str = "give the store's URL with --store or in TENURE_STORE";
 
@@ -91,8 +93,14 @@ fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {
 fn is_store_url(text: &str) -> bool {
     let Some((scheme, _)) = text.split_once("://") else { return false };
     let scheme = scheme.trim_start_matches([' ', '"', '\'']).to_ascii_lowercase();
-    let base = scheme.trim_start_matches("jdbc:").split('+').next().unwrap_or_default();
-    base == "file" || Kind::of_scheme(base).is_some()
+    let scheme = scheme.trim_start_matches("jdbc:").trim_start_matches("r2dbc:");
+    let base = scheme.split('+').next().unwrap_or_default();
+    base == "file" || is_server_scheme(base)
+}
+
+/// `tcp://` and `tls://` mean Redis as a store, but are ordinary in a name.
+fn is_server_scheme(scheme: &str) -> bool {
+    StoreAddress::is_server_scheme(scheme) && !["tcp", "tls"].contains(&scheme)
 }
 
 fn has_credentials(text: &str) -> bool {
@@ -103,15 +111,22 @@ fn has_credentials(text: &str) -> bool {
         has_login(scheme, after.trim_start_matches(mark))
     });
     // `user:password@tcp(host)/db`, as Go's MySQL driver writes it.
-    let dsn_login = text.contains("@tcp(") || text.contains("@unix(");
+    let dsn_login = ["@tcp(", "@tcp4(", "@tcp6(", "@unix("].iter().any(|mark| text.contains(mark))
+        || (!text.contains("://")
+            && StoreAddress::parse(&text)
+                .is_ok_and(|url| url.scheme() == "mysql" && has_password(url.expose())));
     // A URL whose `://` is mistyped, or that lacks its scheme and user.
     let mistyped = text
         .split_once(":/")
-        .is_some_and(|(scheme, rest)| Kind::of_scheme(scheme).is_some() && !rest.starts_with('/'));
+        .is_some_and(|(scheme, rest)| is_server_scheme(scheme) && !rest.starts_with('/'));
     url_login
         || dsn_login
         || ((mistyped || text.starts_with(':')) && text.contains('@'))
         || text.match_indices('=').any(|(at, _)| is_secret_key(text.split_at(at).0))
+}
+
+fn has_password(url: &str) -> bool {
+    StoreUrl::parse(url).is_ok_and(|url| url.password().is_some())
 }
 
 /// Whether `rest`, which follows `scheme://`, starts with a login that may contain a secret.
@@ -126,7 +141,7 @@ fn has_login(scheme: &str, rest: &str) -> bool {
         return login.contains(':') || !plain_user;
     }
     // The `@` is in the path, or the password has an unescaped `/`, `?` or `#`.
-    let is_store = Kind::of_scheme(scheme).is_some();
+    let is_store = is_server_scheme(scheme);
     let is_host_and_port = |(host, port): (&str, &str)| {
         (host.contains(['.', '[']) || host == "localhost" || scheme == "http")
             && port.parse::<u16>().is_ok()

@@ -12,7 +12,7 @@ use crate::{
 pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let name = store::lock_name(&args.name)?;
     let address = Address::of(args.store)?;
-    let store = address.open().await?.store();
+    let store = address.open().await?;
     let seen = store.inspect(&name).await.map_err(Failure::unavailable)?;
     let text = if args.json {
         let mut object = holder_fields(&seen);

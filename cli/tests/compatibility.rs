@@ -97,7 +97,7 @@ fn exit_codes_are_unchanged() {
         (1, "run free -- false"),
         (9, "run -n -E 9 n -- true"),
         (64, "run"),
-        (64, "store init"),
+        (64, "store init ftp://h"),
         (69, "status --store-file /dev/null n"),
         (75, "status n"),
         (75, "run -n n -- true"),

@@ -9,7 +9,7 @@ use support::{Home, stderr, stdout};
 #[test]
 fn usage_errors_exit_64_and_say_what_to_write() {
     let home = Home::new();
-    let cases: [(&[&str], &str); 19] = [
+    let cases: [(&[&str], &str); 20] = [
         (&[], "Usage"),
         (&["fly"], "unrecognized subcommand"),
         (&["run"], "Usage"),
@@ -24,6 +24,7 @@ fn usage_errors_exit_64_and_say_what_to_write() {
         (&["run", "--wait", "1s", "--no-wait", "n", "--", "true"], "cannot be used with"),
         (&["run", "-E", "256", "n", "--", "true"], "256"),
         (&["run", "--store", "ftp://h", "n", "--", "true"], "no store for ftp://"),
+        (&["run", "--store", "memory://", "n", "--", "true"], "would exclude nothing"),
         (&["run", "--store", "no url", "n", "--", "true"], "redis://HOST"),
         (&["run", "--ttl", "3s", "--grace", "3s", "n", "--", "true"], "grace"),
         (&["elect", "n"], "<CMD>"),
@@ -45,6 +46,7 @@ fn an_empty_variable_names_no_store() {
     let home = Home::new();
     let output = home.tenure(["status", "n"]).env("TENURE_STORE", "").output().unwrap();
     assert_eq!(output.status.code(), Some(64), "{}", stderr(&output));
+    assert!(stderr(&output).contains("TENURE_STORE is empty"), "{}", stderr(&output));
 }
 
 #[test]
@@ -149,14 +151,43 @@ fn a_store_that_cannot_be_reached_exits_69() {
     let output = home.output(["run", "--json", "--store", url, "n", "--", "true"]);
     assert_eq!(output.status.code(), Some(69));
     let told: serde_json::Value = serde_json::from_slice(&output.stderr).unwrap();
-    assert_eq!(told["event"], "failed");
+    assert_eq!((&told["event"], &told["kind"]), (&"failed".into(), &"unreachable".into()));
 }
 
 #[test]
-fn a_file_store_needs_no_tables() {
-    let told = Home::new().output(["store", "init", "file:///tmp/x"]);
-    assert_eq!(told.status.code(), Some(64));
-    assert!(stderr(&told).contains("needs no tables"), "{}", stderr(&told));
+fn init_succeeds_where_nothing_is_needed() {
+    let home = Home::new();
+    let folder = home.folder.path().join("named").display().to_string();
+    for store in [[&*folder].as_slice(), &["--store", &folder], &["--store-file", &folder]] {
+        let made = home.output(["store", "init"].iter().chain(store));
+        assert_eq!(made.status.code(), Some(0), "{}", stderr(&made));
+        assert!(stdout(&made).starts_with("scope:") && stdout(&made).contains("named"));
+    }
+}
+
+#[cfg(feature = "servers")]
+#[test]
+fn the_schema_is_printed_without_a_connection() {
+    let home = Home::new();
+    for (store, word) in [("postgresql", "bytea"), ("jdbc:mysql://127.0.0.1:1/app", "InnoDB")] {
+        let sql = stdout(&home.output(["store", "schema", store]));
+        assert!(sql.contains("tenure_v1_lease") && sql.contains(word), "{sql}");
+    }
+    let none = home.output(["store", "schema", "redis"]);
+    assert_eq!((none.status.code(), stdout(&none)), (Some(64), String::new()));
+}
+
+#[test]
+fn prune_needs_confirmation_and_keeps_tokens_rising() {
+    let home = Home::new();
+    let token = || stdout(&home.output(["run", "n", "--", "sh", "-c", "echo $TENURE_TOKEN"]));
+    assert_eq!(token(), "1\n");
+    let refused = home.output(["store", "prune"]);
+    assert_eq!(refused.status.code(), Some(64));
+    assert!(stderr(&refused).contains("token 1"), "{}", stderr(&refused));
+    let pruned = home.output(["store", "prune", "--all-clients-upgraded"]);
+    assert_eq!(stdout(&pruned), "removed 1 free lock\n", "{}", stderr(&pruned));
+    assert!(token().trim().parse::<u64>().unwrap() > 1);
 }
 
 #[cfg(all(feature = "servers", not(feature = "sqlserver")))]

@@ -19,12 +19,12 @@ use crate::{
     exit::{self, Failure},
     secrets,
     state::SeenToken,
-    store::{self, Address, Opened},
+    store::{self, Address},
 };
 
 /// Somebody who wants a lock, so that a command can run under it.
 pub(crate) struct Holder<'a> {
-    opened: Opened,
+    on_file_store: bool,
     /// The store is the one of whoever names none.
     by_default: bool,
     lock: Lock,
@@ -79,12 +79,12 @@ impl<'a> Holder<'a> {
         let name = store::lock_name(&report.name)?;
         let address = Address::of(args.store)?;
         let mut signals = Signals::catch().map_err(Failure::system)?;
-        let opened = tokio::select! {
-            opened = address.open() => opened?,
+        let store = tokio::select! {
+            store = address.open() => store?,
             signal = waiting::fatal(&mut signals) => return Ok(Err(exit::heard(signal))),
         };
 
-        let store = opened.store();
+        let on_file_store = address.is_folder();
         let ignored = store.guarantees().findings.iter().filter(|finding| finding.about_address);
         ignored.for_each(|finding| report.ignored_option(&finding.text));
 
@@ -95,7 +95,7 @@ impl<'a> Holder<'a> {
             .term(args.ttl)
             .on_contended(move |_| notify.notify_one())
             .on_failure(move |error| drop(said.send_replace(error.to_string())));
-        if matches!(opened, Opened::File(_)) {
+        if on_file_store {
             // A look at a file costs little, and nothing else tells that it was let go of.
             lock = lock.poll_pause(Duration::from_millis(20), Duration::from_millis(100));
         }
@@ -104,8 +104,7 @@ impl<'a> Holder<'a> {
         }
         let lock = lock.build().map_err(Failure::usage)?;
         // The counters of a folder in memory start again at every boot, which is no news.
-        let volatile = matches!(opened, Opened::File(_))
-            && lock.store().guarantees().fencing != Fencing::Durable;
+        let volatile = on_file_store && lock.store().guarantees().fencing != Fencing::Durable;
         let identity = address.identity().filter(|_| !volatile);
         let seen = identity.and_then(|identity| SeenToken::of(&identity, &name));
         if let Some(token) = seen.as_ref().and_then(SeenToken::recall) {
@@ -113,7 +112,17 @@ impl<'a> Holder<'a> {
         }
         let by_default = address.is_default();
         let owes = false;
-        Ok(Ok(Self { opened, by_default, lock, contended, trouble, seen, signals, report, owes }))
+        Ok(Ok(Self {
+            on_file_store,
+            by_default,
+            lock,
+            contended,
+            trouble,
+            seen,
+            signals,
+            report,
+            owes,
+        }))
     }
 
     pub(crate) const fn lock(&self) -> &Lock {
@@ -161,12 +170,12 @@ impl<'a> Holder<'a> {
             report.token_went_back(went_back, self.seen.as_ref().map(SeenToken::path));
         }
         let grace = self.lock.config().grace();
-        let plan = Plan { grace, leftovers, on_file_store: matches!(self.opened, Opened::File(_)) };
+        let plan = Plan { grace, leftovers, on_file_store: self.on_file_store };
         let Some(held) = guard.held() else {
             report.lost(plan.reported(guard.lost().await));
             return Ok(Ending::Lost);
         };
-        let lock = self.opened.descriptor(self.lock.name())?;
+        let lock = self.lock.store().lock_descriptor(self.lock.name()).map_err(Failure::system)?;
         let (token, by_default) = (guard.token(), self.by_default);
         let grant = Grant { name: &report.name, token, lock, by_default };
         let keeper = Keeper::start(command, grant, (leftovers == Leftovers::Stop).then_some(grace))

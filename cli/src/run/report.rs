@@ -12,7 +12,7 @@ use nix::{
     sys::signal::{SigSet, SigmaskHow, Signal},
 };
 use serde_json::{Value, json};
-use tenure::{Inspection, LossReason, Token, TokenWentBack};
+use tenure::{ErrorKind, Inspection, LossReason, Token, TokenWentBack};
 
 use super::wire::Leftovers;
 use crate::{duration::spoken, exit::Failure};
@@ -137,8 +137,10 @@ impl Report {
         if !self.json {
             return Err(failure);
         }
-        self.event("failed", json!({ "text": failure.text }));
-        Ok(failure.code)
+        let Failure { code, text, kind, server_code } = failure;
+        let kind = kind.map(ErrorKind::as_str);
+        self.event("failed", json!({ "text": text, "kind": kind, "server_code": server_code }));
+        Ok(code)
     }
 
     /// What a person should know even under `--quiet`.

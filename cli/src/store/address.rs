@@ -1,156 +1,146 @@
 use std::{
     env,
-    ffi::{OsStr, OsString},
+    ffi::OsStr,
     fmt,
     path::{self, PathBuf},
+    sync::Arc,
 };
 
-use tenure::{AtAfterSlash, Secret, StoreUrl};
-use url::Url;
+use tenure::{Store, StoreAddress};
 
-use crate::{
-    args::StoreArgs,
-    exit::Failure,
-    scheme::{FORMS, Kind},
-    secrets, state,
-};
+use crate::{args::StoreArgs, exit::Failure, secrets, state};
 
-/// The variable that names the store; it may hold a password.
+/// The variable that names the store. It may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
 
-/// What it says where the store is not to be known, and no other is to be taken for it.
+/// The variable's value for the command, which must not fall back to the default store.
 pub(crate) const WITHHELD: &str = "withheld://";
 
 /// The options of a URL that choose among a server's stores. None is a secret.
-const CHOOSING: [&str; 7] = ["db", "dbname", "host", "hostaddr", "options", "port", "socket"];
+const CHOOSING: [&str; 8] =
+    ["db", "dbname", "host", "hostaddr", "options", "port", "prefix", "socket"];
 
-/// Where a store is. Shown without credentials.
-pub(crate) enum Address {
-    File(PathBuf),
-    Server { kind: Kind, url: Secret },
+/// Aliases that the first release kept in its output and in the names of its state files.
+const KEPT_SCHEMES: [&str; 6] =
+    ["postgresql", "postgresql+advisory", "mariadb", "mariadb+getlock", "mssql", "mssql+applock"];
+
+/// A store's address. It is displayed without credentials.
+pub(crate) struct Address {
+    clean: StoreAddress,
+    /// The folder of a file store, as the user wrote it.
+    folder: Option<PathBuf>,
+    kept_scheme: Option<&'static str>,
 }
 
 impl Address {
-    /// What the command line says, or [`VARIABLE`], or this machine's own store.
+    /// Returns the address on the command line, or in [`VARIABLE`], or else the default store's.
     pub(crate) fn of(args: StoreArgs) -> Result<Self, Failure> {
-        match args.store_file {
-            Some(folder) => secrets::check_folder(folder.as_os_str()).map(|()| Self::File(folder)),
-            None => Self::of_url(args.store),
+        if let Some(folder) = args.store_file {
+            secrets::check_folder(folder.as_os_str())?;
+            return Self::of_folder(folder);
         }
-    }
-
-    /// The same, where only a URL can be given.
-    pub(crate) fn of_url(url: Option<OsString>) -> Result<Self, Failure> {
-        match url.or_else(|| env::var_os(VARIABLE)) {
-            Some(url) => Self::parse(&url),
-            None => own_folder().map(Self::File).ok_or_else(|| {
-                Failure::usage(
+        match (args.store, env::var_os(VARIABLE)) {
+            (None, Some(text)) if text.to_string_lossy().trim().is_empty() => {
+                Err(Failure::address(format_args!(
+                    "{VARIABLE} is empty: set it to the store's URL, or unset it to use this \
+                     machine's file store"
+                )))
+            }
+            (Some(text), _) | (None, Some(text)) => Self::parse(&text),
+            (None, None) => Self::of_folder(default_folder().ok_or_else(|| {
+                Failure::address(
                     "there is no place for a file store: set HOME or XDG_STATE_HOME, \
                      or name one with --store-file",
                 )
-            }),
+            })?),
         }
     }
 
-    /// Never repeats `url` in an error: it may hold a password.
-    fn parse(url: &OsStr) -> Result<Self, Failure> {
-        let (url, scheme) = url
-            .to_str()
-            .and_then(|url| Some((url, url.split_once("://")?.0)))
-            .filter(|(_, scheme)| {
-                scheme.bytes().all(|b| b.is_ascii_alphanumeric() || b"+-".contains(&b))
-            })
-            .ok_or_else(|| {
-                Failure::usage(format_args!("the store's URL makes no sense: write {FORMS}"))
-            })?;
-        if url == WITHHELD {
-            return Err(Failure::usage(
+    fn of_folder(folder: PathBuf) -> Result<Self, Failure> {
+        let clean = StoreAddress::of_folder(&folder)?;
+        Ok(Self { clean, folder: Some(folder), kept_scheme: None })
+    }
+
+    fn parse(text: &OsStr) -> Result<Self, Failure> {
+        let text = text.to_str().ok_or_else(|| {
+            Failure::address(
+                "the store's address is not UTF-8: percent-encode it, or use --store-file",
+            )
+        })?;
+        if text == WITHHELD {
+            return Err(Failure::address(
                 "tenure does not tell its command where the store is: name it there, \
                  with --store or TENURE_STORE",
             ));
         }
-        if scheme == "file" {
-            return folder_of(url).map(Self::File);
+        let clean = StoreAddress::parse(text)?;
+        if clean.scheme() == "memory" {
+            return Err(Failure::address(
+                "a memory store is private to one process, so it would exclude nothing: leave out \
+                 the store to use this machine's file store",
+            ));
         }
-        match Kind::of_scheme(scheme) {
-            Some(kind) => Ok(Self::Server { kind, url: Secret::new(url) }),
-            None => Err(Failure::usage(format_args!(
-                "there is no store for {scheme}:// URLs: write {FORMS}"
-            ))),
-        }
+        let folder = clean.folder();
+        folder.iter().try_for_each(|folder| secrets::check_folder(folder.as_os_str()))?;
+        let written = text.split_once("://").map(|(scheme, _)| scheme);
+        let kept_scheme = KEPT_SCHEMES.into_iter().find(|scheme| Some(*scheme) == written);
+        Ok(Self { clean, folder, kept_scheme })
     }
 
-    /// Whether whoever names no store gets this one.
+    /// Connects, and runs the store's self-check.
+    pub(crate) async fn open(&self) -> Result<Arc<dyn Store>, Failure> {
+        Ok(tenure::connect(self.expose()).await?)
+    }
+
+    /// Returns the URL, which may contain a password.
+    pub(crate) fn expose(&self) -> &str {
+        self.clean.expose()
+    }
+
+    pub(crate) const fn is_folder(&self) -> bool {
+        self.folder.is_some()
+    }
+
+    /// Whether this is the store that is used when none is named.
     pub(crate) fn is_default(&self) -> bool {
-        matches!(self, Self::File(folder) if own_folder().is_some_and(|own| own == *folder))
+        self.is_folder() && self.folder == default_folder()
     }
 
     /// Returns the text under which this store's tokens are remembered. It contains no secret.
     ///
-    /// This is a storage format: state files are named by its hash. So it is cut from the URL as
-    /// written, and does not follow how the store parses or displays it.
+    /// This is a storage format: state files are named by its hash. So it is cut from the URL's
+    /// text, and does not follow how the store parses or displays it.
     pub(crate) fn identity(&self) -> Option<String> {
-        let url = match self {
-            Self::File(folder) => {
-                return Some(format!("file://{}", path::absolute(folder).ok()?.display()));
-            }
-            Self::Server { url, .. } => url.expose(),
-        };
-        let (scheme, rest) = url.split_once("://")?;
+        if let Some(folder) = &self.folder {
+            return Some(format!("file://{}", path::absolute(folder).ok()?.display()));
+        }
+        let (_, rest) = self.expose().split_once("://")?;
         let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
         // The login goes first, because a password may contain a `#`.
         let place = place.rsplit('@').next()?.split('#').next()?.trim_end_matches('/');
         let chooses = |option: &&str| {
             option.split_once('=').is_some_and(|(name, _)| CHOOSING.contains(&name))
         };
-        let options = options.split('&').filter(chooses);
-        Some(
-            options.fold(format!("{scheme}://{place}"), |identity, option| identity + "&" + option),
-        )
+        let start = format!("{}://{place}", self.scheme());
+        Some(options.split('&').filter(chooses).fold(start, |all, option| all + "&" + option))
+    }
+
+    fn scheme(&self) -> &str {
+        self.kept_scheme.unwrap_or_else(|| self.clean.scheme())
     }
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File(folder) => write!(f, "file store {}", folder.display()),
-            Self::Server { kind, url } => {
-                // An Azure key often contains an unescaped `/`.
-                let azure = matches!(kind, Kind::AzureBlob | Kind::Records);
-                match StoreUrl::parse_with(url.expose(), AtAfterSlash::EndsLogin) {
-                    Ok(parsed) if azure => parsed.fmt(f),
-                    Ok(_) | Err(_) => {
-                        // Some stores ignore what follows a `#` in the path.
-                        let shown = StoreUrl::redact(url.expose());
-                        let shown = shown
-                            .split_once('#')
-                            .map_or(&*shown, |(kept, _)| kept.trim_end_matches('/'));
-                        f.write_str(shown)
-                    }
-                }
-            }
+        if let Some(folder) = &self.folder {
+            return write!(f, "file store {}", folder.display());
         }
+        f.write_str(&self.clean.to_string().replacen(self.clean.scheme(), self.scheme(), 1))
     }
 }
 
-/// Of this machine's own store.
-fn own_folder() -> Option<PathBuf> {
+fn default_folder() -> Option<PathBuf> {
     state::folder().map(|state| state.join("locks"))
-}
-
-/// Returns the folder that a `file://` URL names.
-fn folder_of(url: &str) -> Result<PathBuf, Failure> {
-    let not_local = || Failure::usage("a file store is on this machine: write file:///FOLDER");
-    let url = Url::parse(url).map_err(|_| not_local())?;
-    let folder = url.to_file_path().map_err(|()| not_local())?;
-    if [url.query(), url.fragment()].into_iter().flatten().any(|text| !text.is_empty()) {
-        return Err(Failure::usage(
-            "a file:// URL takes no options and no fragment: remove them, or write ? as %3F and \
-             # as %23 if they are part of the folder's name",
-        ));
-    }
-    secrets::check_folder(folder.as_os_str())?;
-    Ok(folder)
 }
 
 #[cfg(test)]
@@ -165,6 +155,9 @@ mod tests {
             ("etcd://u:sec@ret@one:2379,two:2379", "etcd://one:2379,two:2379"),
             ("postgres://u:secret@h/db?sslmode=require&password=secret", "postgres://h/db"),
             ("unix:///run/redis.sock", "unix:///run/redis.sock"),
+            ("mariadb://u:secret@h/d", "mariadb://h/d"),
+            ("host=h dbname=d password=secret", "postgres://h/d"),
+            ("postgres://u:%ff@h/d", "postgres://h/d"),
             ("mysql://:secret@h/#secret", "mysql://h"),
             ("postgres://u:sec#ret@h/db", "postgres://h/db"),
             ("azure-blob://me:sec/ret@h/locks", "azure-blob://h/locks"),
@@ -184,7 +177,13 @@ mod tests {
             ("redis://:secret@h/2?queue=fair", "redis://h/2"),
             ("redis://h/2#note", "redis://h/2"),
             ("redis://h:1/", "redis://h:1"),
-            ("redis://h:1\r", "redis://h:1\r"),
+            ("'VALKEY://h:1'\r", "redis://h:1"),
+            ("redis://h?prefix=a", "redis://h&prefix=a"),
+            ("postgresql://u:secret@h/d", "postgresql://h/d"),
+            (
+                "Host=h;Database=d;Password=secret;Search Path=a",
+                "postgres://h/d&options=-c%20search_path%3Da",
+            ),
             ("unix:///run/a@b.sock", "unix://b.sock"),
             ("postgres://u:sec#ret@h/d", "postgres://h/d"),
         ] {
@@ -195,7 +194,7 @@ mod tests {
 
     #[test]
     fn no_error_repeats_a_password() {
-        for url in ["ftp://user:secret@h", "user:secret@h", "secret", "se cret://h"] {
+        for url in ["http://user:secret@h", "user:secret@h", "secret", "se cret://h"] {
             let error = Address::parse(OsStr::new(url)).err().map(|failure| failure.text);
             assert!(error.is_some_and(|text| !text.contains("cret")), "{url}");
         }

@@ -82,6 +82,12 @@ impl StoreAddress {
         folder::to_url(folder).map(|url| Self(Secret::new(url)))
     }
 
+    /// Returns whether `name` is a spelling of the scheme of one of Tenure's own server stores.
+    #[must_use]
+    pub fn is_server_scheme(name: &str) -> bool {
+        Scheme::parse(name).is_some()
+    }
+
     /// Returns the scheme, in lower case and without `://`.
     #[must_use]
     pub fn scheme(&self) -> &str {

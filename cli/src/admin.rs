@@ -1,0 +1,61 @@
+//! `tenure store`: preparing and maintaining a store.
+
+use std::{env, ffi::OsString, time::Duration};
+
+use tenure::AllClientsUpgraded;
+use tokio::time::timeout;
+
+use crate::{
+    args::{StoreCommand, StoreOperand},
+    doctor::scope_line,
+    exit::Failure,
+    manual::print,
+    run::say,
+    store::{Address, VARIABLE},
+};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) async fn main(command: StoreCommand) -> Result<u8, Failure> {
+    match command {
+        StoreCommand::Init { store } => init(store).await,
+        StoreCommand::Schema { store } => schema(store),
+        StoreCommand::Prune { all_clients_upgraded, store } => {
+            prune(all_clients_upgraded, store).await
+        }
+    }
+}
+
+/// Creates what the store needs, and shows the scope that the address resolves to.
+async fn init(store: StoreOperand) -> Result<u8, Failure> {
+    let address = Address::of(store.into())?;
+    tenure::init(address.expose()).await?;
+    // The outcome stands even if this fails: an administrator's login may be unfit for locking.
+    let cause = match timeout(CONNECT_TIMEOUT, address.open()).await {
+        Ok(Ok(store)) => return print(scope_line(&*store).as_bytes()),
+        Ok(Err(failure)) => failure.text,
+        Err(_) => "the connection timed out".to_owned(),
+    };
+    say(&format!("warning: the store is initialised, but its scope cannot be shown: {cause}"));
+    Ok(0)
+}
+
+fn schema(store: Option<OsString>) -> Result<u8, Failure> {
+    let store = store.or_else(|| env::var_os(VARIABLE)).ok_or_else(|| {
+        Failure::usage("name the database: tenure store schema postgres, mysql or sqlserver")
+    })?;
+    print(tenure::schema(&store.to_string_lossy())?.as_bytes())
+}
+
+async fn prune(all_clients_upgraded: bool, store: StoreOperand) -> Result<u8, Failure> {
+    if !all_clients_upgraded {
+        return Err(Failure::usage(
+            "a client without `tenure store prune` would restart a pruned name at token 1, and \
+             fences would reject it: upgrade every client of this store, then add \
+             --all-clients-upgraded",
+        ));
+    }
+    let address = Address::of(store.into())?;
+    let count = tenure::prune(address.expose(), AllClientsUpgraded).await?;
+    print(format!("removed {count} free lock{}\n", if count == 1 { "" } else { "s" }).as_bytes())
+}
