@@ -17,6 +17,8 @@ const PING: Duration = Duration::from_secs(10);
 pub(crate) struct Address {
     members: Vec<Member>,
     pub(crate) credentials: Option<Credentials>,
+    /// Any credentials come from the environment, so a cluster without authentication needs none.
+    pub(crate) login_is_optional: bool,
 }
 
 #[derive(Clone)]
@@ -29,8 +31,6 @@ pub(crate) struct Member {
 pub(crate) struct Credentials {
     pub(crate) user: String,
     pub(crate) password: Secret,
-    /// The URL has no login, so a cluster without authentication needs none.
-    pub(crate) from_environment: bool,
 }
 
 impl Address {
@@ -61,7 +61,7 @@ impl Address {
         let config = tls.then(|| tls_config(&files)).transpose()?;
         let member = |host| Member::new(host, config.as_ref());
         let members = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
-        Ok(Self { members, credentials })
+        Ok(Self { members, credentials, login_is_optional: !has_login(&url) })
     }
 
     pub(crate) fn members(&self) -> &[Member] {
@@ -105,12 +105,9 @@ impl Credentials {
         let user = url.user().or(listed_user);
         let listed_password =
             listed_password.filter(|_| listed_user.is_none() || listed_user == user);
-        let from_environment = url.user().is_none() && url.password().is_none();
         match (user, url.password().cloned().or_else(|| listed_password.map(Secret::new))) {
-            (Some(user), Some(password)) => {
-                Ok(Some(Self { user: user.to_owned(), password, from_environment }))
-            }
-            _ if from_environment => Ok(None),
+            (Some(user), Some(password)) => Ok(Some(Self { user: user.to_owned(), password })),
+            _ if !has_login(url) => Ok(None),
             _ => Err(invalid(
                 "a login needs both a user and a password, which may also be in ETCDCTL_PASSWORD or \
                  in the file of the option `password_file`",
@@ -148,6 +145,10 @@ impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name)
     }
+}
+
+fn has_login(url: &StoreUrl) -> bool {
+    url.user().is_some() || url.password().is_some()
 }
 
 fn tls_config(files: &TlsFiles) -> Result<ClientTlsConfig, ConnectError> {
