@@ -47,12 +47,14 @@ pub(super) fn spawn(
     // SAFETY: `prepare` runs in the child between fork and exec; it only makes system calls
     // (getpid, tcgetpgrp, tcsetpgrp, prctl, pthread_sigmask), and neither allocates nor locks.
     unsafe { command.pre_exec(prepare) };
-    command.spawn().map_err(|error| Failure {
-        code: if error.kind() == io::ErrorKind::NotFound {
-            exit::NOT_FOUND
-        } else {
-            exit::NOT_EXECUTABLE
-        },
-        text: format!("cannot run {:?}: {error}", secrets::redact(program)),
+    command.spawn().map_err(|error| {
+        Failure::new(
+            if error.kind() == io::ErrorKind::NotFound {
+                exit::NOT_FOUND
+            } else {
+                exit::NOT_EXECUTABLE
+            },
+            format!("cannot run {:?}: {error}", secrets::redact(program)),
+        )
     })
 }
