@@ -10,26 +10,26 @@ use crate::{
     shell::{self, cargo_test},
 };
 
-/// Each store's crate, without `tenure-`, and the configurations that the suite runs for it.
-pub(crate) const STORES: [(&str, &[&str]); 10] = [
-    ("file", &["file"]),
-    ("memory", &["memory"]),
-    ("redis", &["redis", "redis-queue", "redis-cluster", "redlock"]),
-    ("postgres", &["postgres", "postgres-advisory", "postgres-pgbouncer"]),
-    ("mysql", &["mysql", "mysql-getlock"]),
-    ("sqlserver", &["sqlserver", "sqlserver-applock"]),
-    ("etcd", &["etcd"]),
-    ("zookeeper", &["zookeeper"]),
-    ("azure-blob", &["azure-blob"]),
-    ("cosmos", &["cosmos", "azure-table"]),
+/// Each store's crate, without `tenure-`. Their configurations are in `tests/catalogue`.
+pub(crate) const STORES: &[&str] = &[
+    "file",
+    "memory",
+    "redis",
+    "postgres",
+    "mysql",
+    "sqlserver",
+    "etcd",
+    "zookeeper",
+    "azure-blob",
+    "cosmos",
 ];
 
 /// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let name = match args {
         [] => {
-            STORES.iter().try_for_each(|(store, _)| setup::require(store))?;
-            let mut suite = cargo_test(&["--package=tenure-behaviour", "--test=stores"]);
+            STORES.iter().try_for_each(|store| setup::require(store))?;
+            let mut suite = cargo_test(&["--package=tenure-catalogue", "--test=stores"]);
             return report::of(|report| report.tests("behaviour: every store", &mut suite));
         }
         ["--store", name] => *name,
@@ -40,36 +40,41 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
         return report::of(|report| on_current_server(report, server));
     }
     let store = store_of(name).with_context(|| {
-        let names = STORES.iter().flat_map(|(_, names)| names.iter().copied());
-        let names: Vec<_> = names.chain(CURRENT_SERVERS.map(|server| server.name)).collect();
+        let names = [STORES, &CURRENT_SERVERS.map(|server| server.name)].concat();
         format!("unknown store `{name}`; the stores are {}", names.join(", "))
     })?;
     setup::require(store)?;
-    let mut suite = suite(store, &[name]);
+    let mut suite = suite(store);
+    suite.env("TENURE_TEST_STORE", name);
     report::of(|report| report.tests(&format!("behaviour: {name}"), &mut suite))
 }
 
-/// Returns the store that has the configuration `name`.
+/// Returns the store that has the configuration `name`, such as `redis` for `redis-cluster`.
 pub(crate) fn store_of(name: &str) -> Option<&'static str> {
-    STORES.iter().find(|(_, names)| names.contains(&name)).map(|(store, _)| *store)
+    let is_of = |store: &&str| {
+        name.strip_prefix(store).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+    };
+    match name {
+        "redlock" => Some("redis"),
+        "azure-table" => Some("cosmos"),
+        _ => STORES.iter().copied().find(is_of),
+    }
 }
 
 /// Runs the adapter's own tests, and the behaviour suite in each configuration of `store`.
 pub(crate) fn store_steps(report: &mut Report, store: &str) {
-    // One command, so that both share a build. It includes the file and memory stores' cases.
+    // One command, so that both share a build.
     let mut tests = cargo_test(&only(store));
-    tests.arg(format!("--package=tenure-{store}"));
+    tests.arg(format!("--package=tenure-{store}")).env("TENURE_TEST_FEATURE", store);
     report.tests(&format!("tests: {store}"), tests.env("TENURE_PYTHON", setup::python_program()));
 }
 
 /// Runs every configuration of a store on a current release of its server.
 pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
     let step = format!("behaviour: {}", server.name);
-    let names = STORES.iter().find(|(store, _)| *store == server.store).map(|(_, names)| *names);
     match server.programs() {
         Ok(programs) => {
-            let mut suite = suite(server.store, names.unwrap_or_default());
-            report.tests(&step, suite.env(server.selector, &programs));
+            report.tests(&step, suite(server.store).env(server.selector, &programs));
             if server.store == "mysql" {
                 // The adapter's tests of what MySQL does differently from MariaDB.
                 let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));
@@ -81,19 +86,17 @@ pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
     }
 }
 
-fn suite(store: &str, names: &[&str]) -> Command {
+fn suite(store: &str) -> Command {
     let mut suite = cargo_test(&shell::selection(&only(store)));
-    // The suite takes one filter, but any number of names to skip.
-    let others = STORES.iter().flat_map(|(_, all)| *all).filter(|name| !names.contains(name));
-    suite.args(["--test=stores", "--"]).args(others.map(|name| format!("--skip={name}::")));
+    suite.arg("--test=stores").env("TENURE_TEST_FEATURE", store);
     suite
 }
 
-/// The arguments that build the suite with no client but that of `store`.
+/// Returns the arguments that build the suite with no client but that of `store`.
 fn only(store: &str) -> Vec<String> {
-    let mut args = vec!["--package=tenure-behaviour".into(), "--no-default-features".into()];
+    let mut args = vec!["--package=tenure-catalogue".into(), "--no-default-features".into()];
     if !matches!(store, "file" | "memory") {
-        args.push(format!("--features=tenure-behaviour/{store}"));
+        args.push(format!("--features=tenure-catalogue/{store}"));
     }
     args
 }

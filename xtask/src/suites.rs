@@ -70,6 +70,7 @@ fn quick_steps(report: &mut Report) {
         "file",
         "cli",
         "behaviour",
+        "catalogue",
         "vectors",
         "fuzz-replay",
     ];
@@ -99,7 +100,7 @@ pub(crate) fn part(name: &str) -> Result<()> {
         }),
         _ => {
             let store = behaviour::store_of(name).with_context(|| {
-                let stores = behaviour::STORES.map(|(store, _)| store).join(", ");
+                let stores = behaviour::STORES.join(", ");
                 format!(
                     "unknown part `{name}`; the parts are {stores}, protocol, c, wasm, embedded"
                 )

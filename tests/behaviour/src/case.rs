@@ -3,7 +3,7 @@ use std::pin::Pin;
 use anyhow::Result;
 use tenure::Tenancy;
 
-use crate::{ground::Ground, rig::Traits};
+use crate::{ground::Ground, traits::Traits};
 
 /// Something that a store must do.
 #[derive(Clone, Copy)]
@@ -38,6 +38,10 @@ pub(crate) enum Need {
     Elections,
     /// Servers that bear a crowd.
     Crowd,
+    /// A pruner.
+    Prune,
+    /// A store that no other case uses, if the subject starts its own.
+    OwnRig,
 }
 
 impl Need {
@@ -53,6 +57,8 @@ impl Need {
             Self::Fence => traits.fenced,
             Self::Elections => traits.elections,
             Self::Crowd => traits.crowded,
+            Self::Prune => traits.prunes,
+            Self::OwnRig => true,
         }
     }
 }

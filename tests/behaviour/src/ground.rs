@@ -13,13 +13,15 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use tenure::{AcquireError, Basis, Guard, Held, Lock, LockBuilder, LockName, Store as _};
 use tenure_core::{Failure, Nonce, Reply, RequestKind, Token, Waiting};
-use tenure_servers::{Proxy, Server};
+use tenure_proxy::Proxy;
 use tenure_store::{Call, Notices, StoreError};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
     other_process::OtherProcess,
-    rig::{Client, Rig, Traits},
-    suite::Subject,
+    rig::Rig,
+    subject::{Client, Subject},
+    traits::Traits,
 };
 
 /// Longer than anything takes that is not stuck.
@@ -51,12 +53,16 @@ impl Ground {
         &self.name
     }
 
+    /// Returns the store's address, without proxies.
+    pub(crate) fn address(&self) -> String {
+        self.rig.address(&self.rig.ports())
+    }
+
     /// A client of its own.
     pub(crate) async fn client(&self) -> Result<Client> {
-        let place = self.rig.place(&self.rig.ports());
         // A server that has just started on a busy machine may need longer than a store waits.
-        match (self.subject.connect)(place.clone()).await {
-            Err(_) => (self.subject.connect)(place).await,
+        match self.subject.connect(&self.address()).await {
+            Err(_) => self.subject.connect(&self.address()).await,
             connected => connected,
         }
     }
@@ -68,7 +74,7 @@ impl Ground {
             proxies.push(Proxy::before(port).await?);
         }
         let ports: Vec<u16> = proxies.iter().map(Proxy::port).collect();
-        Ok(((self.subject.connect)(self.rig.place(&ports)).await?, Proxies(proxies)))
+        Ok((self.subject.connect(&self.rig.address(&ports)).await?, Proxies(proxies)))
     }
 
     /// The lock of this case, for a client of its own. Its term outlasts the case on a machine that is busy.
@@ -105,20 +111,28 @@ impl Ground {
 
     /// A process that takes the lock of this case, and holds it until it is killed.
     pub(crate) async fn other_process(&self) -> Result<OtherProcess> {
-        let place = self.rig.place(&self.rig.ports());
-        OtherProcess::start(&self.subject, &place, self.name(), None).await
+        OtherProcess::start(&self.subject, &self.address(), self.name(), None).await
     }
 
     /// A process that leads the election of this case, with this value, until it is killed.
     pub(crate) async fn other_leader(&self, value: &str) -> Result<OtherProcess> {
-        let place = self.rig.place(&self.rig.ports());
-        OtherProcess::start(&self.subject, &place, self.name(), Some(value)).await
+        OtherProcess::start(&self.subject, &self.address(), self.name(), Some(value)).await
     }
 
     /// The servers, to be harmed: only of a case that asked for its own.
-    pub(crate) fn servers(&mut self) -> &mut [Server] {
-        Arc::get_mut(&mut self.rig).map(|rig| rig.servers()).unwrap_or_default()
+    pub(crate) fn servers(&mut self) -> Result<&mut (dyn Rig + 'static)> {
+        Arc::get_mut(&mut self.rig).context("the case shares its servers")
     }
+
+    pub(crate) fn restart_servers(&mut self) -> Result<()> {
+        self.servers()?.restart().map_err(anyhow::Error::from_boxed)
+    }
+}
+
+/// Waits for a turn to load the machine. With more at a time, other cases would miss their TTLs.
+pub(crate) async fn heavy_load() -> Result<SemaphorePermit<'static>> {
+    static TURNS: Semaphore = Semaphore::const_new(2);
+    Ok(TURNS.acquire().await?)
 }
 
 /// The proxies between a client and the servers of its store.

@@ -1,15 +1,15 @@
-//! One suite of cases for every store.
-//!
-//! A [`Rig`] is a store with the servers behind it; what it is good for ([`Traits`]) chooses the cases.
-//! A case gets a lock name that no other case uses, so most share one rig; those that harm the
-//! servers get a rig of their own.
+#![doc = include_str!("../README.md")]
 
 mod case;
 mod cases;
 mod ground;
 mod other_process;
 mod rig;
+mod subject;
 mod suite;
+mod traits;
 
-pub use rig::{Client, Connecting, Rig, Traits};
-pub use suite::{Subject, run};
+pub use rig::{Error, Rig};
+pub use subject::Subject;
+pub use suite::{case_names, run};
+pub use traits::Traits;

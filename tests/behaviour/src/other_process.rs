@@ -11,7 +11,7 @@ use tokio::{
     runtime,
 };
 
-use crate::{ground::take, suite::Subject};
+use crate::subject::Subject;
 
 /// Tells this program to be one: the store, its place and the lock, a line each, and a leader's value.
 const VARIABLE: &str = "TENURE_BEHAVIOUR_HOLD";
@@ -87,14 +87,14 @@ fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
     };
     let subject = subjects.iter().find(|subject| subject.name == name).context("no such store")?;
     runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
-        let client = (subject.connect)(place.to_owned()).await?;
+        let client = subject.connect(place).await?;
         let lock = Lock::builder(client, lock).term(subject.traits.term).build()?;
         match value {
             Some(value) => {
                 let leadership = Election::new(lock)?.campaign(value).await?;
                 stay(&leadership).await
             }
-            None => stay(&take(&lock).await?).await,
+            None => stay(&lock.acquire().await?).await,
         }
     })
 }

@@ -1,63 +1,40 @@
-use std::{pin::Pin, sync::Arc, time::Duration};
+/// Any error of a rig or of connecting.
+pub type Error = Box<dyn std::error::Error + Send + Sync>;
 
-use anyhow::Result;
-use tenure::{Failover, Fairness, Fencing, Store, Tenancy};
-use tenure_servers::Server;
-
-/// A client of a store: connections of its own.
-pub type Client = Arc<dyn Store>;
-
-/// A client on its way.
-pub type Connecting = Pin<Box<dyn Future<Output = Result<Client>> + Send>>;
-
-/// The servers of a store, or what it needs instead. Dropped, they end.
+/// The running servers of a store. Dropping it should stop them.
+///
+/// Most cases share one rig. A case that crashes or suspends the servers starts its own.
 pub trait Rig: Send + Sync {
-    /// The servers, in an order that does not change; none, if it needs none.
-    fn servers(&mut self) -> &mut [Server] {
-        &mut []
-    }
-
-    /// Where they serve.
+    /// Returns the servers' ports on 127.0.0.1, in a fixed order.
     fn ports(&self) -> Vec<u16> {
         Vec::new()
     }
 
-    /// Where a client finds the store, if its servers are at these ports: theirs, or those of proxies
-    /// before them.
-    fn place(&self, ports: &[u16]) -> String;
+    /// Returns the store's address, given the ports of its servers or of proxies before them.
+    fn address(&self, ports: &[u16]) -> String;
+
+    /// Kills every server. Needed for [`Traits::served`](crate::Traits::served), like the next three.
+    fn kill(&mut self) {}
+
+    /// Kills every server that is running, and starts it again with its data and its port.
+    ///
+    /// # Errors
+    ///
+    /// A server did not start.
+    fn restart(&mut self) -> Result<(), Error> {
+        Err("this rig cannot restart its servers".into())
+    }
+
+    /// Suspends every server (`SIGSTOP`).
+    fn freeze(&mut self) {}
+
+    /// Resumes every server (`SIGCONT`).
+    fn thaw(&mut self) {}
 }
 
-/// What is to be expected of a store. It chooses the cases.
-#[derive(Clone, Copy, Debug)]
-#[expect(clippy::exhaustive_structs, reason = "the rigs build it")]
-pub struct Traits {
-    /// What [`Guarantees`](tenure::Guarantees) must say.
-    pub fencing: Fencing,
-    /// The same.
-    pub tenancy: Tenancy,
-    /// The same.
-    pub failover: Failover,
-    /// The same.
-    pub fairness: Fairness,
-    /// A term that the store grants as it is asked for: short, since cases wait for its end, and long
-    /// enough for a machine that is busy.
-    pub term: Duration,
-    /// The fewest round trips in which a free lock is had, and given back.
-    pub round_trips: Option<[usize; 2]>,
-    /// Whether data can live there, with the store's own check at the resource.
-    pub fenced: bool,
-    /// Whether elections can be held there.
-    pub elections: bool,
-    /// Whether its servers bear a thousand locks, or hundreds of waiters. Emulators do not.
-    pub crowded: bool,
-    /// Whether it is one store to a machine, and not several that keep a lock by majority.
-    pub whole: bool,
-    /// Whether several processes can use it.
-    pub shared: bool,
-    /// Whether a proxy can stand between the client and its servers.
-    pub proxied: bool,
-    /// Whether its servers can be killed and started again.
-    pub served: bool,
-    /// Whether a holding outlives a restart of the servers.
-    pub outlives_restart: bool,
+/// A store that is already running at this address.
+impl Rig for String {
+    fn address(&self, _: &[u16]) -> String {
+        self.clone()
+    }
 }

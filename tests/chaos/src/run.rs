@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use tenure::{Lock, Token};
+use tenure_catalogue::{Deployment, Entry};
 use tenure_servers::{Proxy, Server, redis::cli};
 use tokio::{io::AsyncWriteExt as _, process::Command, task::block_in_place, time::sleep};
 
@@ -12,18 +13,15 @@ use crate::{
     faults::{self, Fault, Targets},
     log::{Act, Event, now},
     picture,
-    stores::{Place, SLACK, Subject, TERM, connect, prepare},
+    stores::{LOCK, Place, SLACK, TERM, connect, prepare, register},
     verdict::{self, token},
-    worker::{LOCK, ROLE, UNFENCED, desk},
+    worker::{ROLE, UNFENCED, desk},
 };
 
 const WORKERS: usize = 8;
 
 /// The store whose server is made to forget everything.
 const FLUSHED: &str = "redis";
-
-/// The stores whose emulators have no disk: restarted, they would not even have the container of the locks.
-const IN_MEMORY: [&str; 3] = ["azure-blob", "azure-table", "cosmos"];
 
 /// Where its counter begins, as that of a server which has been in use. Counted anew from 1 it then repeats no token of
 /// this run before it is put right: no fence tells two holders of one token apart (`Fencing::LostWithData`).
@@ -34,7 +32,7 @@ const LAST: Token = Token::new(1 << 52).expect("a token");
 
 /// What is tried, and for how long.
 pub(crate) struct Plan {
-    pub(crate) store: &'static Subject,
+    pub(crate) store: &'static Entry,
     pub(crate) seed: u64,
     pub(crate) seconds: u64,
     /// The port of the Postgres that everybody writes to.
@@ -75,12 +73,11 @@ struct Scene {
 
 impl Scene {
     async fn start(plan: &Plan) -> Result<Self> {
-        let servers = block_in_place(plan.store.start)?;
-        let folder = Place::folder()?;
+        let Deployment { servers, folder, .. } = block_in_place(|| plan.store.start())?;
         let (store, resource) = (plan.store.name, plan.resource);
         let place = Place::of(&servers, folder.path());
         prepare(store, &place).await?;
-        let (client, register) = connect(store, &place).await?;
+        let (client, register) = (connect(store, &place).await?, register(store, &place).await?);
         let term = TERM.max(client.profile().terms.0);
         let registers = desk(store, register, resource).iter().map(|(name, _)| *name).collect();
         if store == FLUSHED {
@@ -114,7 +111,7 @@ impl Scene {
             workers: WORKERS,
             servers: self.crew.servers.len(),
             term: self.term,
-            restart: !IN_MEMORY.contains(&self.store),
+            restart: plan.store.traits.served,
             flush: self.store == FLUSHED,
         };
         for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
@@ -138,7 +135,7 @@ impl Scene {
         events: &[(usize, Event)],
         overwritten: &mut BTreeSet<String>,
     ) -> Result<()> {
-        let (_, register) = connect(self.store, &self.place()).await?;
+        let register = register(self.store, &self.place()).await?;
         let fenced: Vec<_> =
             events.iter().filter(|(_, event)| !self.had_no_fence(event)).cloned().collect();
         let mut story = String::new();
@@ -254,7 +251,7 @@ impl Scene {
     /// Kills all workers where they are. How long the lock was not to be had then.
     async fn end(&mut self) -> Result<Duration> {
         let killed = self.crew.dismiss().await?;
-        let (client, _) = connect(self.store, &self.place()).await?;
+        let client = connect(self.store, &self.place()).await?;
         let lock = Lock::builder(client, LOCK).term(TERM).build()?;
         let guard = lock.acquire_timeout(Duration::from_secs(60)).await?;
         let free_after = Duration::from_micros(now() - killed);

@@ -1,93 +1,29 @@
-use std::{env, path::Path, sync::Arc, time::Duration};
+//! Connects to the stores of the catalogue, and to the registers that they keep.
 
-use anyhow::{Context as _, Result, bail};
-use tempfile::TempDir;
+use std::{path::Path, sync::Arc, time::Duration};
+
+use anyhow::{Context as _, Result};
 use tenure::{
-    Store,
-    azure_blob::{self, AzureBlobStore},
-    cosmos::{self, RecordStore},
-    etcd::EtcdStore,
-    file::FileStore,
-    mysql::{self, MySqlGetLockStore, MySqlStore},
-    postgres::{self, PostgresAdvisoryStore, PostgresStore},
-    redis::{RedisStore, Redlock},
-    sqlserver::{self, SqlServerAppLockStore, SqlServerStore},
+    Store, azure_blob::AzureBlobStore, cosmos::RecordStore, etcd::EtcdStore, redis::RedisStore,
     zookeeper::ZooKeeperStore,
 };
+use tenure_catalogue::{Entry, find};
 use tenure_dialects::redis::{SLOTS, slot};
-use tenure_mock_sqlserver as stand_in;
-use tenure_servers::{
-    Server, azurite, etcd, mariadb, redis, redis_cluster, this_program, url, zookeeper::ZooKeeper,
-};
+use tenure_servers::{Server, url};
 use tokio::time::{sleep, timeout};
 
-use crate::{
-    registers::{self, Register},
-    worker::LOCK,
-};
+use crate::registers::{self, Register};
 
-/// The term that every lock is asked for. A store may have none so short.
+/// The lock's name.
+pub(crate) const LOCK: &str = "writers";
+
+/// The TTL that every lock asks for. A store's minimum may be longer.
 pub(crate) const TERM: Duration = Duration::from_secs(3);
 
-/// What the end of a term or of a session may take besides, on a busy machine.
+/// The extra time that the end of a lease or session may take on a busy machine.
 pub(crate) const SLACK: Duration = Duration::from_secs(10);
 
-/// A store that is tried.
-pub(crate) struct Subject {
-    pub(crate) name: &'static str,
-    /// Starts its servers.
-    pub(crate) start: fn() -> Result<Vec<Server>>,
-}
-
-pub(crate) const STORES: &[Subject] = &[
-    // It takes longest, since no term is shorter than 15 s there.
-    Subject { name: "azure-blob", start: || Ok(vec![azurite::start_blobs()?]) },
-    Subject { name: "azure-table", start: || Ok(vec![azurite::start_tables()?]) },
-    Subject { name: "cosmos", start: || Ok(vec![tenure_servers::cosmos::start()?]) },
-    Subject { name: "file", start: || Ok(Vec::new()) },
-    Subject { name: "redis", start: || Ok(vec![durable_redis()?]) },
-    Subject { name: "redis-queue", start: || Ok(vec![durable_redis()?]) },
-    Subject { name: "redis-cluster", start: || redis_cluster::start(3, DURABLE) },
-    Subject { name: "redis-cluster-queue", start: || redis_cluster::start(3, DURABLE) },
-    Subject { name: "redlock", start: || (0..3).map(|_| durable_redis()).collect() },
-    Subject { name: "postgres", start: || Ok(vec![tenure_servers::postgres::start(&[])?]) },
-    Subject {
-        name: "postgres-advisory",
-        start: || Ok(vec![tenure_servers::postgres::start(&[])?]),
-    },
-    Subject { name: "mysql", start: || Ok(vec![mariadb::start(&[])?]) },
-    Subject { name: "mysql-getlock", start: || Ok(vec![mariadb::start(&[])?]) },
-    Subject { name: "sqlserver", start: || Ok(vec![this_program::start(stand_in::VARIABLE)?]) },
-    Subject {
-        name: "sqlserver-applock",
-        start: || Ok(vec![this_program::start(stand_in::VARIABLE)?]),
-    },
-    Subject {
-        name: "etcd",
-        // Its shortest term is one and a half times the election's time-out.
-        start: || Ok(vec![etcd::start(&["--heartbeat-interval=50", "--election-timeout=500"])?]),
-    },
-    Subject {
-        name: "zookeeper",
-        // It looks for empty containers once a minute otherwise.
-        start: || {
-            Ok(vec![
-                ZooKeeper::with(&["maxSessionTimeout=300000"])
-                    .option("-Dznode.container.checkIntervalMs=500")
-                    .start()?,
-            ])
-        },
-    },
-];
-
-/// What makes a Redis forget nothing.
-const DURABLE: &[&str] = &["--appendonly", "yes", "--appendfsync", "always"];
-
-fn durable_redis() -> Result<Server> {
-    redis::start(DURABLE)
-}
-
-/// Where a client finds the store: the ports of its servers, or of proxies before them, and a folder.
+/// Where a client finds the store: the ports of its servers or of proxies before them, and a folder.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) ports: Vec<u16>,
@@ -100,12 +36,7 @@ impl Place {
         Self { ports, folder: folder.display().to_string() }
     }
 
-    /// On a disk, and not in a folder of the system that may be in memory.
-    pub(crate) fn folder() -> Result<TempDir> {
-        Ok(tempfile::tempdir_in(env::current_exe()?.parent().context("no folder")?)?)
-    }
-
-    /// As arguments, for another process to [read](Self::read).
+    /// Returns the arguments from which another process can [read](Self::read) it.
     pub(crate) fn words(&self) -> [String; 2] {
         let ports: Vec<_> = self.ports.iter().map(u16::to_string).collect();
         [ports.join(","), self.folder.clone()]
@@ -116,121 +47,75 @@ impl Place {
         Ok(Self { ports, folder: folder.to_owned() })
     }
 
-    fn url(&self, scheme: &str) -> String {
-        url(scheme, &self.ports)
-    }
-
-    /// Of the one Redis, or of the node of a cluster that has `key`.
-    fn redis_url(&self, key: &str) -> String {
+    /// Returns the URL for a client that needs `key`. A cluster's nodes announce addresses that
+    /// bypass the proxies, so the client starts at the node that has the key.
+    fn url(&self, entry: &Entry, key: &str) -> String {
         let node = usize::from(slot(key.as_bytes())) * self.ports.len() / usize::from(SLOTS);
-        url("redis", &self.ports[node..=node])
+        let first = if entry.name.starts_with("redis-cluster") { node } else { 0 };
+        entry.url(&self.ports[first..], self.folder.as_ref())
     }
 }
 
-/// Creates the tables, where the store has any.
+/// Initialises the store, and creates its register.
 pub(crate) async fn prepare(name: &str, place: &Place) -> Result<()> {
-    match name {
-        "postgres" | "postgres-advisory" => {
-            postgres::init(&place.url("postgres")).await?;
-            registers::postgres::prepare(place.ports[0]).await
-        }
-        "mysql" | "mysql-getlock" => {
-            mysql::init(&place.url("mysql")).await?;
-            registers::mysql::prepare(&place.url("mysql")).await
-        }
-        "sqlserver" | "sqlserver-applock" => {
-            Ok(sqlserver::init(&stand_in::url("sqlserver", place.ports[0])).await?)
-        }
-        "azure-blob" => {
-            let url = place.url("azure-blob+http");
-            azure_blob::init(&url).await?;
-            registers::azure_blob::prepare(&url).await
-        }
-        "azure-table" | "cosmos" => Ok(cosmos::init(&place.url(&format!("{name}+http"))).await?),
+    let entry = find(name)?;
+    let address = place.url(entry, LOCK);
+    tenure::init(&address).await?;
+    match entry.feature {
+        "postgres" => registers::postgres::prepare(place.ports[0]).await,
+        "mysql" => registers::mysql::prepare(&url("mysql", &place.ports)).await,
+        "azure-blob" => registers::azure_blob::prepare(&address).await,
         _ => Ok(()),
     }
 }
 
-/// A client of the store, and the register in it, if it keeps data.
-type Connected = (Arc<dyn Store>, Option<Box<dyn Register>>);
+pub(crate) async fn connect(name: &str, place: &Place) -> Result<Arc<dyn Store>> {
+    Ok(Arc::new(tenure::connect(&place.url(find(name)?, LOCK)).await?))
+}
 
-/// Connects, however often it takes: a server that restarts, or is crowded, may refuse.
-pub(crate) async fn reach(name: &str, place: &Place) -> Connected {
+/// Connects to the register in the store, if it has one.
+pub(crate) async fn register(name: &str, place: &Place) -> Result<Option<Box<dyn Register>>> {
+    let entry = find(name)?;
+    let address = place.url(entry, registers::NAME);
+    let port = || place.ports.first().copied().context("no server");
+    Ok(Some(match (entry.feature, name) {
+        // RedLock has no fence. Our fences do not write to Azure's tables, and the stand-in for SQL
+        // Server executes no SQL. A failover loses acknowledged writes.
+        (_, "redlock" | "azure-table" | "redis-sentinel") | ("sqlserver", _) => return Ok(None),
+        ("file", _) => Box::new(registers::file::register(&place.folder)?),
+        ("redis", _) => {
+            let server = address.split('?').next().unwrap_or_default();
+            let store = Arc::new(RedisStore::connect(server).await?);
+            Box::new(registers::redis::register(store, server)?)
+        }
+        ("postgres", _) => Box::new(registers::postgres::register(port()?, name, true)),
+        ("mysql", _) => Box::new(registers::mysql::register(url("mysql", &place.ports))),
+        ("azure-blob", _) => {
+            let store = AzureBlobStore::connect(&address).await?;
+            Box::new(registers::azure_blob::register(store, address))
+        }
+        ("cosmos", _) => {
+            Box::new(registers::cosmos::register(RecordStore::connect(&address).await?))
+        }
+        ("etcd", _) => {
+            let store = Arc::new(EtcdStore::connect(&address).await?);
+            Box::new(registers::etcd::register(store, port()?))
+        }
+        ("zookeeper", _) => {
+            let store = Arc::new(ZooKeeperStore::connect(&address).await?);
+            Box::new(registers::zookeeper::register(store, port()?))
+        }
+        // The register in PostgreSQL, which every run has, still checks the store's tokens.
+        _ => return Ok(None),
+    }))
+}
+
+/// Repeats `attempt` until it succeeds: a server that is restarting or overloaded may refuse.
+pub(crate) async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> T {
     loop {
-        if let Ok(Ok(connected)) = timeout(Duration::from_secs(5), connect(name, place)).await {
+        if let Ok(Ok(connected)) = timeout(Duration::from_secs(5), attempt()).await {
             return connected;
         }
         sleep(Duration::from_millis(100)).await;
     }
-}
-
-pub(crate) async fn connect(name: &str, place: &Place) -> Result<Connected> {
-    let port = || place.ports.first().copied().context("no server");
-    Ok(match name {
-        "file" => {
-            let store = FileStore::open(format!("{}/locks", place.folder))?;
-            (Arc::new(store), Some(Box::new(registers::file::register(&place.folder)?)))
-        }
-        "redis" | "redis-queue" | "redis-cluster" | "redis-cluster-queue" => {
-            let queue = if name.ends_with("-queue") { "?queue=fair" } else { "" };
-            // Nodes tell of each other past any proxy, so a worker begins at the one that it needs.
-            let store = Arc::new(RedisStore::connect(&(place.redis_url(LOCK) + queue)).await?);
-            let url = place.redis_url(registers::NAME);
-            (Arc::clone(&store) as _, Some(Box::new(registers::redis::register(store, &url)?)))
-        }
-        "redlock" => {
-            let urls = place.ports.iter().map(|&port| url("redis", &[port]));
-            (Arc::new(Redlock::connect(urls).await?), None)
-        }
-        "postgres" => {
-            let store = PostgresStore::connect(&place.url("postgres")).await?;
-            (Arc::new(store), Some(Box::new(registers::postgres::register(port()?, name, true))))
-        }
-        "postgres-advisory" => {
-            let store = PostgresAdvisoryStore::connect(&place.url("postgres+advisory")).await?;
-            (Arc::new(store), Some(Box::new(registers::postgres::register(port()?, name, true))))
-        }
-        "mysql" => {
-            let url = place.url("mysql");
-            let store = MySqlStore::connect(&url).await?;
-            (Arc::new(store), Some(Box::new(registers::mysql::register(url))))
-        }
-        "mysql-getlock" => {
-            let store = MySqlGetLockStore::connect(&place.url("mysql+getlock")).await?;
-            (Arc::new(store), Some(Box::new(registers::mysql::register(place.url("mysql")))))
-        }
-        // The stand-in executes no SQL, so it can keep no register.
-        "sqlserver" => {
-            (Arc::new(SqlServerStore::connect(&stand_in::url("sqlserver", port()?)).await?), None)
-        }
-        "sqlserver-applock" => {
-            let url = stand_in::url("sqlserver+applock", port()?);
-            (Arc::new(SqlServerAppLockStore::connect(&url).await?), None)
-        }
-        "azure-blob" => {
-            let url = place.url("azure-blob+http");
-            let store = AzureBlobStore::connect(&url).await?;
-            (Arc::new(store.clone()), Some(Box::new(registers::azure_blob::register(store, url))))
-        }
-        // Its entities are changed with a client of its own, and not through a fence of ours.
-        "azure-table" => {
-            (Arc::new(RecordStore::connect(&place.url("azure-table+http")).await?), None)
-        }
-        "cosmos" => {
-            let store = RecordStore::connect(&place.url("cosmos+http")).await?;
-            (Arc::new(store.clone()), Some(Box::new(registers::cosmos::register(store))))
-        }
-        "etcd" => {
-            let store = Arc::new(EtcdStore::connect(&place.url("etcd")).await?);
-            (Arc::clone(&store) as _, Some(Box::new(registers::etcd::register(store, port()?))))
-        }
-        "zookeeper" => {
-            let store = Arc::new(ZooKeeperStore::connect(&place.url("zookeeper")).await?);
-            (
-                Arc::clone(&store) as _,
-                Some(Box::new(registers::zookeeper::register(store, port()?))),
-            )
-        }
-        _ => bail!("there is no store {name}"),
-    })
 }

@@ -4,12 +4,11 @@ use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
 use libtest_mimic::{Arguments, Trial};
+use tenure_catalogue::{Entry, STORES};
 use tokio::runtime::Runtime;
 
-use crate::stores::{STORES, Subject};
-
 /// The stores that `fit`, or `only` one of them.
-pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'static Subject>> {
+pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'static Entry>> {
     let mut stores: Vec<_> = STORES.iter().filter(|store| fit(store.name)).collect();
     let names: Vec<_> = stores.iter().map(|store| store.name).collect();
     stores.retain(|store| only.is_none_or(|only| only == store.name));
@@ -19,9 +18,9 @@ pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'
 
 /// Each in a runtime of its own, and so many at once.
 pub(crate) fn run<F: Future<Output = Result<()>>>(
-    stores: Vec<&'static Subject>,
+    stores: Vec<&'static Entry>,
     at_once: usize,
-    test: impl Fn(&'static Subject) -> F + Copy + Send + 'static,
+    test: impl Fn(&'static Entry) -> F + Copy + Send + 'static,
 ) -> ExitCode {
     let trials = stores.into_iter().map(|store| {
         Trial::test(store.name, move || {

@@ -22,14 +22,11 @@ use tokio::{
 use crate::{
     log::{Act, Event},
     registers::{self, Register, is_stale},
-    stores::{Place, TERM, reach},
+    stores::{self, LOCK, Place, TERM, retry},
 };
 
 /// The first argument of a process that is one.
 pub(crate) const ROLE: &str = "work";
-
-/// The lock's name.
-pub(crate) const LOCK: &str = "writers";
 
 /// What a worker's register may take for an answer.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -57,7 +54,8 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
     let resource = resource.parse().context("no port")?;
     let stops = listen();
     Runtime::new()?.block_on(async {
-        let (client, register) = reach(store, &place).await;
+        let client = retry(async || stores::connect(store, &place).await).await;
+        let register = retry(async || stores::register(store, &place).await).await;
         let pause = (Duration::from_millis(10), Duration::from_millis(100));
         let lock = Lock::builder(client, LOCK).term(TERM).poll_pause(pause.0, pause.1).build()?;
         let mut desk = desk(store, register, resource);

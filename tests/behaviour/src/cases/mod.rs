@@ -7,6 +7,7 @@ mod fence;
 mod granting;
 mod holding;
 mod names;
+mod pruning;
 mod releasing;
 mod restarts;
 mod tokens;
@@ -25,6 +26,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("tokens", tokens::CASES),
     ("fence", fence::CASES),
     ("elections", elections::CASES),
+    ("pruning", pruning::CASES),
     ("faults", faults::CASES),
     ("restarts", restarts::CASES),
 ];

@@ -4,7 +4,7 @@ use tenure_core::{Nonce, Reply, RequestKind};
 use crate::{
     case::cases,
     ground::{Ground, TERM, ask, fresh_nonce, granted, release},
-    rig::Client,
+    subject::Client,
 };
 
 cases![

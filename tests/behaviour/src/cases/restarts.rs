@@ -20,9 +20,7 @@ async fn servers_that_are_killed_come_back_without_a_second_holder(
 ) -> Result<()> {
     let guard = take(&ground.brief_lock().await?).await?;
     let first = guard.token();
-    for server in ground.servers() {
-        server.restart()?;
-    }
+    ground.restart_servers()?;
     let other = ground.lock().await?;
     if ground.traits().outlives_restart && guard.held().is_some() {
         excludes(&guard, &other).await?;
@@ -40,9 +38,9 @@ async fn a_holder_hears_of_servers_that_stand_still(ground: &mut Ground) -> Resu
     let lock = ground.brief_lock().await?;
     let guard = take(&lock).await?;
     let first = guard.token();
-    ground.servers().iter().for_each(tenure_servers::Server::freeze);
+    ground.servers()?.freeze();
     let lost = within("the loss", guard.lost()).await;
-    ground.servers().iter().for_each(tenure_servers::Server::thaw);
+    ground.servers()?.thaw();
     lost?;
     drop(guard);
     let successor = take(&lock).await?;
@@ -53,10 +51,8 @@ async fn a_holder_hears_of_servers_that_stand_still(ground: &mut Ground) -> Resu
 async fn an_acquire_waits_out_servers_that_are_down(ground: &mut Ground) -> Result<()> {
     let lock = ground.lock().await?;
     give_back(take(&lock).await?).await?;
-    ground.servers().iter_mut().for_each(tenure_servers::Server::kill);
+    ground.servers()?.kill();
     let taking = tokio::spawn(async move { take(&lock).await });
-    for server in ground.servers() {
-        server.restart()?;
-    }
+    ground.restart_servers()?;
     give_back(within("the grant", taking).await???).await
 }

@@ -2,7 +2,7 @@ use anyhow::{Result, ensure};
 
 use crate::{
     case::cases,
-    ground::{Ground, give_back, take},
+    ground::{Ground, give_back, heavy_load, take},
 };
 
 cases![
@@ -13,6 +13,7 @@ cases![
 ];
 
 async fn a_thousand_tokens_rise(ground: &Ground) -> Result<()> {
+    let _turn = heavy_load().await?;
     let locks = [ground.lock().await?, ground.lock().await?];
     let mut last = None;
     for lock in locks.iter().cycle().take(1_000) {
@@ -31,9 +32,7 @@ async fn tokens_rise_over_a_restart(ground: &mut Ground) -> Result<()> {
         ensure!(last < Some(guard.token()), "{} after {last:?}", guard.token());
         last = Some(guard.token());
         give_back(guard).await?;
-        for server in ground.servers() {
-            server.restart()?;
-        }
+        ground.restart_servers()?;
     }
     Ok(())
 }

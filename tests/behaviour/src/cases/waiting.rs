@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     case::cases,
-    ground::{Ground, excludes, give_back, take, take_freed, within},
+    ground::{Ground, excludes, give_back, heavy_load, take, take_freed, within},
 };
 
 cases![
@@ -51,6 +51,7 @@ async fn a_waiter_stops_waiting_in_time(ground: &Ground) -> Result<()> {
 async fn two_hundred_waiters_get_the_lock_one_by_one(ground: &Ground) -> Result<()> {
     const CLIENTS: usize = 4;
     const WAITERS: usize = 50;
+    let _turn = heavy_load().await?;
     let inside = Arc::new(AtomicUsize::new(0));
     let mut waiters = JoinSet::new();
     for _ in 0..CLIENTS {

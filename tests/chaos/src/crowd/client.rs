@@ -16,7 +16,7 @@ use tokio::{
 use super::LOCK;
 use crate::{
     log::{Act, Event},
-    stores::{Place, reach},
+    stores::{Place, connect, retry},
 };
 
 /// What a client is told to do: a line of its standard input.
@@ -47,7 +47,7 @@ pub(super) fn main(job: &[String]) -> Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     let (place, runtime) = (Place::read(ports, folder)?, Runtime::new()?);
     let mut chance = Rng::with_seed(seed.parse()?);
-    let (store, _) = runtime.block_on(reach(store, &place));
+    let store = runtime.block_on(retry(async || connect(store, &place).await));
     for line in io::stdin().lines() {
         let round = Round::read(&line?)?;
         let lock = Lock::builder(Arc::clone(&store), LOCK).term(round.term).build()?;

@@ -10,6 +10,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use fastrand::Rng;
 use rustix::process::Signal;
 use tenure::Lock;
+use tenure_catalogue::{Deployment, Entry};
+use tenure_servers::Server;
 use tokio::{
     io::AsyncWriteExt as _,
     process::Command,
@@ -22,7 +24,7 @@ use crate::{
     AT_ONCE,
     crew::Crew,
     log::{Act, Event},
-    stores::{Place, SLACK, Subject, prepare, reach},
+    stores::{Place, SLACK, connect, prepare, retry},
     trials, verdict,
 };
 
@@ -59,9 +61,9 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     Ok(trials::run(stores, AT_ONCE, run))
 }
 
-async fn run(store: &'static Subject, seed: u64) -> Result<()> {
-    let folder = Place::folder()?;
-    let mut scene = Scene::start(store, folder.path(), seed).await?;
+async fn run(store: &'static Entry, seed: u64) -> Result<()> {
+    let Deployment { servers, folder, .. } = block_in_place(|| store.start())?;
+    let mut scene = Scene::start(store.name, servers, folder.path(), seed).await?;
     scene.storm().await?;
     scene.kill_the_last().await?;
     // The others live: the end of a process would clear away what it had forgotten.
@@ -96,8 +98,12 @@ struct Scene {
 }
 
 impl Scene {
-    async fn start(store: &'static Subject, folder: &Path, seed: u64) -> Result<Self> {
-        let (store, servers) = (store.name, block_in_place(store.start)?);
+    async fn start(
+        store: &'static str,
+        servers: Vec<Server>,
+        folder: &Path,
+        seed: u64,
+    ) -> Result<Self> {
         let place = Place::of(&servers, folder);
         prepare(store, &place).await?;
         // Past the proxies: the connections that a server counts are to be the clients' own.
@@ -116,7 +122,8 @@ impl Scene {
 
     /// All wait at once, and one client is killed at any moment before it is done.
     async fn storm(&mut self) -> Result<()> {
-        let (store, _) = timeout(SLACK * 6, reach(self.store, &self.place)).await?;
+        let store =
+            timeout(SLACK * 6, retry(async || connect(self.store, &self.place).await)).await?;
         let door = Lock::builder(store, LOCK).term(STORM.term).build()?.acquire().await?;
         let from = self.begin(STORM, &self.living.clone()).await?;
         self.all_said(from, &self.living, Act::Waits).await?;

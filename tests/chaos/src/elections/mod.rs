@@ -10,7 +10,7 @@ use std::{env, fs, os::unix::process::CommandExt as _, process::ExitCode, time::
 
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Signal, set_parent_process_death_signal};
-use tenure_servers::url;
+use tenure_catalogue::{Deployment, Entry};
 use tokio::{process::Command, task::block_in_place, time::sleep};
 
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
     faults::Fault,
     log::{Act, Event},
     picture,
-    stores::{Place, Subject, TERM, prepare},
+    stores::{Place, TERM, prepare},
     trials,
 };
 
@@ -54,14 +54,13 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     Ok(trials::run(stores, ELECTORATES.len(), move |store| run(store, rounds)))
 }
 
-async fn run(store: &'static Subject, rounds: usize) -> Result<()> {
-    let servers = block_in_place(store.start)?;
-    let folder = tempfile::tempdir()?;
+async fn run(store: &'static Entry, rounds: usize) -> Result<()> {
+    let Deployment { servers, folder, .. } = block_in_place(|| store.start())?;
     prepare(store.name, &Place::of(&servers, folder.path())).await?;
     let state = folder.path().to_path_buf();
     let hire = move |ports: &[u16], number: usize| {
         let mut command = Command::new(env::current_exe()?);
-        command.args([ROLE, CANDIDATE, &url(store.name, ports), &format!("candidate {number}")]);
+        command.args([ROLE, CANDIDATE, &store.url(ports, &state), &format!("candidate {number}")]);
         command.env("XDG_STATE_HOME", &state);
         Ok(command)
     };

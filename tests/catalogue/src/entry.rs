@@ -1,0 +1,85 @@
+use std::{env, path::Path};
+
+use anyhow::{Context as _, Result};
+use tempfile::TempDir;
+use tenure_behaviour::{Error, Rig, Traits};
+use tenure_servers::Server;
+
+/// One configuration of a store.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The prefix of its tests' names.
+    pub name: &'static str,
+    /// The feature of `tenure` that provides it.
+    pub feature: &'static str,
+    /// Whether this build has that feature.
+    pub enabled: bool,
+    /// Whether it refuses clients before `tenure store init`.
+    pub needs_init: bool,
+    /// What is expected of it.
+    pub traits: Traits,
+    pub(crate) start: fn() -> Result<Vec<Server>>,
+    pub(crate) url: fn(&[u16], &Path) -> String,
+}
+
+impl Entry {
+    /// Starts its servers, without initialising the store.
+    pub fn start(&'static self) -> Result<Deployment> {
+        // Beside the program, since the system's temporary folder may not be on a disk.
+        let folder = tempfile::tempdir_in(env::current_exe()?.parent().context("no folder")?)?;
+        Ok(Deployment { entry: self, servers: (self.start)()?, folder })
+    }
+
+    /// Returns its URL, given the ports of its servers or of proxies before them, and its folder.
+    #[must_use]
+    pub fn url(&self, ports: &[u16], folder: &Path) -> String {
+        (self.url)(ports, folder)
+    }
+}
+
+/// A running store. Dropping it stops its servers.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// What it is.
+    pub entry: &'static Entry,
+    /// Its servers, in the order in which they start.
+    pub servers: Vec<Server>,
+    /// An empty folder on a disk.
+    pub folder: TempDir,
+}
+
+impl Deployment {
+    /// Returns its URL.
+    #[must_use]
+    pub fn url(&self) -> String {
+        self.address(&self.ports())
+    }
+}
+
+impl Rig for Deployment {
+    fn ports(&self) -> Vec<u16> {
+        self.servers.iter().map(Server::port).collect()
+    }
+
+    fn address(&self, ports: &[u16]) -> String {
+        self.entry.url(ports, self.folder.path())
+    }
+
+    fn kill(&mut self) {
+        self.servers.iter_mut().for_each(Server::kill);
+    }
+
+    fn restart(&mut self) -> Result<(), Error> {
+        Ok(self.servers.iter_mut().try_for_each(Server::restart)?)
+    }
+
+    fn freeze(&mut self) {
+        self.servers.iter().for_each(Server::freeze);
+    }
+
+    fn thaw(&mut self) {
+        self.servers.iter().for_each(Server::thaw);
+    }
+}

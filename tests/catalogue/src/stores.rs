@@ -1,0 +1,273 @@
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use tenure::{Failover, Fairness, Fencing, Tenancy};
+use tenure_behaviour::Traits;
+use tenure_servers::{
+    azurite, cosmos, etcd, mariadb, postgres, redis, redis_cluster, url, zookeeper::ZooKeeper,
+};
+
+use crate::entry::Entry;
+#[cfg(feature = "sqlserver")]
+use crate::sqlserver;
+
+/// Every configuration, the slowest first.
+pub const STORES: &[Entry] = &[
+    AZURE_BLOB,
+    ETCD,
+    COSMOS,
+    AZURE_TABLE,
+    FILE,
+    REDIS,
+    REDIS_QUEUE,
+    REDIS_CLUSTER,
+    REDIS_CLUSTER_QUEUE,
+    REDLOCK,
+    POSTGRES,
+    POSTGRES_ADVISORY,
+    POSTGRES_PGBOUNCER,
+    MYSQL,
+    MYSQL_GET_LOCK,
+    #[cfg(feature = "sqlserver")]
+    SQL_SERVER,
+    #[cfg(feature = "sqlserver")]
+    SQL_SERVER_APPLOCK,
+    ZOOKEEPER,
+];
+
+/// Returns the configuration with this name.
+pub fn find(name: &str) -> Result<&'static Entry> {
+    STORES.iter().find(|entry| entry.name == name).with_context(|| {
+        let names: Vec<_> = STORES.iter().map(|entry| entry.name).collect();
+        format!("unknown store `{name}`; the stores are {}", names.join(", "))
+    })
+}
+
+/// One durable server that grants leases with a TTL.
+const SERVER: Traits = Traits {
+    fencing: Fencing::Durable,
+    term: Duration::from_secs(5),
+    round_trips: Some([1, 1]),
+    fenced: true,
+    elections: true,
+    crowded: true,
+    shared: true,
+    registered: true,
+    proxied: true,
+    served: true,
+    outlives_restart: true,
+    ..Traits::BASIC
+};
+
+const LEASE_TABLE: Traits = Traits { prunes: true, ..SERVER };
+
+const SESSION_LOCKS: Traits =
+    Traits { tenancy: Tenancy::Session, outlives_restart: false, ..SERVER };
+
+/// An emulator is slow, and loses its data when it is killed.
+const EMULATOR: Traits = Traits {
+    fencing: Fencing::LostWithData,
+    failover: Failover::MayLose,
+    crowded: false,
+    served: false,
+    outlives_restart: false,
+    ..SERVER
+};
+
+const FILE: Entry = Entry {
+    name: "file",
+    feature: "file",
+    enabled: true,
+    needs_init: false,
+    traits: Traits {
+        tenancy: Tenancy::Session,
+        term: Duration::from_secs(8),
+        round_trips: None,
+        prunes: true,
+        proxied: false,
+        served: false,
+        ..SERVER
+    },
+    start: || Ok(Vec::new()),
+    url: |_, folder| format!("file://{}/locks", folder.display()),
+};
+
+/// The options with which Redis loses no write.
+const DURABLE: &[&str] = &["--appendonly", "yes", "--appendfsync", "always"];
+
+const REDIS: Entry = Entry {
+    name: "redis",
+    feature: "redis",
+    enabled: cfg!(feature = "redis"),
+    needs_init: false,
+    traits: Traits { term: Duration::from_secs(4), ..SERVER },
+    start: || Ok(vec![redis::start(DURABLE)?]),
+    url: |ports, _| url("redis", &ports[..1]),
+};
+
+const REDIS_QUEUE: Entry = Entry {
+    name: "redis-queue",
+    traits: Traits { fairness: Fairness::Fifo, ..REDIS.traits },
+    url: |ports, _| url("redis", &ports[..1]) + "?queue=fair",
+    ..REDIS
+};
+
+const REDIS_CLUSTER: Entry = Entry {
+    name: "redis-cluster",
+    // The nodes announce their own addresses, which bypass a proxy.
+    traits: Traits { failover: Failover::MayLose, proxied: false, ..REDIS.traits },
+    start: || redis_cluster::start(3, DURABLE),
+    ..REDIS
+};
+
+const REDIS_CLUSTER_QUEUE: Entry = Entry {
+    name: "redis-cluster-queue",
+    // `redis-cluster` and `redis-queue` cover load.
+    traits: Traits { fairness: Fairness::Fifo, crowded: false, ..REDIS_CLUSTER.traits },
+    url: REDIS_QUEUE.url,
+    ..REDIS_CLUSTER
+};
+
+const REDLOCK: Entry = Entry {
+    name: "redlock",
+    traits: Traits { round_trips: None, fenced: false, whole: false, ..REDIS.traits },
+    start: || (0..3).map(|_| redis::start(DURABLE)).collect(),
+    url: |ports, _| url("redlock", ports),
+    ..REDIS
+};
+
+const POSTGRES: Entry = Entry {
+    name: "postgres",
+    feature: "postgres",
+    enabled: cfg!(feature = "postgres"),
+    needs_init: true,
+    traits: LEASE_TABLE,
+    // Each of two hundred advisory waiters has a connection.
+    start: || Ok(vec![postgres::start(&[("max_connections", "400")])?]),
+    url: |ports, _| url("postgres", &ports[ports.len() - 1..]),
+};
+
+const POSTGRES_ADVISORY: Entry = Entry {
+    name: "postgres-advisory",
+    traits: SESSION_LOCKS,
+    url: |ports, _| url("postgres+advisory", ports),
+    ..POSTGRES
+};
+
+/// The lease table behind PgBouncer in transaction mode, with fewer backends than clients.
+const POSTGRES_PGBOUNCER: Entry = Entry {
+    name: "postgres-pgbouncer",
+    start: || {
+        let server = postgres::start(&[])?;
+        let settings = [
+            ("pool_mode", "transaction"),
+            ("default_pool_size", "8"),
+            ("max_client_conn", "600"),
+            ("server_login_retry", "1"),
+        ];
+        let pooler = postgres::pool(server.port(), &settings)?;
+        Ok(vec![server, pooler])
+    },
+    ..POSTGRES
+};
+
+const MYSQL: Entry = Entry {
+    name: "mysql",
+    feature: "mysql",
+    enabled: cfg!(feature = "mysql"),
+    needs_init: true,
+    traits: LEASE_TABLE,
+    start: || Ok(vec![mariadb::start(&["--max-connections=1000"])?]),
+    url: |ports, _| url("mysql", ports),
+};
+
+const MYSQL_GET_LOCK: Entry = Entry {
+    name: "mysql-getlock",
+    // The token takes a statement of its own.
+    traits: Traits { round_trips: Some([2, 1]), ..SESSION_LOCKS },
+    url: |ports, _| url("mysql+getlock", ports),
+    ..MYSQL
+};
+
+#[cfg(feature = "sqlserver")]
+const SQL_SERVER: Entry = Entry {
+    name: "sqlserver",
+    feature: "sqlserver",
+    enabled: true,
+    needs_init: true,
+    // Load on a stand-in shows nothing.
+    traits: Traits { crowded: false, ..LEASE_TABLE },
+    start: sqlserver::start,
+    url: |ports, _| sqlserver::url("sqlserver", ports),
+};
+
+#[cfg(feature = "sqlserver")]
+const SQL_SERVER_APPLOCK: Entry = Entry {
+    name: "sqlserver-applock",
+    // An ordinary user cannot see which session holds a lock.
+    traits: Traits { crowded: false, elections: false, ..SESSION_LOCKS },
+    url: |ports, _| sqlserver::url("sqlserver+applock", ports),
+    ..SQL_SERVER
+};
+
+const ETCD: Entry = Entry {
+    name: "etcd",
+    feature: "etcd",
+    enabled: cfg!(feature = "etcd"),
+    needs_init: false,
+    traits: Traits {
+        // A crash of Debian's version can take revisions back.
+        fencing: Fencing::LostWithData,
+        fairness: Fairness::Fifo,
+        term: Duration::from_secs(10),
+        // HTTP/2 sends more than requests. The adapter's tests count those.
+        round_trips: None,
+        ..SERVER
+    },
+    // The shortest TTL is 1.5 times the election timeout.
+    start: || Ok(vec![etcd::start(&["--heartbeat-interval=50", "--election-timeout=500"])?]),
+    url: |ports, _| url("etcd", ports),
+};
+
+const ZOOKEEPER: Entry = Entry {
+    name: "zookeeper",
+    feature: "zookeeper",
+    enabled: cfg!(feature = "zookeeper"),
+    needs_init: false,
+    traits: Traits { fairness: Fairness::Fifo, round_trips: Some([2, 1]), ..SERVER },
+    // By default it cuts TTLs to twenty ticks, and removes empty containers once a minute.
+    start: || {
+        let server = ZooKeeper::with(&["maxSessionTimeout=300000"]);
+        Ok(vec![server.option("-Dznode.container.checkIntervalMs=500").start()?])
+    },
+    url: |ports, _| url("zookeeper", ports),
+};
+
+const AZURE_BLOB: Entry = Entry {
+    name: "azure-blob",
+    feature: "azure-blob",
+    enabled: cfg!(feature = "azure-blob"),
+    needs_init: true,
+    // Its shortest TTL. An acquire takes the lease, reads the last token and writes the next.
+    traits: Traits { term: Duration::from_secs(15), round_trips: Some([3, 1]), ..EMULATOR },
+    start: || Ok(vec![azurite::start_blobs()?]),
+    url: |ports, _| url("azure-blob+http", ports),
+};
+
+const COSMOS: Entry = Entry {
+    name: "cosmos",
+    feature: "cosmos",
+    enabled: cfg!(feature = "cosmos"),
+    needs_init: true,
+    traits: Traits { failover: Failover::Keeps, ..EMULATOR },
+    start: || Ok(vec![cosmos::start()?]),
+    url: |ports, _| url("cosmos+http", ports),
+};
+
+const AZURE_TABLE: Entry = Entry {
+    name: "azure-table",
+    traits: EMULATOR,
+    start: || Ok(vec![azurite::start_tables()?]),
+    url: |ports, _| url("azure-table+http", ports),
+    ..COSMOS
+};

@@ -1,0 +1,104 @@
+//! The behaviour suite on every store of the catalogue that this build has a client for.
+//!
+//! `TENURE_TEST_STORE` selects one configuration, and `TENURE_TEST_FEATURE` all of one store.
+
+use std::{collections::BTreeSet, convert::Infallible, env, future::ready, process::ExitCode};
+
+use anyhow::{Result, ensure};
+use tenure::memory::MemoryStore;
+use tenure_behaviour::{Subject, Traits, case_names};
+use tenure_catalogue::{Entry, STORES};
+
+/// Every case that should run. A wrong trait would otherwise drop cases in silence.
+const CASES: &str = include_str!("cases.txt");
+
+/// The URL of a real SQL Server database, which is then tested instead of the stand-in.
+const SQL_SERVER: &str = "TENURE_SQLSERVER_URL";
+
+fn main() -> Result<ExitCode> {
+    #[cfg(feature = "sqlserver")]
+    if tenure_mock_sqlserver::served() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut subjects = Vec::new();
+    if is_selected("memory", "memory") {
+        subjects.push(listed("memory", memory())?);
+    }
+    for entry in STORES.iter().filter(|entry| entry.enabled) {
+        if is_selected(entry.name, entry.feature) {
+            let subject = listed(entry.name, subject(entry))?;
+            subjects.push(match env::var(SQL_SERVER) {
+                Ok(url) if entry.feature == "sqlserver" => on_real_server(subject, entry, &url),
+                _ => subject,
+            });
+        }
+    }
+    let names: Vec<_> = STORES.iter().map(|entry| entry.name).collect();
+    ensure!(!subjects.is_empty(), "no such store; the stores are memory, {}", names.join(", "));
+    Ok(tenure_behaviour::run(&subjects))
+}
+
+fn is_selected(name: &str, feature: &str) -> bool {
+    let allows = |variable, value| env::var(variable).ok().is_none_or(|only| only == value);
+    allows("TENURE_TEST_STORE", name) && allows("TENURE_TEST_FEATURE", feature)
+}
+
+fn memory() -> Subject {
+    let store = MemoryStore::new();
+    let subject = Subject::new("memory", move |_| ready(Ok::<_, Infallible>(store.clone())));
+    subject.traits(Traits { elections: true, crowded: true, ..Traits::BASIC })
+}
+
+fn subject(entry: &'static Entry) -> Subject {
+    let subject = Subject::new(entry.name, |url| async move { tenure::connect(&url).await });
+    subject.traits(entry.traits).rig(move || {
+        let deployment = entry.start()?;
+        init(&deployment.url())?;
+        anyhow::Ok(deployment)
+    })
+}
+
+/// The server is not ours, so it is neither killed nor pruned.
+fn on_real_server(subject: Subject, entry: &Entry, url: &str) -> Subject {
+    let url = url.replacen("sqlserver", &entry.name.replace('-', "+"), 1);
+    let traits = Traits { served: false, prunes: false, ..entry.traits };
+    subject.traits(traits).rig(move || init(&url).map(|()| RealServer(url.clone())))
+}
+
+/// The URL of a server on 127.0.0.1.
+struct RealServer(String);
+
+impl tenure_behaviour::Rig for RealServer {
+    fn ports(&self) -> Vec<u16> {
+        let port = self.0.split("@127.0.0.1:").nth(1).and_then(|rest| rest.split('/').next());
+        port.and_then(|port| port.parse().ok()).into_iter().collect()
+    }
+
+    fn address(&self, ports: &[u16]) -> String {
+        self.ports().iter().zip(ports).fold(self.0.clone(), |url, (own, port)| {
+            url.replace(&format!("@127.0.0.1:{own}/"), &format!("@127.0.0.1:{port}/"))
+        })
+    }
+}
+
+fn init(url: &str) -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    Ok(runtime.block_on(tenure::init(url))?)
+}
+
+/// Checks that the cases of `subject` are those of the list.
+fn listed(name: &str, subject: Subject) -> Result<Subject> {
+    let (cases, prefix) = (case_names(&subject), format!("{name}::"));
+    let cases: BTreeSet<_> = cases.iter().map(String::as_str).collect();
+    let listed: BTreeSet<_> = CASES.lines().filter(|case| case.starts_with(&prefix)).collect();
+    let only =
+        |these: &BTreeSet<_>, those| Vec::from_iter(these.difference(those).copied()).join("\n");
+    // `--list` prints the cases, to write the list again.
+    ensure!(
+        cases == listed || env::args().any(|arg| arg == "--list"),
+        "in cases.txt but not run:\n{}\nrun but not in cases.txt:\n{}",
+        only(&listed, &cases),
+        only(&cases, &listed),
+    );
+    Ok(subject)
+}
