@@ -4,19 +4,58 @@ use std::sync::Arc;
 
 use tenure_store::{ConnectError, Store};
 
-use crate::registry;
+use crate::{client::Client, process::thread, registry};
 
 /// Connects to the store at `address`, and runs its self-check.
 ///
 /// The address is a URL, a connection string or a folder's path; see
 /// [`StoreAddress`](crate::StoreAddress). Each store needs its cargo feature.
 ///
+/// The store's connections and renewals live on Tenure's own thread, which is started on first use.
+/// Any executor can await this function and the store's locks; see [`Client`].
+///
 /// # Errors
 ///
 /// [`ConnectError`], whose [`kind`](ConnectError::kind) gives the cause. A missing cargo feature is
 /// named.
-pub async fn connect(address: &str) -> Result<Arc<dyn Store>, ConnectError> {
-    registry::open(address).await
+pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
+    let address = Arc::<str>::from(address.as_ref());
+    Client::open(Box::new(move || {
+        let address = Arc::clone(&address);
+        Box::pin(async move { registry::open(&address).await })
+    }))
+    .await
+}
+
+/// Like [`connect`], for a store that no address describes: one of your own, or one that needs its
+/// own constructor.
+///
+/// The future from `open` runs on Tenure's thread, in a tokio runtime, and must not block. A forked
+/// child calls `open` again.
+///
+/// ```
+/// # #[cfg(feature = "memory")]
+/// # async fn example() -> Result<(), tenure::ConnectError> {
+/// let store = tenure::connect_with(async || Ok(tenure::memory::MemoryStore::new())).await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// # Errors
+///
+/// The error of `open`.
+pub async fn connect_with<S, F>(
+    open: impl Fn() -> F + Send + Sync + 'static,
+) -> Result<Client, ConnectError>
+where
+    S: Store,
+    F: Future<Output = Result<S, ConnectError>> + Send + 'static,
+{
+    Client::open(Box::new(move || {
+        let opening = open();
+        Box::pin(async move { Ok(Arc::new(opening.await?) as Arc<dyn Store>) })
+    }))
+    .await
 }
 
 /// Creates the tables or the container that the store at `address` needs, and keeps what exists.
@@ -26,8 +65,10 @@ pub async fn connect(address: &str) -> Result<Arc<dyn Store>, ConnectError> {
 /// # Errors
 ///
 /// [`ConnectError`] as for [`connect`], or if the user may not create what is missing.
-pub async fn init(address: &str) -> Result<(), ConnectError> {
-    registry::init(address).await
+pub async fn init(address: impl AsRef<str>) -> Result<(), ConnectError> {
+    let address = address.as_ref().to_owned();
+    let init = async move { registry::init(&address).await };
+    thread::run(init).await.map_err(ConnectError::Unreachable)?
 }
 
 /// Returns the SQL that [`init`] runs, for a migration tool. `address` may be a scheme alone, such
@@ -36,8 +77,8 @@ pub async fn init(address: &str) -> Result<(), ConnectError> {
 /// # Errors
 ///
 /// [`ConnectError::Invalid`] if the store is not an SQL database, or its cargo feature is off.
-pub fn schema(address: &str) -> Result<String, ConnectError> {
-    registry::schema(address)
+pub fn schema(address: impl AsRef<str>) -> Result<String, ConnectError> {
+    registry::schema(address.as_ref())
 }
 
 /// Removes what free locks have left in the store at `address`, and returns how many it removed.
@@ -49,8 +90,13 @@ pub fn schema(address: &str) -> Result<String, ConnectError> {
 ///
 /// [`ConnectError`] as for [`connect`], or [`ConnectError::Invalid`] if the store keeps a record for
 /// each name and cannot remove it.
-pub async fn prune(address: &str, _confirmed: AllClientsUpgraded) -> Result<u64, ConnectError> {
-    registry::prune(address).await
+pub async fn prune(
+    address: impl AsRef<str>,
+    _confirmed: AllClientsUpgraded,
+) -> Result<u64, ConnectError> {
+    let address = address.as_ref().to_owned();
+    let prune = async move { registry::prune(&address).await };
+    thread::run(prune).await.map_err(ConnectError::Unreachable)?
 }
 
 /// The caller's confirmation that every client of a store is recent enough to have [`prune`].

@@ -1,9 +1,15 @@
 use std::{fmt, ops::Deref, sync::Arc};
 
 use tenure_core::{Token, Wait};
-use tenure_store::StoreError;
+use tenure_store::{Holder, LockName, StoreError};
 
-use crate::{AcquireError, Guard, Lock, LockError, Observer, Released};
+use crate::{
+    error::{AcquireError, LockError},
+    guard::Guard,
+    lock::Lock,
+    observer::{Leader, Observer},
+    status::Released,
+};
 
 /// A leader election. The holder of a lock is the leader, and publishes a value such as its
 /// address.
@@ -53,7 +59,8 @@ impl Election {
     ///
     /// # Panics
     ///
-    /// Panics outside a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled, unless the store is from
+    /// [`connect`](crate::connect).
     #[doc(alias = "elect")]
     pub async fn campaign(&self, value: impl AsRef<[u8]>) -> Result<Leadership, AcquireError> {
         let value = Arc::from(value.as_ref());
@@ -65,7 +72,7 @@ impl Election {
     #[doc(alias = "watch")]
     #[must_use]
     pub fn observe(&self) -> Observer {
-        Observer::new(self.lock.setup())
+        Observer::new(self.lock.context())
     }
 
     /// Reads the current leader from the store once. Returns `None` if there is no leader.
@@ -76,7 +83,7 @@ impl Election {
     pub async fn leader(&self) -> Result<Option<Leader>, StoreError> {
         let Some(leaders) = self.lock.store().leaders() else { return Ok(None) };
         let shown = leaders.look(self.lock.name()).await?;
-        Ok(shown.map(|shown| Leader::new(shown.leader.token, shown.value)))
+        Ok(shown.map(|shown| Leader { token: shown.leader.token, value: shown.value }))
     }
 
     /// Returns the lock that decides the election.
@@ -120,25 +127,18 @@ impl Deref for Leadership {
     }
 }
 
-impl fmt::Debug for Leadership {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Leadership").field(&self.guard).finish()
+impl Holder for Leadership {
+    fn lock_name(&self) -> &LockName {
+        self.guard.name()
+    }
+
+    fn token(&self) -> Token {
+        self.guard.token()
     }
 }
 
-/// A leader, as other clients see it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Leader {
-    /// The fencing token of this leadership. Send it with every request to the leader, which can
-    /// compare it with its own to detect that the leadership has changed.
-    pub token: Token,
-    /// The value that the leader published.
-    pub value: Vec<u8>,
-}
-
-impl Leader {
-    pub(crate) const fn new(token: Token, value: Vec<u8>) -> Self {
-        Self { token, value }
+impl fmt::Debug for Leadership {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Leadership").field(&self.guard).finish()
     }
 }

@@ -1,9 +1,9 @@
-use std::{error::Error, fmt, io};
+use std::{error::Error, fmt, io, time::Duration};
 
 use tenure_core::{ConfigError, LossReason};
-use tenure_store::{EmptyName, StoreError, Unmet};
+use tenure_store::{EmptyName, ErrorKind, StoreError, Unmet};
 
-use crate::Contended;
+use crate::context::Contended;
 
 /// The error of creating a [`Lock`](crate::Lock) or an [`Election`](crate::Election).
 #[derive(Debug)]
@@ -18,6 +18,26 @@ pub enum LockError {
     Unmet(Unmet),
     /// The store does not support elections, because it cannot keep a leader's value.
     NoElections,
+    /// The limit of [`at_most`](crate::LockBuilder::at_most) is not longer than the grace period.
+    LimitTooShort {
+        /// The limit.
+        limit: Duration,
+        /// The grace period.
+        grace: Duration,
+    },
+}
+
+impl LockError {
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Name(_) | Self::Config(_) | Self::LimitTooShort { .. } => {
+                ErrorKind::InvalidArgument
+            }
+            Self::Unmet(_) | Self::NoElections => ErrorKind::Unsupported,
+        }
+    }
 }
 
 impl fmt::Display for LockError {
@@ -27,8 +47,13 @@ impl fmt::Display for LockError {
             Self::Config(error) => error.fmt(f),
             Self::Unmet(error) => error.fmt(f),
             Self::NoElections => {
-                f.write_str("this store cannot show who leads: hold the election in another one")
+                f.write_str("this store does not support elections: use another store for them")
             }
+            Self::LimitTooShort { limit, grace } => write!(
+                f,
+                "the time limit (at_most) of {limit:?} must be longer than the grace period of \
+                 {grace:?}"
+            ),
         }
     }
 }
@@ -57,22 +82,41 @@ pub enum AcquireError {
     Entropy(io::Error),
 }
 
+impl AcquireError {
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Busy(_) => ErrorKind::Busy,
+            Self::Failed(error) => error.kind(),
+            Self::TooLate | Self::SessionLost => ErrorKind::Unreachable,
+            Self::ClockWentBack | Self::Entropy(_) => ErrorKind::Other,
+        }
+    }
+
+    /// Returns the server's own error code, if it gave one.
+    #[must_use]
+    pub fn code(&self) -> Option<&str> {
+        if let Self::Failed(error) = self { error.code() } else { None }
+    }
+}
+
 impl fmt::Display for AcquireError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Busy(contended) => write!(f, "{contended}: wait longer, or try again later"),
-            Self::Failed(error) => write!(f, "the store gave no lease: {error}"),
+            Self::Failed(error) => write!(f, "the store did not grant the lock: {error}"),
             Self::TooLate => f.write_str(
-                "the lease was granted too late to be of use: try again, or ask for a longer term",
+                "the lease was granted too late to be used: try again, or use a longer TTL",
             ),
             Self::SessionLost => {
                 f.write_str("the session with the store ended before the grant: try again")
             }
             Self::ClockWentBack => f.write_str(
-                "this host's clock went back, so no lease can be timed by it: try again, \
-                 and mend the clock if it happens twice",
+                "this host's clock went backwards, so it cannot time a lease: try again, and fix \
+                 the clock if this recurs",
             ),
-            Self::Entropy(error) => write!(f, "this host gave no random numbers: {error}"),
+            Self::Entropy(error) => write!(f, "cannot get random bytes from the system: {error}"),
         }
     }
 }
@@ -90,7 +134,10 @@ impl Error for AcquireError {
     }
 }
 
-/// The error of [`Guard::run`](crate::Guard::run): the lease was lost, and the work was dropped.
+/// The error of a lease that was lost while it was in use.
+///
+/// It does not mean that the work has stopped. [`Guard::run`](crate::Guard::run) drops the work's
+/// future, but threads, tasks and requests that the work has started go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Lost {
@@ -98,18 +145,109 @@ pub struct Lost {
     pub reason: LossReason,
 }
 
+impl Lost {
+    /// Returns [`ErrorKind::LeaseLost`].
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        ErrorKind::LeaseLost
+    }
+}
+
+impl From<LossReason> for Lost {
+    fn from(reason: LossReason) -> Self {
+        Self { reason }
+    }
+}
+
 impl fmt::Display for Lost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the lease was lost and the work stopped: ")?;
+        f.write_str("the lease was lost: ")?;
         f.write_str(match self.reason {
-            LossReason::Expired => "the deadline passed without a renewal",
-            LossReason::Gone => "the store does not know the lease any more",
+            LossReason::Expired => "its deadline passed without a renewal",
+            LossReason::Gone => "the store no longer has it",
             LossReason::SessionLost => "the session with the store ended",
             LossReason::SessionUnknown => "the session with the store may have ended",
-            LossReason::ClockWentBack => "this host's clock went back",
-            _ => "for a reason that this version has no words for",
+            LossReason::ClockWentBack => "this host's clock went backwards",
+            LossReason::TimeLimit => "it reached its time limit (at_most)",
+            LossReason::Forked => "it belongs to the parent of this forked process",
+            _ => "the reason is unknown",
         })
     }
 }
 
 impl Error for Lost {}
+
+/// The error of [`Lock::with`](crate::Lock::with), for work that returns a `T`.
+#[non_exhaustive]
+pub enum WithError<T> {
+    /// The lock was not acquired, and the work was not started.
+    Acquire(AcquireError),
+    /// The lease was lost before the work ended, so another holder may have run at the same time.
+    Lost {
+        /// The loss.
+        error: Lost,
+        /// What the work returned, or `None` if it was dropped before it completed.
+        output: Option<T>,
+    },
+}
+
+impl<T> WithError<T> {
+    /// Returns the cause of the error: [`ErrorKind::Busy`], for example, if the lock was held.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Acquire(error) => error.kind(),
+            Self::Lost { error, .. } => error.kind(),
+        }
+    }
+
+    /// Returns the output of work that completed after its lease was lost.
+    #[must_use]
+    pub fn into_output(self) -> Option<T> {
+        match self {
+            Self::Acquire(_) => None,
+            Self::Lost { output, .. } => output,
+        }
+    }
+}
+
+impl<T> From<AcquireError> for WithError<T> {
+    fn from(error: AcquireError) -> Self {
+        Self::Acquire(error)
+    }
+}
+
+// Not derived, so that it is an `Error` for every `T`.
+impl<T> fmt::Debug for WithError<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Acquire(error) => f.debug_tuple("Acquire").field(error).finish(),
+            Self::Lost { error, output } => f
+                .debug_struct("Lost")
+                .field("reason", &error.reason)
+                .field("completed", &output.is_some())
+                .finish(),
+        }
+    }
+}
+
+impl<T> fmt::Display for WithError<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Acquire(error) => error.fmt(f),
+            Self::Lost { error, output: None } => write!(f, "{error}; the work was dropped"),
+            Self::Lost { error, output: Some(_) } => {
+                write!(f, "{error}; the work completed without it")
+            }
+        }
+    }
+}
+
+impl<T> Error for WithError<T> {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        match self {
+            Self::Acquire(error) => error.source(),
+            Self::Lost { .. } => None,
+        }
+    }
+}

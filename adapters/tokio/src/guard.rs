@@ -1,40 +1,47 @@
 use std::{fmt, future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 
 use tenure_core::{Held, LossReason, Token};
-use tokio::{runtime::Handle, time::sleep};
+use tenure_store::{ErrorKind, FenceError, Fences, Holder, LockName, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Lost, Status, StatusReceiver, Stopping, driver::Driver, lock::Setup, nap::nap, status::Voice,
+    driver::{Driver, LeaseView},
+    engine::Milestone,
+    error::Lost,
+    status::{Released, StatusReceiver, Stopping, TokenWentBack},
 };
 
 /// An acquired lease, which is renewed in the background until it is released, dropped or lost.
 ///
-/// Renewals run on the runtime that acquired the lease. They stop if that runtime shuts down or is
-/// not driven, as between two `block_on` calls on a current-thread runtime.
+/// With a store from [`connect`](crate::connect), renewals run on Tenure's own thread, so work that
+/// blocks keeps its lease. With any other store they run on the runtime that acquired the lease, and
+/// stop while that runtime is blocked or not driven.
 ///
 /// Having a guard does not prove that the lease is still held: check [`held`](Self::held), or pass
 /// the work to [`run`](Self::run). Even then, the process may be paused right after the check and
 /// resume after the lease has expired. Send [`token`](Self::token) with every write, so that a
 /// [`Fence`](crate::Fence) at the resource can reject stale ones.
 ///
-/// Dropping the guard releases the lease in the background. If the program exits right afterwards,
-/// or the guard is dropped outside a tokio runtime, the lease is left to expire. Call
+/// Dropping the guard releases the lease in the background. With a store from
+/// [`connect`](crate::connect), a normal exit [waits for that](crate::finish_releases). With any
+/// other store, the lease is left to expire if the runtime ends first. Call
 /// [`release`](Self::release) to wait for the release.
 #[doc(alias = "lease")]
 #[must_use = "a guard that is dropped at once releases the lease"]
 pub struct Guard {
     token: Token,
     driver: Driver,
-    setup: Arc<Setup>,
-    voice: Arc<Voice>,
 }
 
 impl Guard {
-    pub(crate) fn new(mut driver: Driver, token: Token) -> Self {
-        driver.hand_over(&Handle::current());
-        let (setup, voice) = driver.engine().shared();
-        Self { token, driver, setup, voice }
+    pub(crate) const fn new(driver: Driver, token: Token) -> Self {
+        Self { token, driver }
+    }
+
+    /// Returns the name of the lock.
+    #[must_use]
+    pub fn name(&self) -> &LockName {
+        &self.view().context().name
     }
 
     /// Returns the fencing token, which stays the same across renewals.
@@ -53,21 +60,31 @@ impl Guard {
     #[doc(alias("is_held", "is_valid"))]
     #[must_use]
     pub fn held(&self) -> Option<Held> {
-        self.driver.engine().held()
+        self.view().held()
+    }
+
+    /// Checks that the lease is still held, for use with `?` between the steps of some work.
+    ///
+    /// # Errors
+    ///
+    /// [`Lost`] if [`held`](Self::held) would return `None`.
+    pub fn check(&self) -> Result<(), Lost> {
+        self.view().loss().map_or(Ok(()), |reason| Err(Lost { reason }))
     }
 
     /// Returns the time until the deadline. Returns `None` if the lease is lost, or for a session
-    /// lock, which has no TTL.
+    /// lock without [a time limit](crate::LockBuilder::at_most).
     #[must_use]
     pub fn remaining(&self) -> Option<Duration> {
-        self.driver.engine().remaining()
+        self.view().remaining()
     }
 
     /// Waits until the lease is lost, and returns the reason.
     ///
     /// This method is cancel-safe, and any number of tasks can wait at once.
     pub async fn lost(&self) -> LossReason {
-        self.wait_for(|| self.loss(), Duration::ZERO).await
+        // A guard that is borrowed cannot have been released.
+        self.view().wait_lost().await.unwrap_or(LossReason::Expired)
     }
 
     /// Waits until the work should stop: when the grace period begins and renewals end, or when the
@@ -76,7 +93,7 @@ impl Guard {
     /// There is no advance warning if the store reports that the lease is gone, or if its session
     /// ends. This method is cancel-safe, and any number of tasks can wait at once.
     pub async fn stopping(&self) -> Stopping {
-        self.wait_for(|| self.stop(), self.setup.config.grace()).await
+        self.view().wait_stopping().await.unwrap_or(Stopping { remaining: Duration::ZERO })
     }
 
     /// Returns a receiver for changes of the lease's status. The status can lag behind
@@ -92,7 +109,7 @@ impl Guard {
     /// ```
     #[must_use]
     pub fn status(&self) -> StatusReceiver {
-        StatusReceiver(self.driver.engine().watch())
+        StatusReceiver(self.view().subscribe())
     }
 
     /// Returns a token that is cancelled when the work should stop: at [`Status::Stopping`], when
@@ -100,9 +117,24 @@ impl Guard {
     ///
     /// The renewal task cancels the token, so a busy runtime can delay the cancellation.
     /// [`run`](Self::run) reads the clock itself.
+    ///
+    /// Use the token to stop work that dropping a future does not stop:
+    ///
+    /// ```
+    /// # fn copy_one_file() {}
+    /// # async fn copy(guard: &tenure::Guard) -> Result<(), tokio::task::JoinError> {
+    /// let stop = guard.cancellation_token();
+    /// tokio::task::spawn_blocking(move || {
+    ///     while !stop.is_cancelled() {
+    ///         copy_one_file();
+    ///     }
+    /// })
+    /// .await
+    /// # }
+    /// ```
     #[must_use]
     pub fn cancellation_token(&self) -> CancellationToken {
-        self.voice.stop().child_token()
+        self.view().cancellation_token()
     }
 
     /// Runs `work`, and drops it if the lease is lost. This method does not release the lease.
@@ -111,6 +143,9 @@ impl Guard {
     /// poll that has already started can run past it. If `work` completes, its output is always
     /// returned.
     ///
+    /// Dropping `work` does not stop the tasks and threads that it has started, or the requests
+    /// that it has sent. See [`cancellation_token`](Self::cancellation_token).
+    ///
     /// # Errors
     ///
     /// [`Lost`] if the lease is lost before `work` completes.
@@ -118,10 +153,8 @@ impl Guard {
         let mut work = pin!(work);
         let mut lost = pin!(self.lost());
         poll_fn(|cx| {
-            // The first looks at the clock now, the second wakes this task when it is time to.
-            if let Some(reason) = self.loss() {
-                return Poll::Ready(Err(Lost { reason }));
-            }
+            // `check` reads the clock now, and `lost` wakes this task later.
+            self.check()?;
             if let Poll::Ready(reason) = lost.as_mut().poll(cx) {
                 return Poll::Ready(Err(Lost { reason }));
             }
@@ -137,7 +170,33 @@ impl Guard {
     /// [`Lock::remember`](crate::Lock::remember).
     #[must_use]
     pub fn token_went_back(&self) -> Option<TokenWentBack> {
-        self.voice.token_went_back()
+        self.view().token_went_back()
+    }
+
+    /// Raises this lock's fence in the lock's own store to this guard's token, so that the fence
+    /// rejects every earlier holder. Call it once, before reading the protected data.
+    ///
+    /// The fence is named after the lock, because tokens of different locks are not comparable.
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if the fence has seen a later holder. [`FenceError::Store`] if the
+    /// request fails, or the store has no fences.
+    pub async fn install_fence(&self) -> Result<(), FenceError> {
+        self.fences()?.install(self.name().as_bytes(), self.token).await
+    }
+
+    /// Checks that this lock's fence has seen no later holder, and raises it to this guard's token.
+    ///
+    /// A later holder can still get in between this check and a write. A fence in the write's own
+    /// transaction, such as `tenure::postgres::fence::admit_for`, closes that gap.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`install_fence`](Self::install_fence).
+    #[doc(alias = "admit")]
+    pub async fn check_fence(&self) -> Result<(), FenceError> {
+        self.fences()?.admit(self.name().as_bytes(), self.token).await
     }
 
     /// Releases the lease, and waits until the store acknowledges the release or the lease expires.
@@ -147,96 +206,48 @@ impl Guard {
     /// This method is cancel-safe. The lease stops being held as soon as it is called. If the
     /// future is dropped, the release continues in the background.
     #[doc(alias = "unlock")]
-    pub fn release(mut self) -> impl Future<Output = Released> + Send {
-        self.driver.engine().give_up();
-        async move {
-            let confirmed = self.driver.inline(|engine| engine.released()).await;
-            Released { confirmed }
-        }
+    pub fn release(self) -> impl Future<Output = Released> + Send {
+        self.driver.release(Milestone::Released)
+    }
+
+    /// Like [`release`](Self::release), but does not wait for a store whose failures have already
+    /// cost the lease.
+    pub(crate) fn clean_up(self) -> impl Future<Output = Released> + Send {
+        self.driver.release(Milestone::CleanedUp)
     }
 
     pub(crate) fn proclaim(&self, value: Arc<[u8]>) {
-        let mut engine = self.driver.engine();
-        engine.proclaim(value);
-        engine.wake();
+        self.driver.proclaim(value);
     }
 
-    fn loss(&self) -> Option<LossReason> {
-        let engine = self.driver.engine();
-        if let Status::Lost { reason } = self.voice.status() {
-            return Some(reason);
-        }
-        engine.loss()
+    pub(crate) const fn view(&self) -> &LeaseView {
+        self.driver.view()
     }
 
-    fn stop(&self) -> Option<Stopping> {
-        if self.loss().is_some() {
-            return Some(Stopping { remaining: Duration::ZERO });
-        }
-        // A session has no deadline to ask for, but what is told when it cannot be kept alive has.
-        if let Status::Stopping { until } = self.voice.status() {
-            let remaining = until.saturating_since(self.setup.now());
-            return Some(Stopping { remaining });
-        }
-        let remaining = self.remaining()?;
-        (remaining <= self.setup.config.grace()).then_some(Stopping { remaining })
+    fn fences(&self) -> Result<&dyn Fences, StoreError> {
+        self.view().context().store.fences().ok_or_else(|| {
+            StoreError::refused("this store has no fences: check the token at the resource")
+                .with_kind(ErrorKind::Unsupported)
+        })
+    }
+}
+
+impl Holder for Guard {
+    fn lock_name(&self) -> &LockName {
+        self.name()
     }
 
-    /// Waits until `check` finds something. Looks at every change of the status, and on a timer of
-    /// its own, at `lead` before the deadline: the task that renews may be late.
-    async fn wait_for<T>(&self, check: impl Fn() -> Option<T>, lead: Duration) -> T {
-        let mut status = self.voice.subscribe();
-        loop {
-            if let Some(found) = check() {
-                return found;
-            }
-            let remaining = self.remaining();
-            let due = remaining.map_or(Duration::MAX, |remaining| remaining.saturating_sub(lead));
-            tokio::select! {
-                biased;
-                _ = status.changed() => {}
-                () = sleep(nap(due, remaining)) => {}
-            }
-        }
+    fn token(&self) -> Token {
+        self.token
     }
 }
 
 impl fmt::Debug for Guard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Guard")
-            .field("lock", &self.setup.name)
+            .field("lock", self.name())
             .field("token", &self.token)
-            .field("status", &self.voice.status())
+            .field("status", &self.view().status())
             .finish_non_exhaustive()
-    }
-}
-
-/// The result of [`Guard::release`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Released {
-    /// Whether the store acknowledged the release. If not, the lease had already been lost, or the
-    /// store did not answer before it expired. In either case, the lease is not held.
-    pub confirmed: bool,
-}
-
-/// Evidence that the store lost data: it granted a token that is not higher than one seen before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct TokenWentBack {
-    /// The highest token seen for the lock before this grant.
-    pub seen: Token,
-    /// The token of this grant.
-    pub got: Token,
-}
-
-impl fmt::Display for TokenWentBack {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the store lost its memory: it granted token {} after token {}; a fence that has seen \
-             the latter refuses this holder",
-            self.got, self.seen
-        )
     }
 }

@@ -1,33 +1,38 @@
 // The README's example needs the file store.
-#![cfg_attr(feature = "file", doc = include_str!("../README.md"))]
-#![cfg_attr(not(feature = "file"), doc = "Distributed locks and leader election for tokio.")]
+#![cfg_attr(all(unix, feature = "file"), doc = include_str!("../README.md"))]
+#![cfg_attr(not(all(unix, feature = "file")), doc = "Distributed locks and leader election.")]
 
-mod background;
-mod batch;
+pub mod blocking;
+mod client;
 mod connect;
+mod context;
 mod driver;
 mod election;
 mod engine;
 mod error;
 mod guard;
-mod herald;
-mod inbox;
 mod lock;
 mod machine;
 pub mod metric_names;
-mod metrics;
-mod nap;
 mod observer;
+mod process;
 mod registry;
+mod request;
+mod scoped;
+mod sleep;
 mod status;
+pub mod store;
 
-pub use connect::{AllClientsUpgraded, connect, init, prune, schema};
-pub use election::{Election, Leader, Leadership};
-pub use error::{AcquireError, LockError, Lost};
-pub use guard::{Guard, Released, TokenWentBack};
-pub use lock::{Contended, Lock, LockBuilder};
-pub use observer::Observer;
-pub use status::{Status, StatusReceiver, Stopping};
+pub use client::Client;
+pub use connect::{AllClientsUpgraded, connect, connect_with, init, prune, schema};
+pub use context::Contended;
+pub use election::{Election, Leadership};
+pub use error::{AcquireError, LockError, Lost, WithError};
+pub use guard::Guard;
+pub use lock::{Lock, LockBuilder};
+pub use observer::{Leader, Observer};
+pub use process::exit::finish_releases;
+pub use status::{Released, Status, StatusReceiver, Stopping, TokenWentBack};
 
 #[cfg(feature = "azure-blob")]
 pub use tenure_azure_blob as azure_blob;
@@ -39,7 +44,7 @@ pub use tenure_core::{
 pub use tenure_cosmos as cosmos;
 #[cfg(feature = "etcd")]
 pub use tenure_etcd as etcd;
-#[cfg(feature = "file")]
+#[cfg(all(unix, feature = "file"))]
 pub use tenure_file as file;
 #[cfg(feature = "memory")]
 pub use tenure_memory as memory;
@@ -53,9 +58,10 @@ pub use tenure_redis as redis;
 pub use tenure_sqlserver as sqlserver;
 pub use tenure_store::{
     AtAfterSlash, Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError,
-    Fences, Fencing, Finding, Guarantees, Host, Inspection, LockName, Requirements, Secret, Store,
-    StoreAddress, StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError,
+    Fences, Fencing, Finding, Guarantees, Holder, Host, Inspection, LockName, Requirements, Secret,
+    Store, StoreAddress, StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError,
     UrlOptions,
 };
 #[cfg(feature = "zookeeper")]
 pub use tenure_zookeeper as zookeeper;
+pub use tokio_util::sync::CancellationToken;

@@ -1,26 +1,27 @@
-use std::{
-    fmt,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Drift, Instant, LeaseConfig, LeaseConfigBuilder, Token, Wait};
-use tenure_store::{Clock, LockName, Renewals, Requirements, Store, StoreError, SystemClock};
+use tenure_core::{Drift, LeaseConfig, LeaseConfigBuilder, Token, Wait};
+use tenure_store::{Clock, LockName, Requirements, Store, StoreError};
 use tracing::Instrument;
 
-use crate::{AcquireError, Guard, LockError, driver::Driver, engine::Engine};
+use crate::{
+    context::{Contended, LockContext, Options},
+    driver::Driver,
+    error::{AcquireError, LockError},
+    guard::Guard,
+};
 
 /// A named lock in a store.
 ///
 /// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
 /// acquires in one process exclude each other just as two processes do.
+///
+/// [`with`](Self::with) runs work under the lock and then releases it. [`acquire`](Self::acquire)
+/// returns a guard instead, for a lease that outlives a scope.
 #[doc(alias = "mutex")]
 #[derive(Clone)]
 pub struct Lock {
-    setup: Arc<Setup>,
+    context: Arc<LockContext>,
 }
 
 impl Lock {
@@ -38,13 +39,13 @@ impl Lock {
     /// Returns a builder for the lock `name` in `store`, with the default settings.
     pub fn builder(store: impl Store, name: impl AsRef<[u8]>) -> LockBuilder {
         LockBuilder {
+            background: store.uses_background_thread(),
             store: Arc::new(store),
             name: name.as_ref().to_vec(),
             config: LeaseConfig::builder(),
             required: Requirements::default(),
-            clock: Arc::new(SystemClock::default()),
-            on_contended: None,
-            on_failure: None,
+            grace_is_set: false,
+            options: None,
         }
     }
 
@@ -62,7 +63,8 @@ impl Lock {
     ///
     /// # Panics
     ///
-    /// Panics outside a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled, unless the store is from
+    /// [`connect`](crate::connect).
     pub async fn acquire(&self) -> Result<Guard, AcquireError> {
         self.acquire_while(Wait::Forever, None).await
     }
@@ -78,7 +80,8 @@ impl Lock {
     ///
     /// # Panics
     ///
-    /// Panics outside a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled, unless the store is from
+    /// [`connect`](crate::connect).
     #[doc(alias = "try_lock")]
     pub async fn try_acquire(&self) -> Result<Guard, AcquireError> {
         self.acquire_while(Wait::Once, None).await
@@ -96,73 +99,70 @@ impl Lock {
     ///
     /// # Panics
     ///
-    /// Panics outside a tokio runtime with time enabled.
+    /// Panics outside a tokio runtime with time enabled, unless the store is from
+    /// [`connect`](crate::connect).
     pub async fn acquire_timeout(&self, timeout: Duration) -> Result<Guard, AcquireError> {
-        let wait = self.setup.clock.now().checked_add(timeout).map_or(Wait::Forever, Wait::Until);
-        self.acquire_while(wait, None).await
+        self.acquire_while(self.wait(Some(timeout)), None).await
     }
 
     /// Records a token that was seen for this lock elsewhere, so that [`Guard::token_went_back`]
     /// can detect that the store has lost its data.
     pub fn remember(&self, token: Token) {
-        self.setup.remember(token);
+        self.context.remember(token);
     }
 
     /// Returns the highest token that this `Lock` and its clones have seen.
     #[must_use]
     pub fn highest_token(&self) -> Option<Token> {
-        self.setup.highest_token()
+        self.context.highest_token()
     }
 
     /// Returns the lock's name.
     #[must_use]
     pub fn name(&self) -> &LockName {
-        &self.setup.name
+        &self.context.name
     }
 
     /// Returns the effective settings. [`LeaseConfig::worst_case`] gives the resulting warning and
     /// takeover times.
     #[must_use]
     pub fn config(&self) -> &LeaseConfig {
-        &self.setup.config
+        &self.context.config
     }
 
     /// Returns the lock's store, which reports its [`guarantees`](Store::guarantees).
     #[must_use]
     pub fn store(&self) -> &Arc<dyn Store> {
-        &self.setup.store
+        &self.context.store
     }
 
-    /// With a `value` to show, this is a campaign.
+    /// Acquires the lock, or campaigns if there is a `value` to publish.
     pub(crate) async fn acquire_while(
         &self,
         wait: Wait,
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
-        let mut entropy = [0; 16];
-        getrandom::fill(&mut entropy).map_err(|error| AcquireError::Entropy(error.into()))?;
-        let span = tracing::debug_span!("acquire", lock = %self.setup.name);
-        let mut driver = Driver::new(self.engine(entropy, wait, value));
-        match driver.inline(Engine::take_outcome).instrument(span).await {
-            Ok(token) => Ok(Guard::new(driver, token)),
-            Err(reason) => Err(driver.engine().explain(reason)),
-        }
+        let span = tracing::debug_span!("acquire", lock = %self.context.name);
+        let (driver, token) = Driver::acquire(&self.context, wait, value).instrument(span).await?;
+        Ok(Guard::new(driver, token))
     }
 
-    pub(crate) fn engine(&self, entropy: [u8; 16], wait: Wait, value: Option<Arc<[u8]>>) -> Engine {
-        Engine::new(Arc::clone(&self.setup), entropy, wait, value)
+    /// Returns the wait that ends after `timeout`, if there is one.
+    pub(crate) fn wait(&self, timeout: Option<Duration>) -> Wait {
+        let end = timeout.and_then(|timeout| self.context.now().checked_add(timeout));
+        end.map_or(Wait::Forever, Wait::Until)
     }
 
-    pub(crate) const fn setup(&self) -> &Arc<Setup> {
-        &self.setup
+    pub(crate) const fn context(&self) -> &Arc<LockContext> {
+        &self.context
     }
 }
 
 impl fmt::Debug for Lock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Lock")
-            .field("name", &self.setup.name)
-            .field("store", &self.setup.store)
+            .field("name", &self.context.name)
+            .field("store", &self.context.store)
             .finish_non_exhaustive()
     }
 }
@@ -174,9 +174,9 @@ pub struct LockBuilder {
     name: Vec<u8>,
     config: LeaseConfigBuilder,
     required: Requirements,
-    clock: Arc<dyn Clock>,
-    on_contended: Option<OnContended>,
-    on_failure: Option<OnFailure>,
+    grace_is_set: bool,
+    background: bool,
+    options: Option<Box<Options>>,
 }
 
 impl LockBuilder {
@@ -203,6 +203,22 @@ impl LockBuilder {
     /// TTL, clamped to between 100 ms and 5 s.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.config = self.config.grace(grace);
+        self.grace_is_set = true;
+        self
+    }
+
+    /// Limits how long each lease is held, counted from its grant. By default, there is no limit.
+    ///
+    /// A lease is renewed for as long as its process lives, even if the work hangs. With a limit,
+    /// the holder is warned one grace period before it. At the limit, the lease is lost with
+    /// [`LossReason::TimeLimit`](crate::LossReason::TimeLimit) and released, whether or not the work
+    /// has stopped. Work that blocks is not interrupted, so fence its writes.
+    ///
+    /// The limit must be longer than the grace period. A default grace period is shortened to half
+    /// of the limit if necessary.
+    #[doc(alias("max_hold", "time_limit", "lockAtMostFor"))]
+    pub fn at_most(mut self, limit: Duration) -> Self {
+        self.options.get_or_insert_default().at_most = Some(limit);
         self
     }
 
@@ -247,20 +263,22 @@ impl LockBuilder {
     /// Sets a callback that runs whenever the store replies that the lock is held. By default,
     /// there is none.
     ///
-    /// The callback runs in the waiting task and must not block.
+    /// The callback must not block. With a store from [`connect`](crate::connect) it runs on
+    /// Tenure's thread, and otherwise in the waiting task.
     pub fn on_contended(mut self, callback: impl Fn(Contended) + Send + Sync + 'static) -> Self {
-        self.on_contended = Some(Box::new(callback));
+        self.options.get_or_insert_default().on_contended = Some(Box::new(callback));
         self
     }
 
     /// Sets a callback that runs whenever an acquire or renew request fails, at the store or at one
     /// server of a [quorum](tenure_core::Quorum). By default, there is none.
     ///
-    /// Finding the lock held is not a failure. The callback runs in the task that sent the request.
-    /// It must not block, or call a method of a [`Guard`] of this lock.
+    /// Finding the lock held is not a failure. The callback runs in the task that sent the request,
+    /// which may be on Tenure's thread. It must not block, or call a method of a [`Guard`] of this
+    /// lock.
     #[doc(alias = "on_error")]
     pub fn on_failure(mut self, callback: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
-        self.on_failure = Some(Box::new(callback));
+        self.options.get_or_insert_default().on_failure = Some(Box::new(callback));
         self
     }
 
@@ -270,7 +288,7 @@ impl LockBuilder {
     /// `EtcdStore::connect_with` for etcd. ZooKeeper and the fair queue of Redis always read
     /// [`SystemClock`].
     pub fn clock(mut self, clock: impl Clock) -> Self {
-        self.clock = Arc::new(clock);
+        self.options.get_or_insert_default().clock = Some(Box::new(clock));
         self
     }
 
@@ -285,24 +303,30 @@ impl LockBuilder {
         let guarantees = self.store.guarantees();
         guarantees.meet(&self.required).map_err(LockError::Unmet)?;
         let profile = self.store.profile();
-        let config = self
+        let mut config = self
             .config
             .waiting(profile.waiting)
             .assurance(guarantees.tenancy.into())
-            .quantum(profile.quantum)
-            .build()
-            .map_err(LockError::Config)?;
-        let setup = Setup {
-            renewals: self.store.renewals(),
-            store: self.store,
-            name,
-            config,
-            clock: self.clock,
-            on_contended: self.on_contended,
-            on_failure: self.on_failure,
-            highest_token: AtomicU64::new(0),
-        };
-        Ok(Lock { setup: Arc::new(setup) })
+            .quantum(profile.quantum);
+        if let Some(limit) = self.options.as_ref().and_then(|options| options.at_most) {
+            let mut grace = config.build().map_err(LockError::Config)?.grace();
+            if !self.grace_is_set {
+                grace = grace.min(limit / 2);
+            }
+            if limit <= grace {
+                return Err(LockError::LimitTooShort { limit, grace });
+            }
+            config = config.grace(grace);
+        }
+        let config = config.build().map_err(LockError::Config)?;
+        let context = LockContext::new(self.store, name, config, self.background, self.options);
+        Ok(Lock { context: Arc::new(context) })
+    }
+
+    /// Drives the lock's leases on Tenure's thread, whatever the store is.
+    pub(crate) const fn on_background_thread(mut self) -> Self {
+        self.background = true;
+        self
     }
 }
 
@@ -314,70 +338,5 @@ impl fmt::Debug for LockBuilder {
             .field("config", &self.config)
             .field("required", &self.required)
             .finish_non_exhaustive()
-    }
-}
-
-/// What the store reported about a lock that has another holder.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Contended {
-    /// The holder's fencing token, if the store reports it.
-    pub holder: Option<Token>,
-    /// The time until the holder's lease expires unless it is renewed, if the store reports it.
-    pub remaining: Option<Duration>,
-}
-
-impl fmt::Display for Contended {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("somebody else has the lease")?;
-        if let Some(token) = self.holder {
-            write!(f, ", with token {token}")?;
-        }
-        if let Some(remaining) = self.remaining {
-            write!(f, ", for another {remaining:?} unless it is renewed")?;
-        }
-        Ok(())
-    }
-}
-
-type OnContended = Box<dyn Fn(Contended) + Send + Sync>;
-type OnFailure = Box<dyn Fn(&StoreError) + Send + Sync>;
-
-/// What all acquires of one lock share.
-pub(crate) struct Setup {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) renewals: Option<Arc<dyn Renewals>>,
-    pub(crate) name: LockName,
-    pub(crate) config: LeaseConfig,
-    clock: Arc<dyn Clock>,
-    on_contended: Option<OnContended>,
-    on_failure: Option<OnFailure>,
-    /// 0 before the first.
-    highest_token: AtomicU64,
-}
-
-impl Setup {
-    pub(crate) fn now(&self) -> Instant {
-        self.clock.now()
-    }
-
-    pub(crate) fn remember(&self, token: Token) {
-        self.highest_token.fetch_max(token.get(), Ordering::Relaxed);
-    }
-
-    pub(crate) fn highest_token(&self) -> Option<Token> {
-        Token::new(self.highest_token.load(Ordering::Relaxed))
-    }
-
-    pub(crate) fn contended(&self, contended: Contended) {
-        if let Some(callback) = &self.on_contended {
-            callback(contended);
-        }
-    }
-
-    pub(crate) fn failed(&self, error: &StoreError) {
-        if let Some(callback) = &self.on_failure {
-            callback(error);
-        }
     }
 }

@@ -1,6 +1,7 @@
 use std::{
     fmt,
     future::poll_fn,
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -8,11 +9,31 @@ use std::{
 };
 
 use futures_core::Stream;
-use tenure_core::{Election, ElectionInput, ElectionOutput, Input, Instant, OpId, Output};
+use tenure_core::{Election, ElectionInput, ElectionOutput, Input, OpId, Output, Token};
 use tenure_store::{Shown, StoreError};
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::{
+    runtime::Handle,
+    time::{Sleep, sleep, timeout},
+};
 
-use crate::{Leader, engine::next_instance, lock::Setup, nap::nap};
+use crate::{
+    context::LockContext,
+    machine::next_instance,
+    process::{fork::Generation, thread},
+    request,
+    sleep::capped,
+};
+
+/// A leader, as other clients see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Leader {
+    /// The fencing token of this leadership. Send it with every request to the leader, which can
+    /// compare it with its own to detect that the leadership has changed.
+    pub token: Token,
+    /// The value that the leader published.
+    pub value: Vec<u8>,
+}
 
 /// A [`Stream`] of an election's leaders, created by
 /// [`Election::observe`](crate::Election::observe).
@@ -24,21 +45,26 @@ use crate::{Leader, engine::next_instance, lock::Setup, nap::nap};
 /// by the time the caller acts on it; see [`Leader::token`].
 pub struct Observer {
     machine: Election,
-    setup: Arc<Setup>,
-    looking: Option<(OpId, Look)>,
-    sleep: Option<Pin<Box<Sleep>>>,
+    context: Arc<LockContext>,
+    waits: Waits,
     /// The value of the last leader that was seen.
     value: Vec<u8>,
 }
 
-type Look = Pin<Box<dyn Future<Output = Result<Option<Shown>, StoreError>> + Send>>;
+/// What an observer waits for. A forked child forgets its parent's.
+struct Waits {
+    read: Option<(OpId, Read)>,
+    sleep: Option<Pin<Box<Sleep>>>,
+    generation: Generation,
+}
+
+type Read = Pin<Box<dyn Future<Output = Result<Option<Shown>, StoreError>> + Send>>;
 
 impl Observer {
-    pub(crate) fn new(setup: &Arc<Setup>) -> Self {
-        let mut machine = Election::new(setup.config, next_instance());
-        machine.handle(setup.now(), ElectionInput::Observe);
-        let setup = Arc::clone(setup);
-        Self { machine, setup, looking: None, sleep: None, value: Vec::new() }
+    pub(crate) fn new(context: &Arc<LockContext>) -> Self {
+        let mut machine = Election::new(context.config, next_instance());
+        machine.handle(context.now(), ElectionInput::Observe);
+        Self { machine, context: Arc::clone(context), waits: Waits::new(), value: Vec::new() }
     }
 
     /// Waits for a new leader or a new value. Returns `None` when no leader is known.
@@ -49,64 +75,66 @@ impl Observer {
     }
 
     fn poll_changed(&mut self, cx: &mut Context<'_>) -> Poll<Option<Leader>> {
+        if self.waits.generation.is_inherited() {
+            self.waits = Waits::new();
+        }
+        // The caller's executor may have no timers.
+        let runtime = self.context.background.then(thread::runtime).and_then(Result::ok);
+        let _timers = runtime.map(Handle::enter);
         loop {
-            let now = self.setup.now();
+            let now = self.context.now();
             self.machine.handle(now, Input::Tick.into());
             let due = loop {
                 match self.machine.poll() {
                     ElectionOutput::LeaderChanged(leader) => {
-                        let named = |leader: tenure_core::Leader| {
-                            Leader::new(leader.token, self.value.clone())
-                        };
-                        return Poll::Ready(leader.map(named));
+                        let token = leader.map(|leader| leader.token);
+                        let leader = token.map(|token| Leader { token, value: self.value.clone() });
+                        return Poll::Ready(leader);
                     }
                     ElectionOutput::Look { op, respond_by } => {
-                        self.looking = Some((op, self.look(respond_by.saturating_since(now))));
+                        self.waits.read = Some((op, self.read(respond_by.saturating_since(now))));
                     }
                     ElectionOutput::Lease(Output::Wait(due)) => break due,
-                    // It neither campaigns nor leads.
+                    // An observer neither campaigns nor leads.
                     ElectionOutput::Lease(_) | ElectionOutput::Proclaim { .. } => {}
                 }
             };
             if !self.receive(cx) {
-                ready!(self.sleep(now, due, cx));
+                let wait = due.map_or(Duration::MAX, |due| due.saturating_since(now));
+                ready!(
+                    self.waits.sleep.insert(Box::pin(sleep(capped(wait, None)))).as_mut().poll(cx)
+                );
             }
         }
     }
 
-    fn look(&self, time_left: Duration) -> Look {
-        let setup = Arc::clone(&self.setup);
+    fn read(&self, time_left: Duration) -> Read {
+        let context = Arc::clone(&self.context);
         Box::pin(async move {
-            let Some(leaders) = setup.store.leaders() else { return Ok(None) };
-            let looked = timeout(time_left, leaders.look(&setup.name)).await;
-            looked.unwrap_or_else(|_| Err(StoreError::unknown("it did not answer in time")))
+            let Some(leaders) = context.store.leaders() else { return Ok(None) };
+            let result = timeout(time_left, leaders.look(&context.name)).await;
+            result.unwrap_or_else(|_| Err(request::timed_out()))
         })
     }
 
-    /// Hands the machine what the store says. Whether it has said anything.
+    /// Passes the store's response to the machine, and returns whether there was one.
     fn receive(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some((op, look)) = &mut self.looking else { return false };
-        let (op, Poll::Ready(seen)) = (*op, look.as_mut().poll(cx)) else { return false };
-        self.looking = None;
-        let input = match seen {
+        let Some((op, read)) = &mut self.waits.read else { return false };
+        let (op, Poll::Ready(result)) = (*op, read.as_mut().poll(cx)) else { return false };
+        self.waits.read = None;
+        let input = match result {
             Ok(Some(Shown { leader, remaining, value })) => {
                 self.value = value;
                 ElectionInput::Seen { op, leader: Some(leader), remaining }
             }
             Ok(None) => ElectionInput::Seen { op, leader: None, remaining: None },
             Err(error) => {
-                tracing::debug!(lock = %self.setup.name, %error, "cannot see who leads");
+                tracing::debug!(lock = %self.context.name, %error, "cannot read the leader");
                 Input::Failed { op, failure: error.failure() }.into()
             }
         };
-        self.machine.handle(self.setup.now(), input);
+        self.machine.handle(self.context.now(), input);
         true
-    }
-
-    fn sleep(&mut self, now: Instant, due: Option<Instant>, cx: &mut Context<'_>) -> Poll<()> {
-        let wait = due.map_or(Duration::MAX, |due| due.saturating_since(now));
-        let sleep = self.sleep.insert(Box::pin(sleep(nap(wait, None))));
-        sleep.as_mut().poll(cx)
     }
 }
 
@@ -120,6 +148,20 @@ impl Stream for Observer {
 
 impl fmt::Debug for Observer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Observer").field("lock", &self.setup.name).finish_non_exhaustive()
+        f.debug_struct("Observer").field("lock", &self.context.name).finish_non_exhaustive()
+    }
+}
+
+impl Waits {
+    fn new() -> Self {
+        Self { read: None, sleep: None, generation: Generation::current() }
+    }
+}
+
+impl Drop for Waits {
+    fn drop(&mut self) {
+        if self.generation.is_inherited() {
+            mem::forget((self.read.take(), self.sleep.take()));
+        }
     }
 }

@@ -7,6 +7,8 @@
 )]
 
 mod acquire;
+mod background;
+mod blocking;
 mod election;
 mod errors;
 mod holding;
@@ -15,5 +17,7 @@ mod metrics;
 mod queue;
 mod release;
 mod runtime;
+mod scoped;
 mod store;
 mod time;
+mod time_limit;

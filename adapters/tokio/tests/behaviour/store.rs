@@ -5,12 +5,12 @@ use std::{
 };
 
 use tenure::{
-    Failover, Fairness, Fencing, Guarantees, Inspection, Lock, LockBuilder, LockName, Store,
-    StoreError, Tenancy, Token,
-};
-use tenure_core::{Nonce, Promise, Reply, RequestKind, Waiting};
-use tenure_store::{
-    Answer, Call, Executing, Inspecting, Notices, Profile, Renewal, Renewals, Renewing,
+    Lock, LockBuilder,
+    store::{
+        Answer, Call, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting, Inspection,
+        LockName, Nonce, Notices, Profile, Promise, Renewal, Renewals, Renewing, Reply,
+        RequestKind, Store, StoreError, Tenancy, Token, Waiting,
+    },
 };
 use tokio::{sync::Notify, time::Instant};
 

@@ -1,0 +1,122 @@
+//! Forwards each call of a store to Tenure's thread.
+//!
+//! The driver's requests are made on that thread and go straight to the store. Any other call copies
+//! its arguments into a task there.
+
+use std::time::Duration;
+
+use tenure_core::{Leader, Token};
+use tenure_store::{
+    Admitting, Asking, Call, ErrorKind, Executing, Fences, Inspecting, Leaders, LockName, Looking,
+    NodeCall, Nodes, Proclaiming, Pruner, Pruning, Renewal, Renewals, Renewing, StoreError,
+};
+
+use super::connection::Connection;
+
+impl Connection {
+    pub(super) fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        if let Some(store) = self.local_store() {
+            return store.execute(call);
+        }
+        let Call { request, time_left, .. } = call;
+        let (lock, notices) = (call.lock.clone(), call.notices.clone());
+        Box::pin(self.run(time_left, move |store| async move {
+            store.execute(Call { lock: &lock, request, time_left, notices: &notices }).await
+        }))
+    }
+
+    pub(super) fn inspect<'a>(&'a self, lock: &LockName) -> Inspecting<'a> {
+        let lock = lock.clone();
+        Box::pin(self.run(None, |store| async move { store.inspect(&lock).await }))
+    }
+}
+
+impl Nodes for Connection {
+    fn count(&self) -> u8 {
+        self.description.nodes.unwrap_or(1)
+    }
+
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+        if let Some(nodes) = self.local_store().and_then(|store| store.nodes()) {
+            return nodes.ask(call);
+        }
+        let NodeCall { node, request, time_left, .. } = call;
+        let lock = call.lock.clone();
+        Box::pin(self.run(Some(time_left), move |store| async move {
+            supported(store.nodes())?.ask(NodeCall { node, lock: &lock, request, time_left }).await
+        }))
+    }
+}
+
+impl Renewals for Connection {
+    fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
+        Box::pin(async move {
+            if let Some(local) = self.local_store().and_then(|store| store.renewals()) {
+                return local.renew(renewals, time_left).await;
+            }
+            let owned: Vec<_> =
+                renewals.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();
+            let results = self.run(Some(time_left), move |store| async move {
+                let renewals: Vec<_> = owned
+                    .iter()
+                    .map(|(lock, nonce, term)| Renewal { lock, nonce: *nonce, term: *term })
+                    .collect();
+                Ok(supported(store.renewals())?.renew(&renewals, time_left).await)
+            });
+            results.await.unwrap_or_else(|error: StoreError| {
+                let copy = || StoreError::new(error.failure(), error.to_string());
+                renewals.iter().map(|_| Err(copy().with_kind(error.kind()))).collect()
+            })
+        })
+    }
+}
+
+impl Fences for Connection {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        let resource = resource.to_vec();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.fences())?.install(&resource, token).await
+        }))
+    }
+
+    fn admit<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        let resource = resource.to_vec();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.fences())?.admit(&resource, token).await
+        }))
+    }
+}
+
+impl Leaders for Connection {
+    fn proclaim<'a>(
+        &'a self,
+        lock: &'a LockName,
+        leader: Leader,
+        value: &'a [u8],
+    ) -> Proclaiming<'a> {
+        let (lock, value) = (lock.clone(), value.to_vec());
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.leaders())?.proclaim(&lock, leader, &value).await
+        }))
+    }
+
+    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+        let lock = lock.clone();
+        Box::pin(
+            self.run(None, |store| async move { supported(store.leaders())?.look(&lock).await }),
+        )
+    }
+}
+
+impl Pruner for Connection {
+    fn prune(&self) -> Pruning<'_> {
+        Box::pin(self.run(None, |store| async move { supported(store.pruner())?.prune().await }))
+    }
+}
+
+fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {
+    feature.ok_or_else(|| {
+        StoreError::refused("the store no longer supports this request")
+            .with_kind(ErrorKind::Unsupported)
+    })
+}

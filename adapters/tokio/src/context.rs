@@ -1,0 +1,104 @@
+//! What all acquires of one lock share.
+
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use tenure_core::{Instant, LeaseConfig, Token};
+use tenure_store::{Clock, LockName, Store, StoreError, SystemClock};
+
+/// What the store reported about a lock that has another holder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Contended {
+    /// The holder's fencing token, if the store reports it.
+    pub holder: Option<Token>,
+    /// The time until the holder's lease expires unless it is renewed, if the store reports it.
+    pub remaining: Option<Duration>,
+}
+
+impl fmt::Display for Contended {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the lock is held by another client")?;
+        if let Some(token) = self.holder {
+            write!(f, ", with token {token}")?;
+        }
+        if let Some(remaining) = self.remaining {
+            write!(f, ", for another {remaining:?} unless it is renewed")?;
+        }
+        Ok(())
+    }
+}
+
+/// A lock's store, name and settings.
+pub(crate) struct LockContext {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) name: LockName,
+    pub(crate) config: LeaseConfig,
+    /// Whether the leases are driven on Tenure's thread instead of the caller's runtime.
+    pub(crate) background: bool,
+    /// Boxed, because most locks have none and a process may have a million locks.
+    options: Option<Box<Options>>,
+    /// Zero until a token has been seen.
+    highest_token: AtomicU64,
+}
+
+/// The settings that few locks have.
+#[derive(Default)]
+pub(crate) struct Options {
+    pub(crate) clock: Option<Box<dyn Clock>>,
+    pub(crate) at_most: Option<Duration>,
+    pub(crate) on_contended: Option<Box<dyn Fn(Contended) + Send + Sync>>,
+    pub(crate) on_failure: Option<Box<OnFailure>>,
+}
+
+type OnFailure = dyn Fn(&StoreError) + Send + Sync;
+
+impl LockContext {
+    pub(crate) fn new(
+        store: Arc<dyn Store>,
+        name: LockName,
+        config: LeaseConfig,
+        background: bool,
+        options: Option<Box<Options>>,
+    ) -> Self {
+        Self { store, name, config, background, options, highest_token: AtomicU64::new(0) }
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.custom_clock().map_or_else(|| SystemClock::default().now(), Clock::now)
+    }
+
+    pub(crate) fn custom_clock(&self) -> Option<&dyn Clock> {
+        self.options.as_ref()?.clock.as_deref()
+    }
+
+    pub(crate) fn at_most(&self) -> Option<Duration> {
+        self.options.as_ref()?.at_most
+    }
+
+    pub(crate) fn remember(&self, token: Token) {
+        self.highest_token.fetch_max(token.get(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn highest_token(&self) -> Option<Token> {
+        Token::new(self.highest_token.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn notify_contended(&self, contended: Contended) {
+        if let Some(Options { on_contended: Some(callback), .. }) = self.options.as_deref() {
+            callback(contended);
+        }
+    }
+
+    pub(crate) fn notify_failure(&self, error: &StoreError) {
+        if let Some(Options { on_failure: Some(callback), .. }) = self.options.as_deref() {
+            callback(error);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+use std::{
+    future::poll_fn,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use tenure_core::{Token, Wait};
+use tokio::runtime::Handle;
+
+use super::{schedulers, task::LeaseTask, view::LeaseView};
+use crate::{
+    context::LockContext,
+    engine::{Engine, Milestone},
+    error::AcquireError,
+    process::thread,
+    status::Released,
+};
+
+/// The owner of one lease. Dropping it at any time releases whatever it has, in the background.
+///
+/// A lease on Tenure's thread is always stepped there, so no request depends on its caller being
+/// polled. Any other lease is stepped in the caller's task while the caller waits for it, which puts
+/// no task between the caller and the socket, and by the scheduler of its runtime in between.
+pub(crate) struct Driver {
+    view: LeaseView,
+}
+
+impl Driver {
+    /// Acquires a lease, or campaigns if there is a `value`. This method is cancel-safe.
+    pub(crate) async fn acquire(
+        context: &Arc<LockContext>,
+        wait: Wait,
+        value: Option<Arc<[u8]>>,
+    ) -> Result<(Self, Token), AcquireError> {
+        let mut entropy = [0; 16];
+        getrandom::fill(&mut entropy).map_err(|error| AcquireError::Entropy(error.into()))?;
+        let scheduler = if context.background {
+            schedulers::background().map_err(AcquireError::Failed)?
+        } else {
+            schedulers::of(&Handle::current())
+        };
+        let engine = Engine::new(Arc::clone(context), entropy, wait, value);
+        let driver =
+            Self { view: LeaseView(LeaseTask::new(Arc::clone(context), engine, scheduler)) };
+        if context.background {
+            driver.task().wake();
+        }
+        poll_fn(|cx| driver.poll(cx, Milestone::Decided)).await;
+        let outcome = driver.view.with_engine(Engine::take_outcome).flatten();
+        let token = outcome.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))?;
+        driver.task().hand_to_scheduler();
+        Ok((driver, token))
+    }
+
+    pub(crate) const fn view(&self) -> &LeaseView {
+        &self.view
+    }
+
+    /// Ends the lease at once, and returns a future that waits for `goal`.
+    pub(crate) fn release(self, goal: Milestone) -> impl Future<Output = Released> + Send {
+        let task = self.task();
+        if !task.is_inherited() && task.give_up() && task.context.background {
+            task.wake();
+        }
+        async move {
+            poll_fn(|cx| self.poll(cx, goal)).await;
+            let confirmed = self.view.with_engine(|engine| engine.release_confirmed());
+            Released { confirmed: confirmed == Some(true) }
+        }
+    }
+
+    pub(crate) fn proclaim(&self, value: Arc<[u8]>) {
+        if self.view.with_engine(|engine| engine.proclaim(value)).is_some() {
+            self.task().wake();
+        }
+    }
+
+    const fn task(&self) -> &Arc<LeaseTask> {
+        &self.view.0
+    }
+
+    fn poll(&self, cx: &Context<'_>, goal: Milestone) -> Poll<()> {
+        let task = self.task();
+        if task.is_inherited() {
+            return Poll::Ready(());
+        }
+        if task.context.background {
+            return task.poll_scheduled(cx, goal);
+        }
+        let in_runtime = self.move_to_current_runtime();
+        let polled = task.poll_inline(cx, goal);
+        assert!(
+            polled.is_ready() || in_runtime || !task.scheduler().is_stopped(),
+            "this lock needs a tokio runtime; a store from `tenure::connect` works without one"
+        );
+        polled
+    }
+
+    /// Makes the caller's runtime the lease's, and returns whether the caller has one.
+    fn move_to_current_runtime(&self) -> bool {
+        let Ok(runtime) = Handle::try_current() else { return false };
+        if self.task().scheduler().runtime_id() != runtime.id() {
+            self.task().move_to(schedulers::of(&runtime));
+        }
+        true
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        let task = self.task();
+        if task.is_inherited() || !task.give_up() {
+            return;
+        }
+        task.hand_to_scheduler();
+        task.wake();
+        if task.scheduler().is_stopped() && self.move_to_current_runtime() {
+            task.wake();
+        }
+    }
+}

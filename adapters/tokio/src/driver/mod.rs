@@ -1,0 +1,15 @@
+//! Decides where and when each engine is stepped.
+//!
+//! A [`Driver`] owns one lease, a [`LeaseView`] reads it, and a scheduler steps all the leases of one
+//! runtime.
+
+mod batch;
+mod handle;
+mod scheduler;
+mod schedulers;
+mod task;
+mod timers;
+mod view;
+mod waker;
+
+pub(crate) use self::{handle::Driver, view::LeaseView};

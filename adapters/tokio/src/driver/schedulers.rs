@@ -1,0 +1,48 @@
+//! Finds the scheduler of a runtime.
+
+use std::{
+    cell::RefCell,
+    sync::{Arc, Mutex, OnceLock, Weak},
+};
+
+use tenure_store::StoreError;
+use tenure_support::locked;
+use tokio::runtime::{Handle, Id};
+
+use super::{scheduler::Scheduler, task::LeaseTask};
+use crate::process::{fork::PerProcess, thread};
+
+type LeaseScheduler = Scheduler<LeaseTask>;
+
+/// Returns the scheduler of Tenure's thread.
+pub(super) fn background() -> Result<Arc<LeaseScheduler>, StoreError> {
+    static SCHEDULER: PerProcess<OnceLock<Arc<LeaseScheduler>>> = PerProcess::new();
+    let runtime = thread::runtime()?;
+    Ok(Arc::clone(SCHEDULER.get().get_or_init(|| Scheduler::new(runtime.clone()))))
+}
+
+/// Returns the scheduler of one of the application's runtimes.
+pub(super) fn of(runtime: &Handle) -> Arc<LeaseScheduler> {
+    thread_local! {
+        /// Keeps the scheduler and its alarm between leases. A new alarm costs a system call.
+        static LAST: RefCell<Option<Arc<LeaseScheduler>>> = const { RefCell::new(None) };
+    }
+    let last = LAST.try_with(|last| last.borrow().clone()).ok().flatten();
+    last.filter(|last| last.runtime_id() == runtime.id()).unwrap_or_else(|| {
+        let scheduler = find_or_create(runtime);
+        drop(LAST.try_with(|last| last.replace(Some(Arc::clone(&scheduler)))));
+        scheduler
+    })
+}
+
+fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
+    static ALL: PerProcess<Mutex<Vec<(Id, Weak<LeaseScheduler>)>>> = PerProcess::new();
+    let mut all = locked(ALL.get());
+    all.retain(|(_, scheduler)| scheduler.strong_count() > 0);
+    let known = all.iter().filter(|(id, _)| *id == runtime.id()).find_map(|(_, it)| it.upgrade());
+    known.unwrap_or_else(|| {
+        let scheduler = Scheduler::new(runtime.clone());
+        all.push((runtime.id(), Arc::downgrade(&scheduler)));
+        scheduler
+    })
+}

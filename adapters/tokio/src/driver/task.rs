@@ -1,0 +1,159 @@
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{Arc, Mutex, MutexGuard},
+    task::{Context, Poll, Wake as _, Waker},
+    time::Duration,
+};
+
+use tenure_core::{OpId, Reply};
+use tenure_store::StoreError;
+use tenure_support::locked;
+
+use super::{
+    batch::{Batches, Renewable},
+    scheduler::{Job, Scheduler},
+    timers::Tick,
+    waker::LeaseWaker,
+};
+use crate::{
+    context::LockContext,
+    engine::{Engine, Milestone, Step},
+    process::{exit::PendingRelease, fork::Generation},
+};
+
+/// One lease as a scheduler sees it: an engine behind a mutex, with its waker and its timer.
+pub(super) struct LeaseTask {
+    pub(super) context: Arc<LockContext>,
+    /// The process that owns the lease, if it is driven on Tenure's thread.
+    generation: Option<Generation>,
+    waker: Arc<LeaseWaker<Self>>,
+    state: Mutex<State>,
+}
+
+pub(super) struct State {
+    pub(super) engine: Engine,
+    timer: Option<Tick>,
+    /// The caller that waits while the scheduler steps the engine.
+    waiter: Option<Box<(Milestone, Waker)>>,
+    pending_release: Option<PendingRelease>,
+}
+
+impl LeaseTask {
+    pub(super) fn new(
+        context: Arc<LockContext>,
+        engine: Engine,
+        scheduler: Arc<Scheduler<Self>>,
+    ) -> Arc<Self> {
+        Arc::new_cyclic(|task| Self {
+            generation: context.background.then(Generation::current),
+            context,
+            waker: LeaseWaker::new(task.clone(), scheduler),
+            state: Mutex::new(State { engine, timer: None, waiter: None, pending_release: None }),
+        })
+    }
+
+    /// Returns whether the lease belongs to the process that this one was forked from.
+    pub(super) fn is_inherited(&self) -> bool {
+        self.generation.is_some_and(Generation::is_inherited)
+    }
+
+    /// Locks the state. A panic of the store, the clock or a callback poisons the mutex, but it never
+    /// interrupts the machine, which must go on to end the lease in time.
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        locked(&self.state)
+    }
+
+    pub(super) fn scheduler(&self) -> Arc<Scheduler<Self>> {
+        self.waker.scheduler()
+    }
+
+    /// Makes `new` the lease's scheduler. The lease must be stepped afterwards, to set its timer.
+    pub(super) fn move_to(self: &Arc<Self>, new: Arc<Scheduler<Self>>) {
+        let mut state = self.lock();
+        self.scheduler().set_timer(self, &mut state.timer, None);
+        self.waker.set_scheduler(new);
+    }
+
+    /// Has the engine stepped soon.
+    pub(super) fn wake(&self) {
+        self.waker.wake_by_ref();
+    }
+
+    pub(super) fn hand_to_scheduler(&self) {
+        self.waker.hand_to_scheduler();
+    }
+
+    /// Stops holding or waiting, and returns whether the engine needs more steps.
+    pub(super) fn give_up(&self) -> bool {
+        let mut state = self.lock();
+        if state.engine.is_finished() {
+            return false;
+        }
+        state.engine.give_up();
+        if self.context.background && !state.engine.has_reached(Milestone::CleanedUp) {
+            state.pending_release.get_or_insert_with(PendingRelease::begin);
+        }
+        true
+    }
+
+    /// Steps the engine in the caller's task, which gets the lease's wake-ups from now on.
+    pub(super) fn poll_inline(self: &Arc<Self>, cx: &Context<'_>, goal: Milestone) -> Poll<()> {
+        let mut state = self.lock();
+        self.waker.begin_inline_step(cx.waker());
+        let step = self.step(&mut state, false);
+        self.scheduler().set_timer(self, &mut state.timer, step.sleep);
+        if state.engine.has_reached(goal) { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// Waits for the scheduler to step the engine as far as `goal`.
+    pub(super) fn poll_scheduled(&self, cx: &Context<'_>, goal: Milestone) -> Poll<()> {
+        let mut state = self.lock();
+        if state.engine.has_reached(goal) {
+            return Poll::Ready(());
+        }
+        state.waiter = Some(Box::new((goal, cx.waker().clone())));
+        Poll::Pending
+    }
+
+    fn step(&self, state: &mut State, batch: bool) -> Step {
+        let waker = Waker::from(Arc::clone(&self.waker));
+        state.engine.step(&mut Context::from_waker(&waker), &self.waker, batch)
+    }
+}
+
+impl Job for LeaseTask {
+    fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>) {
+        /// The pause before the next step after a panic.
+        const RETRY: Duration = Duration::from_millis(1);
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        state.timer.take_if(|timer| Some(*timer) == fired);
+        if !self.waker.begin_scheduled_step() {
+            return;
+        }
+        let step = catch_unwind(AssertUnwindSafe(|| self.step(state, true)));
+        let step = step.unwrap_or(Step { sleep: Some(RETRY), renewal: None });
+        self.scheduler().set_timer(&self, &mut state.timer, step.sleep);
+        state.pending_release.take_if(|_| state.engine.has_reached(Milestone::CleanedUp));
+        let waiter = state.waiter.take_if(|waiter| state.engine.has_reached(waiter.0));
+        drop(guard);
+        if let Some(waiter) = waiter {
+            waiter.1.wake();
+        }
+        if let Some(renewal) = step.renewal {
+            batches.add(self, renewal);
+        }
+    }
+}
+
+impl Renewable for LeaseTask {
+    fn context(&self) -> &LockContext {
+        &self.context
+    }
+
+    fn renewed(&self, op: OpId, result: Result<Reply, StoreError>) {
+        // A panic of this lock's clock or callback must not cost the rest of the batch its results.
+        drop(catch_unwind(AssertUnwindSafe(|| self.lock().engine.renewed(op, result))));
+        self.wake();
+    }
+}

@@ -1,0 +1,103 @@
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use tenure_store::{Clock as _, SystemClock};
+use tokio::time::Instant;
+
+/// When a timer fires, in microseconds of its [`Timers`]' time.
+pub(super) type Tick = u64;
+
+/// The timers of all jobs of one scheduler. They cost far less memory than one of tokio's each.
+///
+/// Their time is tokio's, which tests can pause, plus the time that the machine was suspended.
+pub(super) struct Timers<J> {
+    /// The job's address makes the key unique.
+    entries: BTreeMap<(Tick, usize), Arc<J>>,
+    origin: Instant,
+    suspended: Duration,
+    /// tokio's time and the system's, when they were last compared.
+    compared: (Instant, tenure_core::Instant),
+}
+
+impl<J> Timers<J> {
+    pub(super) fn new() -> Self {
+        let origin = Instant::now();
+        let compared = (origin, SystemClock::default().now());
+        Self { entries: BTreeMap::new(), origin, suspended: Duration::ZERO, compared }
+    }
+
+    /// Returns the tick that is `delay` from now.
+    pub(super) fn after(&self, delay: Duration) -> Tick {
+        let time = (self.origin.elapsed() + self.suspended).saturating_add(delay);
+        Tick::try_from(time.as_micros()).unwrap_or(Tick::MAX)
+    }
+
+    pub(super) fn insert(&mut self, tick: Tick, job: &Arc<J>) {
+        self.entries.insert((tick, Arc::as_ptr(job).addr()), Arc::clone(job));
+    }
+
+    pub(super) fn remove(&mut self, tick: Tick, job: &Arc<J>) {
+        self.entries.remove(&(tick, Arc::as_ptr(job).addr()));
+    }
+
+    /// Returns the time until the first timer.
+    pub(super) fn until_first(&self) -> Option<Duration> {
+        let ((first, _), _) = self.entries.first_key_value()?;
+        Some(Duration::from_micros(first.saturating_sub(self.after(Duration::ZERO))))
+    }
+
+    /// Removes up to `limit` timers that are due, earliest first.
+    pub(super) fn take_due(&mut self, limit: usize) -> Vec<(Tick, Arc<J>)> {
+        self.detect_suspend();
+        let now = self.after(Duration::ZERO);
+        let mut next = || {
+            let entry = self.entries.first_entry().filter(|entry| entry.key().0 <= now)?;
+            Some((entry.key().0, entry.remove()))
+        };
+        (0..limit).map_while(|_| next()).collect()
+    }
+
+    pub(super) fn take_all(&mut self) -> Vec<Arc<J>> {
+        std::mem::take(&mut self.entries).into_values().collect()
+    }
+
+    fn detect_suspend(&mut self) {
+        /// Smaller differences are noise from reading two clocks one after the other.
+        const THRESHOLD: Duration = Duration::from_millis(100);
+        let now = (Instant::now(), SystemClock::default().now());
+        let awake = now.0.saturating_duration_since(self.compared.0);
+        let missed = now.1.saturating_since(self.compared.1).saturating_sub(awake);
+        self.compared = now;
+        if missed > THRESHOLD {
+            self.suspended += missed;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn due_timers_come_in_order_and_in_bounded_numbers() {
+        let mut timers = Timers::new();
+        let jobs = [30, 10, 20, 10, 9_000].map(Arc::new);
+        for job in &jobs {
+            timers.insert(timers.after(SECOND * **job), job);
+        }
+        timers.remove(timers.after(SECOND * 20), &jobs[2]);
+        tokio::time::advance(SECOND * 30).await;
+        let mut take = || timers.take_due(2).iter().map(|(_, job)| **job).collect::<Vec<_>>();
+        assert_eq!([take(), take(), take()], [vec![10, 10], vec![30], vec![]]);
+    }
+
+    /// With paused time, a real sleep looks exactly like a suspend.
+    #[tokio::test(start_paused = true)]
+    async fn time_that_only_the_system_clock_saw_counts() {
+        let mut timers = Timers::new();
+        timers.insert(timers.after(Duration::from_millis(120)), &Arc::new(()));
+        std::thread::sleep(Duration::from_millis(150));
+        assert_eq!(timers.take_due(1).len(), 1);
+    }
+}

@@ -1,0 +1,119 @@
+use std::{future::pending, mem, sync::Arc, time::Duration};
+
+use tenure_core::{Held, LossReason};
+use tokio::{sync::watch, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::task::LeaseTask;
+use crate::{
+    context::LockContext,
+    engine::Engine,
+    sleep::capped,
+    status::{Status, Stopping, TokenWentBack},
+};
+
+/// Read access to a lease. It does not keep the lease from being released.
+///
+/// In a forked child, the lease of the parent counts as lost, and its state is never touched.
+#[derive(Clone)]
+pub(crate) struct LeaseView(pub(super) Arc<LeaseTask>);
+
+const FORKED: Status = Status::Lost { reason: LossReason::Forked };
+const NO_TIME_LEFT: Stopping = Stopping { remaining: Duration::ZERO };
+
+impl LeaseView {
+    pub(crate) fn context(&self) -> &LockContext {
+        &self.0.context
+    }
+
+    pub(crate) fn held(&self) -> Option<Held> {
+        self.with_engine(|engine| engine.held())?
+    }
+
+    pub(crate) fn remaining(&self) -> Option<Duration> {
+        self.with_engine(|engine| engine.remaining())?
+    }
+
+    pub(crate) fn loss(&self) -> Option<LossReason> {
+        self.with_engine(|engine| engine.loss()).unwrap_or(Some(LossReason::Forked))
+    }
+
+    pub(crate) fn stopping(&self) -> Option<Stopping> {
+        self.with_engine(|engine| engine.stopping()).unwrap_or(Some(NO_TIME_LEFT))
+    }
+
+    pub(crate) fn token_went_back(&self) -> Option<TokenWentBack> {
+        self.with_engine(|engine| engine.token_went_back())?
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        self.with_engine(|engine| engine.publisher().status()).unwrap_or(FORKED)
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Status> {
+        self.with_engine(|engine| engine.publisher().subscribe())
+            .unwrap_or_else(|| watch::channel(FORKED).1)
+    }
+
+    pub(crate) fn cancellation_token(&self) -> CancellationToken {
+        self.with_engine(|engine| engine.publisher().cancellation_token()).unwrap_or_else(|| {
+            let token = CancellationToken::new();
+            token.cancel();
+            token
+        })
+    }
+
+    /// Waits for the loss. Returns `None` if the lease is released first.
+    pub(crate) async fn wait_lost(&self) -> Option<LossReason> {
+        self.wait_for(Self::loss, Duration::ZERO).await
+    }
+
+    /// Waits for the warning or the loss. Returns `None` if the lease is released first.
+    pub(crate) async fn wait_stopping(&self) -> Option<Stopping> {
+        self.wait_for(Self::stopping, self.context().config.grace()).await
+    }
+
+    /// Waits until `check` finds something, which it does `lead` before the deadline at the latest.
+    async fn wait_for<T>(&self, check: fn(&Self) -> Option<T>, lead: Duration) -> Option<T> {
+        let Some(changed) = self.with_engine(|engine| engine.publisher().changed()) else {
+            return check(self);
+        };
+        loop {
+            let notified = changed.notified();
+            let ended = self.with_engine(|engine| engine.has_ended()).unwrap_or(true);
+            let found = check(self);
+            if found.is_some() || ended {
+                return found;
+            }
+            tokio::select! {
+                biased;
+                () = notified => {}
+                () = self.own_timer(lead) => {}
+            }
+        }
+    }
+
+    /// Sleeps towards `lead` before the deadline, in case the runtime that renews the lease is
+    /// blocked or gone. Tenure's thread is neither, and its callers may have no timers.
+    async fn own_timer(&self, lead: Duration) {
+        if self.context().background {
+            return pending().await;
+        }
+        let remaining = self.remaining();
+        let wait = remaining.map_or(Duration::MAX, |remaining| remaining.saturating_sub(lead));
+        sleep(capped(wait, remaining)).await;
+    }
+
+    /// Calls `access`, unless the lease is inherited.
+    pub(super) fn with_engine<T>(&self, access: impl FnOnce(&mut Engine) -> T) -> Option<T> {
+        (!self.0.is_inherited()).then(|| access(&mut self.0.lock().engine))
+    }
+}
+
+impl Drop for LeaseView {
+    fn drop(&mut self) {
+        if self.0.is_inherited() {
+            mem::forget(Arc::clone(&self.0));
+        }
+    }
+}

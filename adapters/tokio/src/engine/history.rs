@@ -1,0 +1,32 @@
+use tenure_core::{DenyReason, Nonce};
+use tenure_store::StoreError;
+
+use crate::{context::Contended, error::AcquireError, status::TokenWentBack};
+
+/// What went wrong in one acquire so far. An acquire that succeeds at once never allocates it.
+#[derive(Default)]
+pub(super) struct History {
+    pub(super) last_error: Option<StoreError>,
+    pub(super) contended: Option<Contended>,
+    /// The quorum attempt that `contended` was last reported for.
+    pub(super) contended_attempt: Option<Nonce>,
+    pub(super) denial: Option<DenyReason>,
+    pub(super) token_went_back: Option<TokenWentBack>,
+}
+
+impl History {
+    /// Returns the denial, if there was one, with what the store said last.
+    pub(super) fn take_denial(&mut self) -> Option<AcquireError> {
+        Some(match (self.denial?, self.last_error.take()) {
+            (DenyReason::Busy, _) => AcquireError::Busy(self.contended.unwrap_or_default()),
+            (DenyReason::TooLate, _) => AcquireError::TooLate,
+            (DenyReason::SessionLost, _) => AcquireError::SessionLost,
+            (DenyReason::ClockWentBack, _) => AcquireError::ClockWentBack,
+            (DenyReason::Failed(_), Some(error)) => AcquireError::Failed(error),
+            (DenyReason::Failed(failure), None) => {
+                AcquireError::Failed(StoreError::new(failure, "it did not answer in time"))
+            }
+            (other, _) => AcquireError::Failed(StoreError::not_sent(format!("denied: {other:?}"))),
+        })
+    }
+}

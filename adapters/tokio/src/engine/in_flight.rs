@@ -1,0 +1,89 @@
+use std::task::{Context, Poll};
+
+use tenure_core::{Instant, OpId, RequestKind};
+use tenure_store::StoreError;
+
+use crate::request::{Request, Response, ResponseFuture};
+
+/// The requests of one machine that await a response.
+#[derive(Default)]
+pub(super) struct InFlight(Vec<Entry>);
+
+pub(super) struct Entry {
+    pub(super) op: OpId,
+    pub(super) request: Request,
+    pub(super) respond_by: Instant,
+    /// How long to wait for the response if the caller's timeout came first. The release may
+    /// overtake the request, and then only this response reveals a grant to undo (S7).
+    pub(super) listen_until: Option<Instant>,
+    /// `None` for a renewal that is sent in a batch.
+    pub(super) future: Option<ResponseFuture>,
+}
+
+impl InFlight {
+    pub(super) fn add(&mut self, entry: Entry) {
+        if let Request::Store(RequestKind::Unwatch { nonce }) = entry.request {
+            // A watch that is still being set up could take effect after this, and never end.
+            let watch = RequestKind::Watch { nonce };
+            self.0.retain(|other| !matches!(other.request, Request::Store(kind) if kind == watch));
+        }
+        self.0.reserve_exact(1);
+        self.0.push(entry);
+    }
+
+    pub(super) fn remove(&mut self, op: OpId) -> Option<Entry> {
+        let index = self.0.iter().position(|entry| entry.op == op)?;
+        Some(self.0.remove(index))
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn first_timeout(&self) -> Option<Instant> {
+        self.0.iter().map(|entry| entry.respond_by).min()
+    }
+
+    /// Polls the requests from position `next` on, and removes the first one that has a response.
+    pub(super) fn poll_next(
+        &mut self,
+        next: &mut usize,
+        cx: &mut Context<'_>,
+    ) -> Option<(Entry, Result<Response, StoreError>)> {
+        while let Some(entry) = self.0.get_mut(*next) {
+            // Taken out, so that a future that panics is never polled again.
+            if let Some(mut future) = entry.future.take() {
+                if let Poll::Ready(response) = future.as_mut().poll(cx) {
+                    return Some((self.0.remove(*next), response));
+                }
+                entry.future = Some(future);
+            }
+            *next += 1;
+        }
+        None
+    }
+
+    /// Removes one request that has timed out.
+    pub(super) fn take_overdue(&mut self, now: Instant) -> Option<Entry> {
+        let index = self.0.iter().position(|entry| entry.respond_by <= now)?;
+        Some(self.0.remove(index))
+    }
+
+    /// Drops the requests whose responses no longer matter.
+    ///
+    /// Once the lease has `ended`, a renewal changes nothing and may delay the release. A late grant
+    /// must still be released, so its request stays, unless it blocks in the store without a timeout
+    /// and the machine has `closed`.
+    pub(super) fn drop_useless(&mut self, ended: bool, closed: bool) {
+        self.0.retain(|Entry { request, respond_by, .. }| {
+            !(ended && request.grants_nothing() || closed && *respond_by == Instant::NEVER)
+        });
+    }
+
+    /// Frees the list's memory between renewals.
+    pub(super) fn shrink(&mut self) {
+        if self.0.is_empty() {
+            self.0 = Vec::new();
+        }
+    }
+}

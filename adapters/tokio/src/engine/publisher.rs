@@ -1,0 +1,111 @@
+use std::sync::Arc;
+
+use tenure_core::Basis;
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+
+use crate::status::Status;
+
+/// A lease's status, and the channels through which the application follows it.
+pub(crate) struct StatusPublisher {
+    status: Status,
+    work_ended: bool,
+    /// Created on demand, because most leases have no subscriber.
+    subscribers: Option<Box<Subscribers>>,
+}
+
+#[derive(Default)]
+struct Subscribers {
+    status: Option<watch::Sender<Status>>,
+    stop: Option<CancellationToken>,
+    changed: Option<Arc<Notify>>,
+}
+
+impl StatusPublisher {
+    pub(super) const fn new() -> Self {
+        // The application cannot see the status before the grant replaces it.
+        Self { status: Status::Released, work_ended: false, subscribers: None }
+    }
+
+    pub(crate) const fn status(&self) -> Status {
+        self.status
+    }
+
+    pub(crate) fn subscribe(&mut self) -> watch::Receiver<Status> {
+        let sender = &mut self.subscribers.get_or_insert_default().status;
+        sender.get_or_insert_with(|| watch::Sender::new(self.status)).subscribe()
+    }
+
+    /// Returns a token that is cancelled once no new work should start.
+    pub(crate) fn cancellation_token(&mut self) -> CancellationToken {
+        let stop = self.subscribers.get_or_insert_default().stop.get_or_insert_default();
+        if self.work_ended {
+            stop.cancel();
+        }
+        stop.child_token()
+    }
+
+    /// Returns what is notified at the warning, the loss and the start of the release.
+    pub(crate) fn changed(&mut self) -> Arc<Notify> {
+        Arc::clone(self.subscribers.get_or_insert_default().changed.get_or_insert_default())
+    }
+
+    pub(super) fn publish(&mut self, status: Status) {
+        if matches!(self.status, Status::Lost { .. }) {
+            return;
+        }
+        self.status = status;
+        if let Some(Subscribers { status: Some(sender), .. }) = self.subscribers.as_deref() {
+            sender.send_replace(status);
+        }
+        if matches!(status, Status::Stopping { .. } | Status::Lost { .. } | Status::Released) {
+            self.end_work();
+        }
+    }
+
+    /// Publishes a renewal. After `AtRisk`, the event `Recovered` does that instead.
+    pub(super) fn publish_basis(&mut self, new: Basis) {
+        if matches!(self.status, Status::Held { basis } if basis != new) {
+            self.publish(Status::Held { basis: new });
+        }
+    }
+
+    /// Tells the protected work to stop.
+    pub(super) fn end_work(&mut self) {
+        self.work_ended = true;
+        let Some(subscribers) = &self.subscribers else { return };
+        subscribers.stop.iter().for_each(CancellationToken::cancel);
+        subscribers.changed.iter().for_each(|changed| changed.notify_waiters());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_core::LossReason;
+
+    use super::*;
+
+    #[test]
+    fn the_cancellation_token_is_cancelled_whenever_it_was_created() {
+        let mut publisher = StatusPublisher::new();
+        publisher.publish(Status::AtRisk);
+        let early = publisher.cancellation_token();
+        assert!(!early.is_cancelled());
+        publisher.publish(Status::Released);
+        assert!(early.is_cancelled());
+
+        let mut publisher = StatusPublisher::new();
+        publisher.publish(Status::Lost { reason: LossReason::Gone });
+        assert!(publisher.cancellation_token().is_cancelled());
+    }
+
+    #[test]
+    fn a_late_subscriber_sees_the_current_status() {
+        let mut publisher = StatusPublisher::new();
+        publisher.publish(Status::AtRisk);
+        let mut status = publisher.subscribe();
+        assert_eq!(*status.borrow(), Status::AtRisk);
+        publisher.publish(Status::Released);
+        assert_eq!(*status.borrow_and_update(), Status::Released);
+    }
+}

@@ -1,0 +1,71 @@
+//! Logs and metrics for a machine's events.
+
+use tenure_core::{Event, LossReason, Token};
+use tenure_store::{LockName, StoreError};
+
+use super::metrics;
+
+/// Records `event`. `token` is that of the lease if it was granted before, and `error` is the last
+/// failure of a request.
+pub(super) fn record(
+    event: Event,
+    lock: &LockName,
+    token: Option<Token>,
+    error: Option<&StoreError>,
+) {
+    let token = token.map(Token::get);
+    let error = error.map(tracing::field::display);
+    match event {
+        Event::Acquired { token, .. } => {
+            tracing::debug!(%lock, %token, "lease acquired");
+            metrics::acquired();
+        }
+        Event::AtRisk => tracing::warn!(%lock, token, error, "renewal failed"),
+        Event::Recovered { .. } => {
+            tracing::info!(%lock, token, "lease renewed after a failure");
+            metrics::near_miss();
+        }
+        Event::Stopping { .. } => {
+            tracing::warn!(%lock, token, error, "lease cannot be renewed, stopping");
+        }
+        Event::Lost { reason } if token.is_some() => {
+            let cause = cause(reason);
+            tracing::error!(%lock, token, cause, error, "lease lost");
+            metrics::lost(cause);
+        }
+        Event::Released { confirmed } => {
+            tracing::debug!(%lock, token, confirmed, "lease released");
+        }
+        Event::Denied { reason } => tracing::debug!(%lock, ?reason, error, "lease denied"),
+        Event::TokenWentBack { seen, got } => {
+            tracing::warn!(%lock, %seen, %got, "token went back: the store lost data");
+        }
+        Event::Closed => {}
+        other => tracing::debug!(%lock, token, event = ?other, "event"),
+    }
+}
+
+pub(super) fn request_failed(lock: &LockName, request: &str, error: &StoreError, warn: bool) {
+    if warn {
+        tracing::warn!(%lock, request, %error, "request to the store failed");
+    } else {
+        tracing::debug!(%lock, request, %error, "request failed");
+    }
+}
+
+pub(super) fn abandoned(lock: &LockName, token: Option<Token>) {
+    let token = token.map(Token::get);
+    tracing::warn!(%lock, token, "no runtime to release the lease: it is left to expire");
+}
+
+const fn cause(reason: LossReason) -> &'static str {
+    match reason {
+        LossReason::Expired => "expired",
+        LossReason::Gone => "gone",
+        LossReason::SessionLost => "session_lost",
+        LossReason::SessionUnknown => "session_unknown",
+        LossReason::ClockWentBack => "clock_went_back",
+        LossReason::TimeLimit => "time_limit",
+        LossReason::Forked | _ => "other",
+    }
+}

@@ -1,0 +1,122 @@
+//! Tenure's own thread, which runs a tokio runtime until the process ends.
+
+use std::{
+    cell::Cell,
+    future::pending,
+    io, mem,
+    panic::resume_unwind,
+    pin::Pin,
+    sync::{Mutex, OnceLock, mpsc},
+    task::{Context, Poll, ready},
+    thread,
+};
+
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::locked;
+use tokio::{
+    runtime::{Builder, Handle},
+    task::JoinHandle,
+};
+
+use super::{
+    exit,
+    fork::{Generation, PerProcess},
+};
+
+static THREAD: PerProcess<Thread> = PerProcess::new();
+
+thread_local! {
+    static IS_CURRENT: Cell<bool> = const { Cell::new(false) };
+}
+
+#[derive(Default)]
+struct Thread {
+    runtime: OnceLock<Handle>,
+    starting: Mutex<()>,
+}
+
+/// Returns the thread's runtime, and starts the thread if this process has none.
+pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
+    let thread = THREAD.get();
+    if let Some(runtime) = thread.runtime.get() {
+        return Ok(runtime);
+    }
+    let _starting = locked(&thread.starting);
+    if let Some(runtime) = thread.runtime.get() {
+        return Ok(runtime);
+    }
+    let runtime = start().map_err(|error| {
+        StoreError::not_sent(format!("cannot start Tenure's thread: {error}"))
+            .with_kind(ErrorKind::Other)
+    })?;
+    Ok(thread.runtime.get_or_init(|| runtime))
+}
+
+/// Returns whether the caller runs on Tenure's thread.
+pub(crate) fn is_current() -> bool {
+    IS_CURRENT.get()
+}
+
+/// Runs `work` on Tenure's thread. Any executor can await the result, and dropping it drops `work`.
+pub(crate) async fn run<T, E>(
+    work: impl Future<Output = Result<T, E>> + Send + 'static,
+) -> Result<Result<T, E>, StoreError>
+where
+    T: Send + 'static,
+    E: Send + 'static,
+{
+    Spawned { task: Some(runtime()?.spawn(work)), generation: Generation::current() }.await
+}
+
+/// Returns the error of an operation that was begun before a fork, as the child sees it.
+pub(crate) fn forked() -> StoreError {
+    StoreError::unknown("the operation belongs to the parent of this forked process: try again")
+        .with_kind(ErrorKind::Other)
+}
+
+fn start() -> io::Result<Handle> {
+    let (sender, receiver) = mpsc::channel();
+    // The runtime is built on the new thread: dropping it in an async caller would panic.
+    thread::Builder::new().name("tenure".to_owned()).spawn(move || {
+        IS_CURRENT.set(true);
+        match Builder::new_current_thread().enable_all().thread_name("tenure-blocking").build() {
+            Ok(runtime) => {
+                drop(sender.send(Ok(runtime.handle().clone())));
+                runtime.block_on(pending())
+            }
+            Err(error) => drop(sender.send(Err(error))),
+        }
+    })?;
+    exit::register();
+    receiver.recv().map_err(io::Error::other)?
+}
+
+/// A task that is aborted when this handle is dropped.
+struct Spawned<T> {
+    task: Option<JoinHandle<T>>,
+    generation: Generation,
+}
+
+impl<T> Future for Spawned<T> {
+    type Output = Result<T, StoreError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let inherited = self.generation.is_inherited();
+        let Some(task) = self.task.as_mut().filter(|_| !inherited) else {
+            return Poll::Ready(Err(forked()));
+        };
+        Poll::Ready(ready!(Pin::new(task).poll(cx)).map_err(|error| match error.try_into_panic() {
+            Ok(panic) => resume_unwind(panic),
+            Err(cancelled) => StoreError::unknown(cancelled),
+        }))
+    }
+}
+
+impl<T> Drop for Spawned<T> {
+    fn drop(&mut self) {
+        match self.task.take() {
+            Some(task) if !self.generation.is_inherited() => task.abort(),
+            inherited => mem::forget(inherited),
+        }
+    }
+}

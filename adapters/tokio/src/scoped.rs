@@ -1,0 +1,91 @@
+//! Running work under a lock that is always released afterwards.
+
+use std::{
+    future::poll_fn,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    pin::pin,
+    task::Poll,
+    time::Duration,
+};
+
+use crate::{error::WithError, guard::Guard, lock::Lock};
+
+impl Lock {
+    /// Acquires the lock, runs `work`, releases the lock, and returns the work's output.
+    ///
+    /// The release is awaited whatever the work returns, and also if it panics. If the lease is
+    /// lost while the work waits, the work is dropped, as in [`Guard::run`]. To stop cleanly before
+    /// that, watch [`Guard::stopping`] or [`Guard::cancellation_token`].
+    ///
+    /// ```
+    /// # async fn save(_: tenure::Token) -> std::io::Result<u64> { Ok(1) }
+    /// # async fn example(lock: tenure::Lock) -> Result<(), Box<dyn std::error::Error>> {
+    /// // The first `?` is for the lock, the second for the work.
+    /// let rows = lock.with(async |guard| save(guard.token()).await).await??;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the work is dropped first, and the lease is then released in the
+    /// background.
+    ///
+    /// # Errors
+    ///
+    /// [`WithError::Acquire`] as for [`acquire`](Self::acquire). [`WithError::Lost`] if the lease was
+    /// lost before the work ended. It contains the output if the work completed nevertheless.
+    #[doc(alias("using", "run", "synchronized"))]
+    pub async fn with<T>(&self, work: impl AsyncFnOnce(&Guard) -> T) -> Result<T, WithError<T>> {
+        run_and_release(self.acquire().await?, work).await
+    }
+
+    /// Like [`with`](Self::with), but does not wait for another holder.
+    ///
+    /// # Errors
+    ///
+    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock is held.
+    pub async fn try_with<T>(
+        &self,
+        work: impl AsyncFnOnce(&Guard) -> T,
+    ) -> Result<T, WithError<T>> {
+        run_and_release(self.try_acquire().await?, work).await
+    }
+
+    /// Like [`with`](Self::with), but waits at most `timeout` for the lock. To limit the work, use
+    /// [`at_most`](crate::LockBuilder::at_most).
+    ///
+    /// # Errors
+    ///
+    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock stays
+    /// held.
+    pub async fn with_timeout<T>(
+        &self,
+        timeout: Duration,
+        work: impl AsyncFnOnce(&Guard) -> T,
+    ) -> Result<T, WithError<T>> {
+        run_and_release(self.acquire_timeout(timeout).await?, work).await
+    }
+}
+
+async fn run_and_release<T>(
+    guard: Guard,
+    work: impl AsyncFnOnce(&Guard) -> T,
+) -> Result<T, WithError<T>> {
+    let outcome = {
+        let mut running = pin!(guard.run(async { work(&guard).await }));
+        poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx))) {
+            Ok(polled) => polled.map(Ok),
+            Err(panic) => Poll::Ready(Err(panic)),
+        })
+        .await
+    };
+    let held = guard.check();
+    guard.clean_up().await;
+    match (outcome, held) {
+        (Ok(Ok(output)), Ok(())) => Ok(output),
+        (Ok(Ok(output)), Err(error)) => Err(WithError::Lost { error, output: Some(output) }),
+        (Ok(Err(error)), _) => Err(WithError::Lost { error, output: None }),
+        (Err(panic), _) => resume_unwind(panic),
+    }
+}

@@ -1,0 +1,10 @@
+//! Everything that an implementation of [`Store`] needs.
+//!
+//! A store executes one request at a time and reports its result. Deadlines, retries and cleanup
+//! are the library's job. `tenure::memory` is the smallest complete example.
+
+pub use tenure_core::{
+    Failure, Input, Instant, Leader, NodeReply, NodeRequest, Nonce, Promise, Reply, RequestKind,
+    Token, Waiting,
+};
+pub use tenure_store::*;

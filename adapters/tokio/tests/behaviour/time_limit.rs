@@ -1,0 +1,83 @@
+use std::{future::pending, time::Duration};
+
+use tenure::{ErrorKind, Lock, LossReason, Status, Tenancy, WithError};
+use tenure_core::Waiting;
+use tokio::time::sleep;
+
+use crate::{
+    store::{Mood, TestStore},
+    time::{VirtualClock, eventually, on_time, soon},
+};
+
+const LIMIT: Duration = Duration::from_secs(25);
+const GRACE: Duration = Duration::from_secs(1);
+
+#[tokio::test(start_paused = true)]
+async fn a_hung_holder_is_warned_and_then_released() {
+    for tenancy in [Tenancy::Term, Tenancy::Session] {
+        let (store, clock) = (TestStore::with(Waiting::Poll, tenancy), VirtualClock::new());
+        let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
+        let status = guard.status();
+
+        soon(guard.cancellation_token().cancelled()).await;
+        assert!(on_time(clock.elapsed(), LIMIT - GRACE), "{:?}", clock.elapsed());
+        assert!(matches!(status.borrow(), Status::Stopping { .. }));
+        assert_eq!(guard.remaining(), Some(LIMIT - clock.elapsed()));
+        assert!(guard.held().is_some() && !store.is_free());
+
+        eventually("released", || store.is_free()).await;
+        assert!(on_time(clock.elapsed(), LIMIT), "{:?}", clock.elapsed());
+        assert_eq!((guard.held(), guard.lost().await), (None, LossReason::TimeLimit));
+        assert_eq!(status.borrow(), Status::Lost { reason: LossReason::TimeLimit });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_limit_counts_from_the_grant_and_needs_no_timer() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let first = store.lock(&clock).acquire().await.unwrap();
+    let lock = store.builder(&clock).at_most(Duration::from_secs(2)).build().unwrap();
+    let (guard, _) = tokio::join!(lock.acquire(), async {
+        sleep(Duration::from_secs(60)).await;
+        first.release().await
+    });
+    let guard = guard.unwrap();
+    clock.suspend(Duration::from_millis(1_999));
+    assert!(guard.check().is_ok());
+    clock.suspend(Duration::from_millis(1));
+    assert_eq!(guard.held(), None);
+    assert_eq!(guard.check().unwrap_err().reason, LossReason::TimeLimit);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_scope_ends_at_the_limit_with_the_lock_free() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    store.set_latency(Duration::from_millis(10));
+    let lock = store.builder(&clock).at_most(LIMIT).build().unwrap();
+    let result = soon(lock.with(async |_| pending::<()>().await)).await;
+    let Err(WithError::Lost { error, .. }) = result else { panic!("{result:?}") };
+    assert_eq!(error.reason, LossReason::TimeLimit);
+    assert!(store.is_free());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_limit_never_extends_a_lease() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
+    store.set_mood(Mood::Deaf);
+    assert_eq!(soon(guard.lost()).await, LossReason::Expired);
+    assert!(clock.elapsed() < Duration::from_secs(10));
+}
+
+#[test]
+fn the_limit_must_leave_room_for_the_grace_period() {
+    let builder = |limit| Lock::builder(TestStore::new(), "lock").at_most(limit);
+    let short = builder(Duration::from_secs(2)).build().unwrap();
+    assert_eq!(short.config().grace(), Duration::from_secs(1));
+    assert!(builder(Duration::MAX).build().is_ok());
+    for refused in [builder(Duration::ZERO), builder(GRACE).grace(GRACE)] {
+        let error = refused.build().unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidArgument);
+        assert!(error.to_string().contains("at_most"), "{error}");
+    }
+}
