@@ -89,7 +89,7 @@ impl Address {
 
     /// Connects, and runs the store's self-check.
     pub(crate) async fn open(&self) -> Result<Arc<dyn Store>, Failure> {
-        Ok(tenure::connect(self.expose()).await?)
+        Ok(Arc::new(tenure::connect(self.expose()).await?))
     }
 
     /// Returns the URL, which may contain a password.
