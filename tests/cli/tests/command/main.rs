@@ -12,6 +12,7 @@ mod redis_server;
 #[path = "../../../../cli/tests/support/mod.rs"]
 mod support;
 
+mod addresses;
 mod azure_blob;
 mod cosmos;
 mod etcd;
