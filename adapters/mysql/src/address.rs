@@ -104,7 +104,7 @@ impl Address {
         Ok(Self { opts: opts.into(), scheme, tls_is_optional, own_login })
     }
 
-    /// Calls `connect`, and again without TLS if that is optional and the server has none.
+    /// Calls `connect`, and again if `ssl-mode` allows a handshake that the first attempt did not.
     ///
     /// A password from the environment may be meant for another account. If it is rejected, the
     /// URL's own login is tried, so that an account without a password works.
@@ -114,10 +114,8 @@ impl Address {
     ) -> Result<Conn, Error> {
         let mut opts = self.opts.clone();
         let mut outcome = connect(opts.clone()).await;
-        if self.tls_is_optional
-            && matches!(outcome, Err(Error::Driver(DriverError::NoClientSslFlagFromServer)))
-        {
-            opts = OptsBuilder::from_opts(opts).ssl_opts(None).into();
+        if let Some(other) = outcome.as_ref().err().and_then(|error| self.tls_fallback(error)) {
+            opts = other;
             outcome = connect(opts.clone()).await;
         }
         match (outcome, &self.own_login) {
@@ -131,6 +129,21 @@ impl Address {
 
     pub(crate) fn opts(&self) -> Opts {
         self.opts.clone()
+    }
+
+    fn tls_fallback(&self, error: &Error) -> Option<Opts> {
+        let tls = self.opts.ssl_opts()?;
+        let tls = if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
+            self.tls_is_optional.then_some(None)?
+        } else if tls.skip_domain_validation() && error.to_string().contains("not valid for name") {
+            // For `verify-ca`, mysql_async 0.37 accepts a mismatch only if the error's text contains
+            // this word. Current rustls prints the expected name in its place. The chain is still
+            // verified, and the first attempt keeps the real name for servers that route by it.
+            Some(tls.clone().with_danger_tls_hostname_override(Some("NotValidForName")))
+        } else {
+            return None;
+        };
+        Some(OptsBuilder::from_opts(self.opts.clone()).ssl_opts(tls).into())
     }
 
     pub(crate) fn database(&self) -> &str {
