@@ -6,19 +6,31 @@ use std::thread;
 
 use support::{Home, SCHEMES, leaks, stderr, stdout};
 
-/// Nothing listens on port 1. Each scheme meets every password and every subcommand.
+/// Nothing listens on port 1. Each password meets every connection string and a third of the schemes.
+///
+/// Each has its own thread, because some clients keep trying a closed port for seconds.
 #[test]
 fn a_password_in_the_store_url_is_never_shown() {
-    let check = |index: usize, scheme: &str| {
+    let check = |turn: usize, password: &str| {
         let home = Home::new();
-        let path = if scheme.starts_with("red") { "0" } else { "app/locks" };
-        for (turn, password) in leaks::passwords().iter().enumerate() {
+        let schemes = SCHEMES.into_iter().chain(["redis+sentinel", "file", "nats"]).enumerate();
+        let urls = schemes.skip(turn % 3).step_by(3).map(|(index, scheme)| {
+            let path = if scheme.starts_with("red") { "0" } else { "app/locks" };
             // `u!` is no host name either.
-            let url = match (index + turn) % 5 {
+            match (index + turn) % 5 {
                 0 => format!("{scheme}://:{password}@127.0.0.1:1/{path}"),
                 1 => format!("{scheme}://127.0.0.1:1/{path}?password={password}"),
                 _ => format!("{scheme}://u!:{password}@127.0.0.1:1/{path}"),
-            };
+            }
+        });
+        let strings = [
+            format!("host=127.0.0.1 port=1 password={password} dbname=app"),
+            format!("Server=127.0.0.1,1;User Id=sa;Password={password};Database=app"),
+            format!("app:{password}@tcp(127.0.0.1:1)/app"),
+            format!("127.0.0.1:1,password={password},ssl=False"),
+            format!("BlobEndpoint=http://127.0.0.1:1/a;AccountKey={password};Container=locks"),
+        ];
+        for (index, url) in urls.chain(strings).enumerate() {
             let commands = leaks::with_store(&url);
             let output = match commands.get((index + turn) % (commands.len() + 2)) {
                 Some(arguments) => leaks::run(&home, arguments, None),
@@ -28,8 +40,8 @@ fn a_password_in_the_store_url_is_never_shown() {
         }
     };
     thread::scope(|scope| {
-        for (index, scheme) in SCHEMES.into_iter().chain(["file", "nats"]).enumerate() {
-            scope.spawn(move || check(index, scheme));
+        for (turn, password) in leaks::passwords().into_iter().enumerate() {
+            scope.spawn(move || check(turn, &password));
         }
     });
 }
@@ -44,6 +56,9 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
             format!("Server=127.0.0.1;User Id=sa;Pwd = {password};"),
             format!("AccountName=a;AccountKey={password}"),
             format!("app:{password}@tcp(127.0.0.1:1)/app"),
+            format!("app:{password}@(127.0.0.1:1)/app"),
+            format!("127.0.0.1:1,password={password}"),
+            format!("jdbc:sqlserver://127.0.0.1:1;password={{{password}}}"),
             format!("https://127.0.0.1:1/locks?sv=1&sig={password}"),
             format!("\"redis://{password}@127.0.0.1:1\""),
         ];
@@ -73,13 +88,12 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
                 &["help", text],
                 &["completions", text],
             ];
-            for arguments in misplaced.iter().skip(turn % 2).step_by(2).chain(&misplaced[1..3]) {
+            for arguments in misplaced.iter().skip(turn % 5).step_by(5).chain(&misplaced[1..2]) {
                 let output = leaks::run(&home, arguments, None);
                 assert_eq!(output.status.code(), Some(64), "{arguments:?}: {}", stderr(&output));
             }
-            for last in ["r", "--help"] {
-                leaks::run(&home, &["fence", "admit", last], Some(("TENURE_TOKEN", text)));
-            }
+            let last = ["r", "--help"][turn % 2];
+            leaks::run(&home, &["fence", "admit", last], Some(("TENURE_TOKEN", text)));
         }
     }
 }

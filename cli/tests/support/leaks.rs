@@ -18,7 +18,7 @@ pub fn passwords() -> Vec<String> {
 }
 
 /// Every subcommand that takes a store, with `url` as the store.
-pub fn with_store(url: &str) -> [Vec<&str>; 9] {
+pub fn with_store(url: &str) -> [Vec<&str>; 10] {
     [
         vec!["run", "--store", url, "-n", "n", "--", "env"],
         vec!["elect", "--json", "--store", url, "n", "--", "env"],
@@ -28,6 +28,7 @@ pub fn with_store(url: &str) -> [Vec<&str>; 9] {
         vec!["fence", "admit", "--store", url, "r", "1"],
         vec!["doctor", url],
         vec!["doctor", "--json", url],
+        vec!["store", "prune", "--all-clients-upgraded", url],
         vec!["store", "init", url],
     ]
 }
