@@ -1,24 +1,35 @@
-// Builds dist/ from the modules that `cargo xtask wasm` has compiled: node build.mjs TENURE.wasm QUORUM.wasm ELECTION.wasm LEASE.wasm
-import { execFileSync } from "node:child_process";
+// Builds dist/ from the folder in which `cargo xtask wasm` has put the modules and their glue: node build.mjs FOLDER
+import { execFile } from "node:child_process";
 import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
 import { argv, execPath } from "node:process";
+import { promisify } from "node:util";
 
-const [tenure, quorum, election, lease] = argv.slice(2);
+import { assertServes, factory } from "./bindgen/glue.mjs";
+import { declarations } from "./bindgen/types.mjs";
+
+const folder = resolve(argv[2]);
+const read = (name, encoding = "utf8") => readFile(join(folder, name), encoding);
 process.chdir(import.meta.dirname);
 
-await rm("dist", { recursive: true, force: true });
-await mkdir("js/embedded", { recursive: true });
-for (const [name, path] of Object.entries({ tenure, quorum, election })) {
-  const base64 = (await readFile(path)).toString("base64");
-  await writeFile(`js/embedded/${name}.ts`, `export const wasm = "${base64}";\n`);
-}
+const glue = await read("tenure/tenure.js");
+assertServes(glue, await read("lease/tenure.js"));
+const { types, functions } = declarations(await read("tenure/tenure.d.ts"));
 
-const tsc = (...args) => execFileSync(execPath, ["node_modules/typescript/bin/tsc", ...args], { stdio: "inherit" });
-tsc("--project", ".");
-tsc("--project", "tsconfig.cjs.json");
+await rm("dist", { recursive: true, force: true });
+await mkdir("js/generated", { recursive: true });
+await writeFile("js/generated/types.ts", types);
+await writeFile("js/generated/glue.ts", factory(glue, functions));
+await writeFile("js/generated/wasm.ts", `export const base64: string = "${await read("tenure.wasm", "base64")}";\n`);
+
+async function compile(project) {
+  try {
+    await promisify(execFile)(execPath, ["node_modules/typescript/bin/tsc", "--project", project]);
+  } catch ({ stdout, stderr }) {
+    throw new Error(`${project} does not compile:\n${stdout}${stderr}`);
+  }
+}
+await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
-await copyFile(tenure, "dist/tenure.wasm");
-await copyFile(quorum, "dist/quorum.wasm");
-await copyFile(election, "dist/election.wasm");
-await copyFile(lease, "dist/lease.wasm");
+for (const name of ["tenure.wasm", "lease.wasm"]) await copyFile(join(folder, name), `dist/${name}`);
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);

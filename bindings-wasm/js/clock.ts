@@ -1,34 +1,37 @@
-// Time that never stands still: not while the machine sleeps, and not when somebody sets the clock back.
+// A clock that keeps counting while the host is suspended, and never goes backwards.
 import type { Instant } from "./vocabulary.js";
 
-/** How far the two clocks' readings may be apart by chance, in milliseconds. */
+/** How far the readings of the two clocks may differ by chance, in milliseconds. */
 const NOISE = 20;
 
-/** What the machine must take off every term, since so much time may not have been counted yet. */
+/** The time that may have passed without being counted yet, in µs. A machine subtracts it from every TTL. */
 export const UNCOUNTED = (NOISE + 1) * 1_000;
 
 /**
- * Counts as the monotonic clock does, and adds what only the wall clock has noticed: many monotonic clocks stop while a
- * machine is suspended. A wall clock that is set forward ends leases early; one that is set back changes nothing.
+ * Counts like the monotonic clock, and adds time that only the wall clock has seen, because many monotonic clocks stop
+ * during a suspend. Setting the wall clock forward ends leases early; setting it back changes nothing.
  */
 export class Clock {
-  #apart: number;
-  #slept = 0;
+  #offset: number;
+  #suspended = 0;
   #latest = 0;
 
   constructor(
     private readonly monotonic = () => performance.now(),
     private readonly wall = () => Date.now(),
   ) {
-    this.#apart = wall() - monotonic();
+    this.#offset = wall() - monotonic();
   }
 
   now(): Instant {
     const monotonic = this.monotonic();
-    const apart = this.wall() - monotonic;
-    if (apart > this.#apart + NOISE) this.#slept += apart - this.#apart;
-    if (apart > this.#apart + NOISE || apart < this.#apart) this.#apart = apart;
-    this.#latest = Math.max(this.#latest, Math.floor((monotonic + this.#slept) * 1_000));
+    const offset = this.wall() - monotonic;
+    if (offset > this.#offset + NOISE) this.#suspended += offset - this.#offset;
+    if (offset > this.#offset + NOISE || offset < this.#offset) this.#offset = offset;
+    this.#latest = Math.max(this.#latest, Math.floor((monotonic + this.#suspended) * 1_000));
     return this.#latest;
   }
 }
+
+/** The clock of all drivers. */
+export const clock = new Clock();

@@ -1,152 +1,248 @@
-// Runs one machine: carries its requests to the store, keeps its alarms, tells its events.
-import { Clock, UNCOUNTED } from "./clock.js";
-import type { ElectionEvent, ElectionInput, ElectionOutput } from "./election-vocabulary.js";
+// Runs one state machine: sends its requests, keeps its timer and reports its events.
+import { Alarm } from "./alarm.js";
+import { UNCOUNTED, clock } from "./clock.js";
 import { StoreError } from "./errors.js";
-import { Lease } from "./lease.js";
-import type { Machine } from "./machine.js";
-import type { Store } from "./store.js";
-import type { Config, Held, Request, Token } from "./vocabulary.js";
+import { type Caller, PendingCall } from "./pending-call.js";
+import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
+import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
 
-/** The longest that `setTimeout` can wait. */
-const LONGEST_TIMEOUT = 2 ** 31 - 1;
+/** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
+const ABORT_LEAD = 2_000;
 
-/** While a machine is suspended timers stand still, and leases end: who has one looks at the clock as often. */
-const LONGEST_NAP = 1_000;
-
-const clock = new Clock();
-const running = new Set<Driver>();
+/** The drivers of a page. Elsewhere none are listed, since a Worker's runtime can cancel one without notice. */
+const pageDrivers = new Set<Driver>();
+let listening = false;
 let instances = 0;
 
-/** A page that was hidden, frozen or put into the back-forward cache looks at the clock before anything else. */
-function recheck(): void {
-  for (const driver of running) driver.handle({ kind: "tick" });
+/** Makes a page that was hidden, frozen or in the back-forward cache check the clock before its own listeners run. */
+function listenToPage(): void {
+  listening = true;
+  const tick = () => pageDrivers.forEach((driver) => driver.handle({ kind: "tick" }));
+  for (const name of ["visibilitychange", "freeze", "resume", "pageshow"]) {
+    globalThis.addEventListener?.(name, tick, { capture: true });
+  }
 }
-for (const name of ["visibilitychange", "freeze", "resume", "pageshow"]) {
-  globalThis.addEventListener?.(name, recheck, { capture: true });
+if (globalThis.document) listenToPage();
+
+/** An event of the machine, or the failure of the machine itself. */
+export type DriverEvent = AnyEvent | { kind: "lost"; reason: "broken" };
+
+export interface Listener {
+  event(event: DriverEvent): void;
+  /** The machine has accepted a reply. The events that it causes follow. */
+  replied(reply: AnyReply): void;
+  /** A request failed. If `malformed`, the store returned something that is not a reply. */
+  failed(error: unknown, request: AnyRequest, malformed: boolean): void;
 }
 
-/** What a lease hears: the machine's events, or that the machine itself has failed. */
-export type Told =
-  | ElectionEvent
-  | { kind: "lost"; reason: "broken" }
-  /** The store will never say who leads. */
-  | { kind: "refused" };
+export interface Timing {
+  term: Micros | undefined;
+  grace: Micros | undefined;
+}
 
-export class Driver {
-  readonly #machine: Machine<ElectionInput, ElectionOutput>;
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #watch: AbortController | undefined;
-  #over = false;
-  #leaving = false;
-  /** The last error: the reason behind what is told next. */
-  trouble: unknown;
+interface Flight {
+  readonly call: PendingCall<AnyRequest>;
+  readonly op: OpId;
+  readonly node: number | undefined;
+}
 
-  constructor(
-    private readonly store: Store,
-    private readonly lock: string,
-    config: Config,
-    seen: Token | undefined,
-    private readonly tell: (event: Told) => void,
-  ) {
-    const { waiting, quantum } = store;
-    const instance = instances++ % 2 ** 32;
-    config = { margin: UNCOUNTED, ...config, waiting, quantum };
-    this.#machine = store.machine?.(config, instance) ?? new Lease(config, instance);
-    if (seen !== undefined) this.#machine.remember(seen);
-    // Elsewhere nobody calls `recheck`, and a Worker's runtime cancels requests without a word.
-    if (globalThis.document) running.add(this);
+export class Driver implements Caller {
+  readonly lock: string;
+  readonly hint = () => this.handle({ kind: "hint" });
+  readonly #protocol: Protocol;
+  readonly #listener: Listener;
+  readonly #machine: AnyMachine;
+  readonly #alarm = new Alarm(() => this.#ring());
+  readonly #flights = new Set<Flight>();
+  /** The last error of each node that has not replied since, oldest first. */
+  #errors: Map<number | undefined, unknown> | undefined;
+  #watch: Flight | undefined;
+  #finished: AbortController | undefined;
+  #closed = false;
+  #stopped = false;
+
+  /** Throws a `RangeError` if the timing is invalid. */
+  constructor(protocol: Protocol, lock: string, { term, grace }: Timing, listener: Listener) {
+    const { waiting, quantum } = protocol.store;
+    this.lock = lock;
+    this.#protocol = protocol;
+    this.#listener = listener;
+    this.#machine = protocol.createMachine({ term, grace, margin: UNCOUNTED, waiting, quantum }, instances++ % 2 ** 32);
+    if (!globalThis.document) return;
+    if (!listening) listenToPage();
+    pageDrivers.add(this);
   }
 
-  /** Whether the lease is held at this very moment: asked from the clock, not from a timer. */
+  get finished(): AbortSignal {
+    this.#finished ??= new AbortController();
+    if (this.#stopped) this.#finished.abort();
+    return this.#finished.signal;
+  }
+
+  /** The latest error, unless the store has replied since. */
+  get lastError(): unknown {
+    return this.#errors && [...this.#errors.values()].at(-1);
+  }
+
+  /** When the driver's timer runs next, or `Infinity`. */
+  get due(): Instant {
+    return this.#alarm.due;
+  }
+
+  /** Returns the lease if it is held right now. This reads the clock, and does not rely on a timer. */
   held(): Held | undefined {
-    return this.#over ? undefined : this.#machine.held(clock.now());
+    return this.#stopped ? undefined : this.#machine.held(clock.now());
   }
 
-  handle(input: ElectionInput): void {
-    if (this.#over) return;
-    this.#leaving ||= input.kind === "release";
+  remember(token: Token): void {
+    this.#machine.remember(token);
+  }
+
+  handle(input: AnyInput): void {
+    if (this.#accept(input)) this.#drain();
+  }
+
+  /** Lets the process exit although the machine is still cleaning up. */
+  unref(): void {
+    this.#alarm.unref();
+  }
+
+  /** Discards the machine. It must owe nothing to the store. */
+  stop(): void {
+    if (this.#stopped) return;
+    this.#halt();
+    this.#machine.free();
+  }
+
+  #halt(): void {
+    this.#stopped = true;
+    this.#alarm.clear();
+    pageDrivers.delete(this);
+    this.#unwatch();
+    this.#finished?.abort();
+  }
+
+  /** Passes an input to the machine, and returns whether that still runs. Throws if the input is malformed. */
+  #accept(input: AnyInput): boolean {
+    if (this.#stopped) return false;
     try {
       this.#machine.handle(clock.now(), input);
-      this.#drain();
     } catch (error) {
-      // A trap. The machine cannot be relied on, and the store frees the lease by itself.
-      if (!(error instanceof WebAssembly.RuntimeError)) throw error;
-      this.trouble = error;
-      this.stop();
-      this.tell({ kind: "lost", reason: "broken" });
+      this.#trapped(error);
     }
+    return !this.#stopped;
   }
 
-  /** Leaves the machine as it is, for good: it must owe nothing to the store. */
-  stop(): void {
-    this.#over = true;
-    this.#sleep();
-    running.delete(this);
+  /** After a trap the machine cannot be trusted. The lease expires at the store. */
+  #trapped(error: unknown): void {
+    if (!(error instanceof WebAssembly.RuntimeError)) throw error;
+    this.#record(undefined, error);
+    this.#halt();
+    this.#listener.event({ kind: "lost", reason: "broken" });
   }
 
   #drain(): void {
-    for (;;) {
-      const output = this.#machine.poll();
-      if (output.kind === "wait") return this.#sleep(output.until);
-      if (output.kind === "request") void this.#ask(output);
-      else this.#event(output.event);
-    }
-  }
-
-  #event(event: ElectionEvent): void {
-    if (event.kind === "closed") running.delete(this);
-    this.tell(event);
-  }
-
-  #sleep(until = Infinity): void {
-    clearTimeout(this.#timer);
-    if (until === Infinity) return;
-    const milliseconds = Math.ceil((until - clock.now()) / 1_000);
-    // In a hidden page Chrome lets timers that set one another run once a minute: a single one must do.
-    const naps = this.held() && !globalThis.document?.hidden;
-    const timeout = Math.min(Math.max(milliseconds, 0), naps ? LONGEST_NAP : LONGEST_TIMEOUT);
-    this.#timer = setTimeout(() => this.handle({ kind: "tick" }), timeout);
-  }
-
-  async #ask({ op, request, respondBy }: Extract<ElectionOutput, { kind: "request" }>): Promise<void> {
-    if (request.kind === "unwatch") return this.#watch?.abort();
-    const controller = new AbortController();
-    if (request.kind === "watch") {
-      this.#watch?.abort();
-      this.#watch = controller;
-    }
-    const patience = Math.min((respondBy - clock.now()) / 1_000, LONGEST_TIMEOUT);
-    const timer = setTimeout(() => controller.abort(new Error("no answer in time")), patience);
-    const { signal } = controller;
-    // A store that heeds the signal has a moment to say what became of the request.
-    const silence = new Promise<never>((_, reject) => {
-      signal.addEventListener("abort", () => setTimeout(reject, 0, signal.reason));
-    });
-    // A store may throw before anybody listens.
-    silence.catch(() => {});
-    try {
-      const hint = () => this.handle({ kind: "hint" });
-      // Only a store with a machine of its own is asked for more than a lease wants.
-      const asked = this.store.ask({ lock: this.lock, request: request as Request, signal, hint });
-      const reply = await Promise.race([asked, silence]);
-      this.handle({ kind: "reply", op, reply });
-    } catch (error) {
-      this.trouble = error;
-      const failure = error instanceof StoreError ? error.failure : ({ kind: "unknown" } as const);
+    // A listener or a store may call back into the driver, and even stop it.
+    while (!this.#stopped) {
+      let output: AnyOutput;
       try {
-        this.handle({ kind: "failed", op, failure });
-      } catch {
-        // A store of somebody's own may give a failure that there is not.
-        this.handle({ kind: "failed", op, failure: { kind: "unknown" } });
+        output = this.#machine.poll();
+      } catch (error) {
+        return this.#trapped(error);
       }
-      // It is tried again until the lease has lapsed; nobody need wait for that, nor does the process.
-      if (request.kind === "release" && this.#leaving) {
-        this.tell({ kind: "released", confirmed: false });
-        this.#timer?.unref?.();
+      if (output.kind === "wait") return this.#sleep(output.until ?? Infinity);
+      if (output.kind === "request") {
+        this.#send(output);
+      } else {
+        this.#closed ||= output.event.kind === "closed";
+        this.#listener.event(output.event);
       }
-      if (request.kind === "look" && failure.kind === "refused" && failure.permanent) this.tell({ kind: "refused" });
-    } finally {
-      clearTimeout(timer);
     }
+  }
+
+  #sleep(until: Instant): void {
+    for (const { call } of this.#flights) until = Math.min(until, call.respondBy - (call.reason ? 0 : ABORT_LEAD));
+    if (this.#closed && until === Infinity) this.stop();
+    else this.#alarm.set(until);
+  }
+
+  #ring(): void {
+    const now = clock.now();
+    const overdue = [...this.#flights].filter(({ call }) => now >= call.respondBy - ABORT_LEAD);
+    for (const flight of overdue) {
+      const { call, node } = flight;
+      if (call.reason) {
+        if (now >= call.respondBy) this.#fail(flight, call.reason, false);
+      } else {
+        const timeout = new StoreError({ kind: "unknown" }, "the store did not answer in time", {
+          kind: "unreachable",
+        });
+        if (this.#errors?.get(node) === undefined) this.#record(node, timeout);
+        call.abort(timeout);
+      }
+    }
+    this.handle({ kind: "tick" });
+  }
+
+  #send({ op, node, request, respondBy }: Extract<AnyOutput, { kind: "request" }>): void {
+    if (request.kind === "watch" || request.kind === "unwatch") this.#unwatch();
+    if (request.kind === "unwatch") return;
+    const flight = { call: new PendingCall(this, request, respondBy), op, node };
+    if (request.kind === "watch") this.#watch = flight;
+    this.#flights.add(flight);
+    let asked: Promise<AnyReply>;
+    try {
+      asked = Promise.resolve(this.#protocol.ask(flight.call, node));
+    } catch (error) {
+      asked = Promise.reject(error);
+    }
+    asked.then(
+      (reply) => this.#reply(flight, reply),
+      (error: unknown) => this.#fail(flight, error, false),
+    );
+  }
+
+  #unwatch(): void {
+    const watch = this.#watch;
+    if (!watch) return;
+    this.#watch = undefined;
+    this.#flights.delete(watch);
+    watch.call.abort(UNWATCHED);
+  }
+
+  /** A reply after the timeout is delivered too, so that the machine can release a late grant. */
+  #reply(flight: Flight, reply: AnyReply): void {
+    try {
+      if (!this.#accept({ kind: "reply", op: flight.op, reply })) return;
+    } catch (cause) {
+      const message = `the store's reply is not valid: ${(cause as Error).message}`;
+      return this.#fail(flight, new StoreError({ kind: "unknown" }, message, { cause }), true);
+    }
+    this.#flights.delete(flight);
+    // Clean-up can succeed although the request that mattered failed.
+    if (flight.call.request.kind !== "release") this.#errors?.delete(flight.node);
+    this.#listener.replied(reply);
+    this.#drain();
+  }
+
+  #fail(flight: Flight, error: unknown, malformed: boolean): void {
+    if (!this.#flights.delete(flight) || this.#stopped) return;
+    const { op, node, call } = flight;
+    this.#record(node, error);
+    try {
+      this.handle({ kind: "failed", op, failure: error instanceof StoreError ? error.failure : { kind: "unknown" } });
+    } catch {
+      // A custom store's `failure` may be malformed.
+      this.handle({ kind: "failed", op, failure: { kind: "unknown" } });
+    }
+    this.#listener.failed(error, call.request, malformed);
+  }
+
+  #record(node: number | undefined, error: unknown): void {
+    this.#errors ??= new Map();
+    this.#errors.delete(node);
+    this.#errors.set(node, error);
   }
 }
+
+const UNWATCHED = new DOMException("hints are not needed any more", "AbortError");

@@ -1,28 +1,20 @@
-import { bytes, nothing, optional, struct, text, union } from "./codec.js";
+import { toLeaseOptions, toName, toStore, toTiming } from "./arguments.js";
 import { Driver } from "./driver.js";
-import {
-  type ElectionInput,
-  type ElectionOutput,
-  type ElectionReply,
-  type ElectionRequest,
-  type Leading,
-  electionInput,
-  electionOutput,
-  leading,
-} from "./election-vocabulary.js";
+import { electing } from "./election-protocol.js";
+import { ErrorReporter } from "./error-reporter.js";
+import { LeaseDeniedError, abortReason, isPermanent } from "./errors.js";
 import type { HeldLease } from "./held-lease.js";
-import { type LeaseOptions, LockManager, micros } from "./lock-manager.js";
-import { Machine } from "./machine.js";
-import { Module } from "./module.js";
-import type { Call, Store } from "./store.js";
-import { ask } from "./stores/converse.js";
-import { type Config, type Micros, type Token, micros as microsCodec } from "./vocabulary.js";
+import { LockManager, runUnder } from "./lock-manager.js";
+import type { LeaseOptions, ManagerOptions } from "./options.js";
+import { quorumLeaders } from "./quorum-leaders.js";
+import type { Leaders, Store } from "./store.js";
+import type { Token } from "./vocabulary.js";
 
-/** A module of its own: who only locks does not need it. */
-export const module = new Module();
+/** In bytes. With the longest name, a value fits into one command even if JSON escapes every byte. */
+const MAX_VALUE = 4_096;
 
-/** In bytes: with the longest name it fits into one command, even where JSON takes six letters for one. */
-const LONGEST_VALUE = 4_096;
+/** The timeout of `Election.leader`, in ms. */
+const LOOK_TIMEOUT = 5_000;
 
 /** The current leader, as observers see it. */
 export interface Leader {
@@ -48,15 +40,19 @@ type Callback<T> = (leadership: Leadership) => T | PromiseLike<T>;
 
 /** A leader election. The holder of the lock `name` is the leader and publishes a value, such as its address. */
 export class Election {
+  readonly name: string;
+  readonly #store: Store;
+  readonly #leaders: Leaders;
+  readonly #options: LeaseOptions;
   readonly #locks: LockManager;
 
-  constructor(
-    private readonly store: Store,
-    readonly name: string,
-    private readonly options: LeaseOptions = {},
-  ) {
-    if (!store.leaders) throw new TypeError("this store cannot show who leads: hold the election in Redis");
-    this.#locks = new LockManager(store, options);
+  /** Takes a store or its URL. Throws a `TypeError` if the store cannot hold elections. */
+  constructor(store: Store | string | URL, name: string, options?: ManagerOptions) {
+    this.#options = toLeaseOptions(options);
+    this.#store = toStore(store, this.#options);
+    this.#leaders = leadersOf(this.#store);
+    this.name = toName(name);
+    this.#locks = new LockManager(this.#store, this.#options);
   }
 
   /**
@@ -67,23 +63,22 @@ export class Election {
   campaign<T>(value: string, options: CampaignOptions, callback: Callback<T>): Promise<T>;
   async campaign<T>(value: string, ...rest: [Callback<T>] | [CampaignOptions, Callback<T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [{}, rest[0]] : rest;
-    if (typeof callback !== "function") throw new TypeError("a campaign needs a function to run in office");
-    refuseWhatIsTooLong(value);
-    const store = electorate(this.store, () => value);
-    return this.#locks.request(this.name, { ...options, store }, (lease) => {
-      const proclaim = (next: string) => {
-        refuseWhatIsTooLong(next);
-        value = next;
-        lease.announce();
-      };
-      return callback(Object.assign(lease, { proclaim }));
-    });
+    if (typeof callback !== "function") throw new TypeError("a campaign needs a function to run as the leader");
+    value = toValue(value);
+    const protocol = electing(this.#store, this.#leaders, () => value);
+    const lease = await this.#locks.acquireWith(protocol, this.name, options);
+    if (!lease) throw new LeaseDeniedError(this.name, "busy");
+    const proclaim = (next: string) => {
+      value = toValue(next);
+      lease.announce();
+    };
+    return runUnder(Object.assign(lease, { proclaim }), options?.signal, callback);
   }
 
   /** Reads the current leader once. Resolves to `null` if there is none. */
   async leader(): Promise<Leader | null> {
-    const { leader, value } = await look(this.store, this.name, AbortSignal.timeout(5_000));
-    return leader ? { token: leader.token, value } : null;
+    const sight = await this.#leaders.look(this.name, AbortSignal.timeout(LOOK_TIMEOUT));
+    return sight ? { token: sight.leader.token, value: sight.value } : null;
   }
 
   /**
@@ -95,90 +90,52 @@ export class Election {
     let wake = () => {};
     let value = "";
     let broken = false;
-    const store = electorate(
-      this.store,
-      () => "",
-      (seen) => (value = seen),
-    );
-    const config = { term: micros(this.options.ttl), grace: micros(this.options.grace) };
-    const driver = new Driver(store, this.name, config, undefined, (event) => {
-      if (event.kind === "leaderChanged") changes.push(event.leader ? { token: event.leader.token, value } : null);
-      broken ||= event.kind === "lost" || event.kind === "refused";
-      wake();
+    let failure: unknown;
+    const errors = new ErrorReporter();
+    const protocol = electing(this.#store, this.#leaders, () => "");
+    const driver: Driver = new Driver(protocol, this.name, toTiming({}, this.#options), {
+      event(event) {
+        if (event.kind === "leaderChanged") changes.push(event.leader ? { token: event.leader.token, value } : null);
+        if (event.kind === "lost") [broken, failure] = [true, driver.lastError];
+        wake();
+      },
+      replied(reply) {
+        errors.succeeded();
+        if (reply.kind === "seen") value = reply.sight?.value ?? "";
+      },
+      failed: (error, { kind }) => {
+        if (isPermanent(error)) [broken, failure] = [true, error];
+        errors.failed(error, { lock: this.name, request: kind }, this.#options.onError, !broken);
+        wake();
+      },
     });
     const stop = () => wake();
-    signal?.addEventListener("abort", stop);
     try {
+      signal?.addEventListener("abort", stop);
       driver.handle({ kind: "observe" });
       for (;;) {
-        signal?.throwIfAborted();
-        if (broken) throw driver.trouble;
+        if (signal?.aborted) throw abortReason(signal, driver.lastError);
+        if (broken) throw failure;
         const next = changes.shift();
         if (next !== undefined) yield next;
         else await new Promise<void>((resolve) => (wake = resolve));
       }
     } finally {
-      signal?.removeEventListener("abort", stop);
       driver.stop();
+      signal?.removeEventListener("abort", stop);
     }
   }
 }
 
-function refuseWhatIsTooLong(value: string): void {
-  const { length } = new TextEncoder().encode(value);
-  if (length > LONGEST_VALUE) throw new RangeError(`a value has at most ${LONGEST_VALUE} bytes, not ${length}`);
+function leadersOf({ leaders, quorum }: Store): Leaders {
+  if (quorum?.leaders) return quorumLeaders(Array.from({ length: quorum.size }, (_, node) => quorum.leaders!(node)));
+  if (leaders) return leaders;
+  throw new TypeError("this store cannot publish a leader's value: hold the election in one of the built-in stores");
 }
 
-class Candidate extends Machine<ElectionInput, ElectionOutput> {
-  constructor(config: Config, instance: number) {
-    super(module, 3, electionInput, electionOutput, config, instance);
-  }
-}
-
-/** The store, as a candidate or an observer asks it. */
-function electorate(store: Store, value: () => string, see = (_value: string) => {}): Store {
-  return Object.assign(Object.create(store) as Store, {
-    machine: (config: Config, instance: number) => new Candidate(config, instance),
-    async ask(call: Call): Promise<ElectionReply> {
-      const request = call.request as ElectionRequest;
-      if (request.kind === "proclaim") {
-        await show(store, call.lock, request.leader, value(), call.signal);
-        return { kind: "proclaimed" };
-      }
-      if (request.kind === "look") {
-        const { value, ...seen } = await look(store, call.lock, call.signal);
-        see(value);
-        return { kind: "seen", ...seen };
-      }
-      return store.ask(call);
-    },
-  });
-}
-
-type Wish = { kind: "proclaim"; leader: Leading; value: Uint8Array } | { kind: "look" };
-const question = struct<{ lock: string; wish: Wish }>({
-  lock: text,
-  wish: union<Wish>({ proclaim: { leader: leading, value: bytes }, look: {} }),
-});
-
-interface Sight {
-  leader: Leading;
-  remaining?: Micros | undefined;
-  value: string;
-}
-const sight = optional(struct<Sight>({ leader: leading, remaining: optional(microsCodec), value: text }));
-
-async function show(store: Store, lock: string, leader: Leading, value: string, signal: AbortSignal): Promise<void> {
-  const { dialect, exchange } = store.leaders!;
-  const wish: Wish = { kind: "proclaim", leader, value: new TextEncoder().encode(value) };
-  await ask(dialect, question, { lock, wish }, nothing, (_, body) => exchange(body, signal), module);
-}
-
-async function look(store: Store, lock: string, signal: AbortSignal): Promise<Partial<Sight> & { value: string }> {
-  const { dialect, exchange } = store.leaders!;
-  const asked = { lock, wish: { kind: "look" } as const };
-  const seen = await ask(dialect, question, asked, sight, (_, body) => exchange(body, signal), module);
-  if (!seen) return { value: "" };
-  // The module leaves a string of JSON as it was written.
-  return dialect === "redis_leader_rest" ? { ...seen, value: JSON.parse(`"${seen.value}"`) } : seen;
+function toValue(value: unknown = ""): string {
+  const text = `${value}`;
+  const { length } = new TextEncoder().encode(text);
+  if (length > MAX_VALUE) throw new RangeError(`a value has at most ${MAX_VALUE} bytes, not ${length}`);
+  return text;
 }

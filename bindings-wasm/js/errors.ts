@@ -20,9 +20,10 @@ export class LeaseLostError extends Error {
   constructor(
     readonly lock: string,
     readonly reason: EndReason,
-    options?: ErrorOptions,
+    options?: { cause?: unknown },
   ) {
-    super(`the lease of "${lock}" is over: ${endReasons[reason]}`, options);
+    super(`the lease of "${printable(lock)}" is over: ${endReasons[reason]}`, options);
+    hideSecretName(this);
   }
 }
 
@@ -43,22 +44,75 @@ export class LeaseDeniedError extends Error {
   constructor(
     readonly lock: string,
     readonly reason: DenyReason["kind"],
-    options?: ErrorOptions,
+    options?: { cause?: unknown },
   ) {
     const cause = options?.cause instanceof Error ? `: ${options.cause.message}` : "";
-    super(`no lease of "${lock}": ${denyReasons[reason]}${cause}`, options);
+    super(`no lease of "${printable(lock)}": ${denyReasons[reason]}${cause}`, options);
+    hideSecretName(this);
   }
 }
+
+/** What kind of problem a `StoreError` reports. More kinds may be added. */
+export type StoreErrorKind =
+  | "unreachable"
+  | "tls"
+  | "authentication"
+  | "permission"
+  | "not_initialised"
+  | "unsafe_settings"
+  | "invalid_address"
+  | "overloaded"
+  | "other";
 
 /** A request to a store failed. `failure` says whether the store may have executed it. */
 export class StoreError extends Error {
   override readonly name = "StoreError";
+  readonly kind: StoreErrorKind;
+  /** The server's own error code, if it sent one. */
+  readonly code: string | undefined;
 
   constructor(
     readonly failure: Failure,
     message: string,
-    options?: ErrorOptions,
+    options?: { cause?: unknown; kind?: StoreErrorKind | undefined; code?: string | undefined },
   ) {
     super(message, options);
+    this.kind = options?.kind ?? "other";
+    this.code = options?.code;
   }
+}
+
+/** Returns whether `error` says that a retry cannot succeed. @internal */
+export function isPermanent(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.failure?.kind === "refused" && error.failure.permanent;
+}
+
+/**
+ * Returns a lock's name for a message. A store's URL may have been passed as a name by mistake, so anything that could
+ * be a credential is left out. Control characters are escaped.
+ * @internal
+ */
+export function printable(lock: string): string {
+  const hidden = `${lock}`
+    .replace(/:\/\/.*@/s, "://***@")
+    .replace(/(:\/\/[^?#]*[?#]).+/s, "$1***")
+    .replace(/\b(password|passwd|pwd|secret|sig|\w*(?:account|access)key)\s*=.+/is, "$1=***");
+  return hidden.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+/** Loggers print an error's enumerable properties. */
+function hideSecretName(error: Error & { lock: string }): void {
+  if (printable(error.lock) !== error.lock) Object.defineProperty(error, "lock", { enumerable: false });
+}
+
+/**
+ * Returns the reason of an aborted signal. Callers compare it by identity, so the store's last error is attached to that
+ * same object, unless it has a cause already.
+ * @internal
+ */
+export function abortReason({ reason }: AbortSignal, cause: unknown): unknown {
+  if (cause !== undefined && cause !== reason && reason instanceof Object && !("cause" in reason)) {
+    Reflect.defineProperty(reason, "cause", { value: cause, writable: true, configurable: true });
+  }
+  return reason;
 }

@@ -1,36 +1,6 @@
-import { type Codec, optional, struct, union, wide } from "./codec.js";
-import { module } from "./lease.js";
-import { type Token, token } from "./vocabulary.js";
-
-interface State {
-  highest?: Token | undefined;
-  lastWrite?: bigint | undefined;
-}
-
-type Offer =
-  | { kind: "install"; token: Token }
-  | { kind: "admit"; token: Token }
-  | { kind: "admitInOrder"; token: Token; write: bigint };
-
-type Refusal =
-  { kind: "stale"; offered: Token; highest: Token } | { kind: "outOfOrder"; offered: bigint; last: bigint };
-
-type Verdict = { kind: "ok" } | { kind: "refused"; refusal: Refusal };
-
-const state = struct<State>({ highest: optional(token), lastWrite: optional(wide) });
-const offer = union<Offer>({
-  install: { token },
-  admit: { token },
-  admitInOrder: { token, write: wide },
-});
-const refusal = union<Refusal>({
-  stale: { offered: token, highest: token },
-  outOfOrder: { offered: wide, last: wide },
-});
-const verdict: Codec<{ state: State; verdict: Verdict }> = struct({
-  state,
-  verdict: union<Verdict>({ ok: {}, refused: { refusal } }),
-});
+import type { FenceResult, FenceState } from "./generated/types.js";
+import { wasm } from "./module.js";
+import type { Token } from "./vocabulary.js";
 
 /** The fence has seen a newer token. Do not apply the write. */
 export class StaleTokenError extends Error {
@@ -61,7 +31,7 @@ export class OutOfOrderError extends Error {
  * holders. Store `highest` with the data, and update both in one transaction.
  */
 export class Fence {
-  #state: State;
+  #state: FenceState;
 
   /** Restores a fence from the `highest` token that the resource has stored, if any. */
   constructor(highest?: Token) {
@@ -75,7 +45,7 @@ export class Fence {
 
   /** Raises the fence to a new holder's token, before that holder first reads. Throws `StaleTokenError`. */
   install(token: Token): void {
-    this.#offer({ kind: "install", token });
+    this.admit(token);
   }
 
   /**
@@ -83,18 +53,10 @@ export class Fence {
    * pass the number as `write`: a duplicate or reordered one throws `OutOfOrderError`.
    */
   admit(token: Token, write?: bigint): void {
-    this.#offer(write === undefined ? { kind: "admit", token } : { kind: "admitInOrder", token, write });
-  }
-
-  #offer(offered: Offer): void {
-    const length = module.write([state, this.#state], [offer, offered]);
-    const answer = module.read(verdict, module.exports.fence_offer(length));
-    this.#state = answer.state;
-    if (answer.verdict.kind === "ok") return;
-    const { refusal } = answer.verdict;
-    throw refusal.kind === "stale"
-      ? new StaleTokenError(refusal.offered, refusal.highest)
-      : new OutOfOrderError(refusal.offered, refusal.last);
+    const result: FenceResult = wasm().fence_admit(this.#state, token, write);
+    if (result.kind === "stale") throw new StaleTokenError(result.offered, result.highest);
+    if (result.kind === "outOfOrder") throw new OutOfOrderError(result.offered, result.last);
+    this.#state = result.state;
   }
 }
 

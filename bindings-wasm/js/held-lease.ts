@@ -1,4 +1,5 @@
-import type { Driver, Told } from "./driver.js";
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError } from "./errors.js";
 import type { Event, Token } from "./vocabulary.js";
 
@@ -7,23 +8,29 @@ export type TokenWentBack = Omit<Extract<Event, { kind: "tokenWentBack" }>, "kin
 
 /** An acquired lease. It is renewed in the background until it is released or lost. */
 export class HeldLease implements AsyncDisposable {
-  readonly #aborting = new AbortController();
+  /** Always `exclusive`, as in the Web Locks API's `Lock`. */
+  readonly mode = "exclusive";
+  readonly #token: Token;
+  readonly #driver: Driver;
   readonly #released = deferred<boolean>();
-  readonly #lost = deferred<never>();
-  #over: LeaseLostError | undefined;
+  #state: "held" | "released" | "lost" = "held";
+  // These three are created on first use, because most leases never need them.
+  #controller: AbortController | undefined;
+  #lost: Deferred<never> | undefined;
+  #error: LeaseLostError | undefined;
 
   /** @internal */
   constructor(
     readonly name: string,
-    private readonly granted: Token,
-    private readonly driver: Driver,
+    token: Token,
+    driver: Driver,
     /**
      * Set if the token went backwards. Fences that saw a higher token reject this holder until an operator steps in.
      */
     readonly tokenWentBack: TokenWentBack | undefined,
   ) {
-    // Who does not ask for the loss need not hear of it.
-    this.#lost.promise.catch(() => {});
+    this.#token = token;
+    this.#driver = driver;
   }
 
   /**
@@ -32,74 +39,103 @@ export class HeldLease implements AsyncDisposable {
    */
   get token(): Token {
     this.check();
-    return this.granted;
+    return this.#token;
   }
 
   /**
    * Aborts when the protected work must stop: when the lease is lost, or one grace period before it expires unrenewed.
    */
   get signal(): AbortSignal {
-    this.#look();
-    return this.#aborting.signal;
+    this.#checkClock();
+    return (this.#controller ??= new AbortController()).signal;
   }
 
   /** Throws `LeaseLostError` if the lease is not held right now. Call it before every step that is not fenced. */
   check(): void {
-    this.#look();
-    if (this.#over) throw this.#over;
+    this.#checkClock();
+    if (this.#state !== "held") throw (this.#error ??= new LeaseLostError(this.name, "released"));
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */
   lost(): Promise<never> {
-    return this.#lost.promise;
+    return this.#loss().promise;
   }
 
   /** Releases the lease. Resolves to whether the store confirmed it; if not, the lease is left to expire. */
   release(): Promise<boolean> {
-    if (!this.#over) {
-      this.#over = new LeaseLostError(this.name, "released");
-      this.driver.handle({ kind: "release" });
+    if (this.#state === "held") {
+      this.#state = "released";
+      this.#driver.handle({ kind: "release" });
     }
     return this.#released.promise;
   }
 
+  /** Releases the lease. This does not throw after a loss: call `check()` at the end of the block to find out. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }
 
-  /** Has the store show a new value. @internal */
-  announce(): void {
-    this.driver.handle({ kind: "proclaim" });
+  /** @internal */
+  get releasing(): boolean {
+    return this.#state === "released";
   }
 
-  /** Throws if the lease was lost, but not if it was given back. @internal */
-  settle(): void {
-    if (this.#over?.reason !== "released") this.check();
+  /** Makes an election publish its current value. @internal */
+  announce(): void {
+    this.#driver.handle({ kind: "proclaim" });
+  }
+
+  /** Throws if the lease was lost, but not if it was released. @internal */
+  throwIfLost(): void {
+    if (this.#state !== "released") this.check();
   }
 
   /** @internal */
-  hear(event: Told): void {
+  notify(event: DriverEvent): void {
     if (event.kind === "stopping") {
-      this.#aborting.abort(new LeaseLostError(this.name, "expired", { cause: this.driver.trouble }));
+      this.#abort(new LeaseLostError(this.name, "expired", { cause: this.#driver.lastError }));
     } else if (event.kind === "lost") {
-      this.#over = new LeaseLostError(this.name, event.reason, { cause: this.driver.trouble });
-      this.#aborting.abort(this.#over);
-      this.#lost.reject(this.#over);
+      this.#state = "lost";
+      this.#error = new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError });
+      this.#abort(this.#error);
+      this.#loss().reject(this.#error);
       this.#released.resolve(false);
     } else if (event.kind === "released") {
       this.#released.resolve(event.confirmed);
     }
   }
 
-  /** A timer may be late, or not come at all. */
-  #look(): void {
-    if (!this.#over && !this.driver.held()) this.driver.handle({ kind: "tick" });
+  #abort(reason: LeaseLostError): void {
+    (this.#controller ??= new AbortController()).abort(reason);
+  }
+
+  #loss(): Deferred<never> {
+    if (!this.#lost) {
+      this.#lost = deferred();
+      // A loss that the caller does not wait for is not an unhandled rejection.
+      this.#lost.promise.catch(() => {});
+    }
+    return this.#lost;
+  }
+
+  /** A timer may be late, or not run at all. */
+  #checkClock(): void {
+    if (this.#state === "held" && !this.#driver.held()) this.#driver.handle({ kind: "tick" });
   }
 }
 
-function deferred<T>() {
-  let resolve!: (value: T) => void;
-  let reject!: (reason: unknown) => void;
-  const promise = new Promise<T>((yes, no) => ([resolve, reject] = [yes, no]));
+interface Deferred<T> {
+  promise: Promise<T>;
+  resolve(value: T): void;
+  reject(reason: unknown): void;
+}
+
+function deferred<T>(): Deferred<T> {
+  let resolve!: Deferred<T>["resolve"];
+  let reject!: Deferred<T>["reject"];
+  const promise = new Promise<T>((onValue, onError) => {
+    resolve = onValue;
+    reject = onError;
+  });
   return { promise, resolve, reject };
 }

@@ -1,92 +1,57 @@
-// The WebAssembly module: one instance, which keeps nothing between two calls.
-import { type Codec, Reader, Writer } from "./codec.js";
+// The WebAssembly module and its instances.
+import { type Bindings, createBindings } from "./generated/glue.js";
+import { createHost } from "./host.js";
 
-/** What the module exports: see bindings-wasm/src. */
-export interface Exports {
-  memory: WebAssembly.Memory;
-  arguments(): number;
-  result(): number;
-  exchange_length(): number;
-  machine(): number;
-  machine_length(kind: number): number;
-  default_config(): number;
-  machine_new(kind: number, length: number): number;
-  machine_handle(kind: number, now: number, length: number): void;
-  machine_poll(kind: number): number;
-  machine_held(kind: number, now: number): number;
-  machine_remember(kind: number, length: number): void;
-  fence_offer(length: number): number;
-  redis_rest(length: number): number;
-  redis_resp(length: number): number;
-  redis_leader_rest(length: number): number;
-  redis_leader_resp(length: number): number;
-  resp_length(length: number): number;
-  etcd_gateway(length: number): number;
-  azure_blob(length: number): number;
-  azure_fence(length: number): number;
-  redis_rest_settings(length: number): number;
-  redis_resp_settings(length: number): number;
-  etcd_settings(length: number): number;
-  azure_settings(length: number): number;
+/**
+ * How many unfreed machines an instance takes. Users never free machines, a Worker's runtime can cancel a request before
+ * the driver does, and finalizers run late or not at all. So a full instance is replaced, and the garbage collector
+ * takes it once its last machine is unreachable.
+ */
+const MAX_MACHINES = 4_096;
+
+export interface Instance {
+  readonly bindings: Bindings;
+  /** The number of machines that were created and not freed explicitly. */
+  machines: number;
 }
 
-export class Module {
-  #source: (() => WebAssembly.Module) | undefined;
-  #exports: Exports | undefined;
+let source: (() => WebAssembly.Module) | undefined;
+let compiled: WebAssembly.Module | undefined;
+let complete = false;
+let current: Instance | undefined;
 
-  /** Says where the module comes from. It is compiled when it is first needed. */
-  provide(source: () => WebAssembly.Module): void {
-    this.#source ??= source;
-  }
-
-  get exports(): Exports {
-    if (!this.#exports) {
-      if (!this.#source) {
-        throw new Error(
-          'Tenure has no WebAssembly module yet: call init() first, or import "tenure" instead of "tenure/slim"',
-        );
-      }
-      const { exports } = new WebAssembly.Instance(this.#source());
-      const guarded = Object.entries(exports).map(([name, value]) => [name, this.#guarded(value)]);
-      this.#exports = Object.fromEntries(guarded) as Exports;
-    }
-    return this.#exports;
-  }
-
-  /** A trap leaves the stack as it was: the next call goes to a new instance. */
-  #guarded(value: WebAssembly.ExportValue): WebAssembly.ExportValue {
-    if (typeof value !== "function") return value;
-    return (...given: number[]) => {
-      try {
-        return value(...given);
-      } catch (error) {
-        this.#exports = undefined;
-        throw error;
-      }
-    };
-  }
-
-  /** Writes arguments, each with its codec, and says how long they are. */
-  write<All extends unknown[]>(...all: { [K in keyof All]: [Codec<All[K]>, All[K]] }): number {
-    const writer = new Writer(this.#area(this.exports.arguments()));
-    for (const [codec, value] of all) codec.write(writer, value);
-    return writer.length;
-  }
-
-  /** Reads a result of this length. */
-  read<T>(codec: Codec<T>, length: number): T {
-    return codec.read(new Reader(this.#area(this.exports.result()).subarray(0, length)));
-  }
-
-  #area(start: number): Uint8Array {
-    return new Uint8Array(this.exports.memory.buffer, start, this.exports.exchange_length());
-  }
+/** Says where the module comes from. The first source counts, unless a later one `isComplete` and it may not be. */
+export function provide(load: () => WebAssembly.Module, isComplete: boolean): void {
+  if (source && (complete || !isComplete)) return;
+  [source, complete, compiled, current] = [load, isComplete, undefined, undefined];
 }
 
-/** Decodes and compiles a module that is part of the JavaScript. */
-export function embedded(base64: string): () => WebAssembly.Module {
-  return () => {
-    const binary = atob(base64);
-    return new WebAssembly.Module(Uint8Array.from(binary, (letter) => letter.charCodeAt(0)));
-  };
+/** Returns the instance for new machines and for calls that keep no state. */
+export function instance(): Instance {
+  if (current && current.machines < MAX_MACHINES) return current;
+  if (!source) {
+    throw new Error(
+      'Tenure has no WebAssembly module yet: call init() first, or import "tenure" instead of "tenure/slim"',
+    );
+  }
+  const bindings = createBindings(createHost(() => exports.memory));
+  const exports = bindings.initSync({ module: (compiled ??= source()) });
+  complete ||= "new_quorum" in exports;
+  return (current = { bindings, machines: 0 });
+}
+
+/** Returns the module's functions. */
+export function wasm(): Bindings {
+  return instance().bindings;
+}
+
+/** Whether there is a module with stores, quorums and elections. `lease.wasm` has none of them. */
+export function isComplete(): boolean {
+  instance();
+  return complete;
+}
+
+/** Call this with an error from `failed`. A trap leaks part of the stack, so later work goes to a new instance. */
+export function retireIfTrapped(failed: Instance, error: unknown): void {
+  if (failed === current && error instanceof WebAssembly.RuntimeError) current = undefined;
 }

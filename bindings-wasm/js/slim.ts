@@ -1,13 +1,14 @@
 // Everything, without the WebAssembly module: `init` says where that is.
-import { module } from "./lease.js";
+import { provide } from "./module.js";
 
 export { LeaseDeniedError, LeaseLostError, StoreError } from "./errors.js";
-export type { EndReason } from "./errors.js";
+export type { EndReason, StoreErrorKind } from "./errors.js";
 export { Fence, FenceMap, OutOfOrderError, StaleTokenError } from "./fence.js";
 export type { HeldLease, TokenWentBack } from "./held-lease.js";
 export { Lease } from "./lease.js";
 export { LockManager } from "./lock-manager.js";
-export type { LeaseOptions, LockInfo, LockManagerSnapshot, LockOptions } from "./lock-manager.js";
+export type { LockInfo, LockManagerSnapshot } from "./lock-manager.js";
+export type { ErrorContext, LeaseOptions, LockOptions, ManagerOptions } from "./options.js";
 export { fromFunction } from "./store.js";
 export type { Call, Store } from "./store.js";
 export { azureBlob } from "./stores/azure-blob.js";
@@ -21,5 +22,6 @@ export type * from "./vocabulary.js";
 
 /** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */
 export function init(compiled: WebAssembly.Module): void {
-  module.provide(() => compiled);
+  if (!(compiled instanceof WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
+  provide(() => compiled, false);
 }

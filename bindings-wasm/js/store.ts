@@ -1,6 +1,8 @@
-import type { ElectionInput, ElectionOutput } from "./election-vocabulary.js";
-import type { Machine } from "./machine.js";
-import type { Config, Micros, Reply, Request } from "./vocabulary.js";
+import type { Leading } from "./generated/types.js";
+import type { Micros, NodeReply, NodeRequest, Reply, Request } from "./vocabulary.js";
+
+/** @internal */
+export type { Leading };
 
 /** One request about one lock, as passed to a store. */
 export interface Call {
@@ -10,6 +12,10 @@ export interface Call {
   signal: AbortSignal;
   /** Reports that the lock may have become free. A store calls it after a `watch` request. */
   hint(): void;
+  /** Aborts when the attempt to lock has ended and is cleaned up. It is created on first use. @internal */
+  readonly finished?: AbortSignal;
+  /** See `onAbort`. @internal */
+  whenAborted?(listener: () => void): () => void;
 }
 
 /** A backend that keeps locks. */
@@ -23,19 +29,53 @@ export interface Store {
    * error, Tenure assumes that it may have been.
    */
   ask(call: Call): Promise<Reply>;
-  /** What runs there, if it is no `Lease`. @internal */
-  machine?(config: Config, instance: number): Machine<ElectionInput, ElectionOutput>;
-  /** How leaders and their values are asked about, where there is a place for them. @internal */
+  /** Set if the store can hold elections. @internal */
   readonly leaders?: Leaders;
+  /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */
+  readonly quorum?: QuorumNodes;
+}
+
+/** The current leader, its remaining TTL if the store reports it, and its value. @internal */
+export interface Sight {
+  leader: Leading;
+  remaining?: Micros | undefined;
+  value: string;
+}
+
+/** Publishes and reads the values of leaders. @internal */
+export interface Leaders {
+  /** Throws a permanent refusal if `leader` does not hold the lock, or has published a later edition. */
+  proclaim(lock: string, leader: Leading, value: string, signal: AbortSignal): Promise<void>;
+  look(lock: string, signal: AbortSignal): Promise<Sight | undefined>;
 }
 
 /** @internal */
-export interface Leaders {
-  dialect: "redis_leader_resp" | "redis_leader_rest";
-  exchange(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+export type NodeCall = Omit<Call, "request"> & { request: NodeRequest };
+
+/** @internal */
+export interface QuorumNodes {
+  readonly size: 3 | 5;
+  ask(node: number, call: NodeCall): Promise<NodeReply>;
+  /** Calls `hint` whenever the lock may have become free, until `signal` aborts. */
+  watch?(lock: string, hint: () => void, signal: AbortSignal): void;
+  leaders?(node: number): Leaders;
 }
 
 /** Creates a custom store from an implementation of `Store.ask`. Waiters poll it. */
 export function fromFunction(ask: Store["ask"]): Store {
+  if (typeof ask !== "function") throw new TypeError("fromFunction() takes a function that executes one request");
   return { ask };
+}
+
+/**
+ * Calls `listener` when the call is aborted, and returns a function that removes it. Unlike reading `call.signal`, this
+ * creates no `AbortSignal`, which takes microseconds in Node.
+ * @internal
+ */
+export function onAbort(call: Pick<Call, "signal" | "whenAborted">, listener: () => void): () => void {
+  if (call.whenAborted) return call.whenAborted(listener);
+  const { signal } = call;
+  if (signal.aborted) listener();
+  else signal.addEventListener("abort", listener);
+  return () => signal.removeEventListener("abort", listener);
 }

@@ -1,25 +1,64 @@
-//! `Fence`, which is so small that it travels with each call.
+//! `Fence`. Its state is two numbers, which JavaScript keeps and passes with each call.
 
-use serde::Deserialize;
-use tenure_core::{Fence, Token, WriteRefused};
+use tenure_core::{Fence, OutOfOrder, StaleToken, Token, WriteRefused};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
-use crate::exchange::{read, write};
+use crate::js::{
+    convert::{FromJs as _, ToJs as _},
+    declare::{js_enum, js_struct},
+};
 
-#[derive(Deserialize)]
-enum Offer {
-    Install(Token),
-    Admit(Token),
-    AdmitInOrder(Token, u64),
+js_struct! {
+    /// The highest token that a fence has seen, and the last write number admitted with it.
+    struct FenceState: FromJs, ToJs { highest: Option<Token>, last_write: Option<u64> }
 }
 
-/// Takes a [`Fence`] and an [`Offer`]; gives the fence back, and the verdict.
-#[unsafe(no_mangle)]
-extern "C" fn fence_offer(length: usize) -> usize {
-    let (mut fence, offer): (Fence, Offer) = read(length);
-    let verdict: Result<(), WriteRefused> = match offer {
-        Offer::Install(token) => fence.install(token).map_err(Into::into),
-        Offer::Admit(token) => fence.admit(token).map_err(Into::into),
-        Offer::AdmitInOrder(token, write) => fence.admit_in_order(token, write),
+js_enum! {
+    /// A fence's decision about a token.
+    enum FenceResult: ToJs {
+        Admitted { state: FenceState },
+        Stale { offered: Token, highest: Token },
+        OutOfOrder { offered: u64, last: u64 },
+    }
+}
+
+/// Checks `token`, and the number `write` if there is one. Returns a `FenceResult`.
+#[wasm_bindgen]
+pub fn fence_admit(state: &JsValue, token: &JsValue, write: &JsValue) -> Result<JsValue, JsValue> {
+    let mut fence = restore(&FenceState::from_js(state)?);
+    let token = Token::from_js(token)?;
+    let decision = match Option::from_js(write)? {
+        Some(write) => fence.admit_in_order(token, write),
+        None => fence.admit(token).map_err(WriteRefused::from),
     };
-    write(&(fence, verdict))
+    let result = match decision {
+        Ok(()) => FenceResult::Admitted { state: save(fence, token) },
+        Err(WriteRefused::Stale(StaleToken { offered, highest, .. })) => {
+            FenceResult::Stale { offered, highest }
+        }
+        Err(WriteRefused::OutOfOrder(OutOfOrder { offered, last, .. })) => {
+            FenceResult::OutOfOrder { offered, last }
+        }
+        Err(_) => unreachable!("a refusal is missing from `FenceResult`"),
+    };
+    Ok(result.to_js())
+}
+
+fn restore(state: &FenceState) -> Fence {
+    let Some(highest) = state.highest else { return Fence::new() };
+    let mut fence = Fence::restored(highest);
+    if let Some(write) = state.last_write {
+        // A restored fence admits any number.
+        let _ = fence.admit_in_order(highest, write);
+    }
+    fence
+}
+
+/// A fence reveals its last write number only by refusing a lower one.
+fn save(mut fence: Fence, highest: Token) -> FenceState {
+    let last_write = match fence.admit_in_order(highest, 0) {
+        Err(WriteRefused::OutOfOrder(refused)) => Some(refused.last),
+        Ok(()) | Err(_) => None,
+    };
+    FenceState { highest: Some(highest), last_write }
 }

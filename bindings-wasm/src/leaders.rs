@@ -1,77 +1,158 @@
-//! Where a leader's value is shown: what an election asks of a store beside its lock.
+//! Publishes and reads the value of an election's leader.
 
-use serde::Deserialize;
-use tenure_core::{Failure, Leader};
-use tenure_dialects::redis::{
-    Answer, Ask, Command,
-    leader::{self, Sight},
-    rest,
+use alloc::{string::String, vec, vec::Vec};
+
+use tenure_core::{Failure, Leader as Leading};
+use tenure_dialects::{
+    azure_blob::{self, BlobName, Operation, leader as azure},
+    etcd::{self, LeaseId},
+    redis::{self, Ask},
 };
 
 use crate::{
-    conversation::{done, failed, result, story},
-    redis::{converse, post, speak, whole},
+    conversation::{Exchange, Message, Stop, dialect, text},
+    js::{convert::Bytes, declare::js_struct},
+    redis::Protocol,
+    vocabulary::Micros,
 };
 
-const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
-
-/// The longest name of a lock that the package takes.
-const LONGEST_NAME: usize = 1_024;
-
-#[derive(Deserialize)]
-enum Wish<'a> {
-    Proclaim(Leader, &'a [u8]),
-    Look,
+js_struct! {
+    /// A value to publish for the leader of a lock.
+    struct Proclamation: FromJs { lock: String, leader: Leading, value: String }
 }
 
-/// In Redis over HTTP.
-#[unsafe(no_mangle)]
-extern "C" fn redis_leader_rest(length: usize) -> usize {
-    redis(length, rest::read, post)
+js_struct! {
+    /// The current leader, its remaining TTL if the store reports it, and its value.
+    struct LeaderRecord: ToJs { leader: Leading, remaining: Option<Micros>, value: Bytes }
 }
 
-/// In Redis over TCP.
-#[unsafe(no_mangle)]
-extern "C" fn redis_leader_resp(length: usize) -> usize {
-    redis(length, whole, speak)
+js_struct! {
+    /// An HTTP response. The head is the status and one header per line.
+    struct HttpResponse: FromJs { head: Bytes, body: Bytes }
 }
 
-fn redis(
-    length: usize,
-    read: impl Fn(&[u8]) -> Answer<'_>,
-    send: impl FnOnce(&Command<'_>) -> usize,
-) -> usize {
-    let ((lock, wish), heard): ((&str, Wish<'_>), _) = story(length);
-    let (lock, mut room) = (lock.as_bytes(), [0; LONGEST_NAME + 32]);
-    let Some(key) = leader::key(lock, &mut room) else {
-        return failed(REFUSED, &"the name is too long for an election");
-    };
-    match wish {
-        Wish::Proclaim(leader, value) => {
-            let begun = leader::proclaim(lock, key, leader, value);
-            converse(begun, heard, read, send, |shown| match shown {
-                Ok(false) => failed(REFUSED, &"somebody else leads, or a later value is shown"),
-                outcome => done(outcome.map(drop), |trouble| trouble.failure()),
-            })
+dialect! {
+    fn redis_rest_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
+        redis_proclaim(Protocol::Rest, &question, exchange)
+    }
+
+    fn redis_resp_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
+        redis_proclaim(Protocol::Resp, &question, exchange)
+    }
+
+    /// The value is still escaped for a JSON string.
+    fn redis_rest_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
+        redis_look(Protocol::Rest, lock.as_bytes(), exchange)
+    }
+
+    fn redis_resp_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
+        redis_look(Protocol::Resp, lock.as_bytes(), exchange)
+    }
+
+    fn etcd_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
+        let Proclamation { lock, leader, value } = question;
+        let lease = LeaseId::of(leader.nonce);
+        let (mut proclaim, step) =
+            etcd::leader::proclaim(lock.as_bytes(), leader, lease, value.as_bytes());
+        published(crate::etcd::run(step, exchange, |answer| proclaim.next(answer))?)
+    }
+
+    fn etcd_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
+        let keep = |leader, value: &[u8]| (leader, Bytes(value.into()));
+        let (mut look, step) = etcd::leader::look(lock.as_bytes(), keep);
+        let seen = crate::etcd::run(step, exchange, |answer| look.next(answer))?;
+        Ok(seen.map(|((leader, value), remaining)| LeaderRecord { leader, remaining, value }))
+    }
+
+    /// JavaScript adds the value as the body of a `PUT`.
+    fn azure_proclaim(question: Proclamation, exchange: Exchange<Message, HttpResponse>) -> Result<(), Stop> {
+        let Proclamation { lock, leader, .. } = question;
+        published(azure_leads(&lock, leader, exchange)?)?;
+        let blob = BlobName::of_leader(lock.as_bytes());
+        loop {
+            let (current, _) = ask_azure(&blob, azure::look(), exchange, azure::read)?;
+            let Some(write) = azure::show(leader, current) else { return published(false) };
+            if ask_azure(&blob, write, exchange, azure::is_shown)?.0 {
+                return Ok(());
+            }
         }
-        Wish::Look => {
-            let begun = leader::look(lock, key, Look);
-            converse(begun, heard, read, send, |seen| match seen {
-                Ok(length) => length,
-                Err(trouble) => failed(trouble.failure(), &trouble),
-            })
-        }
+    }
+
+    fn azure_look(lock: String, exchange: Exchange<Message, HttpResponse>) -> Result<Option<LeaderRecord>, Stop> {
+        // The value comes first: a client that holds the lock afterwards has held it since.
+        let blob = BlobName::of_leader(lock.as_bytes());
+        let (Some((leader, _)), value) = ask_azure(&blob, azure::look(), exchange, azure::read)? else {
+            return Ok(None);
+        };
+        let leads = azure_leads(&lock, leader, exchange)?;
+        Ok(leads.then_some(LeaderRecord { leader, remaining: None, value }))
     }
 }
 
-/// Writes down what it sees, since a value is only borrowed from its answer. The length of that.
-struct Look;
+fn published(accepted: bool) -> Result<(), Stop> {
+    let refused = Failure::Refused { permanent: true, retry_after: None };
+    let message = "another client is the leader, or a later value is published";
+    if accepted { Ok(()) } else { Err(Stop::failed(refused, &message)) }
+}
 
-impl Ask for Look {
-    type Reply = usize;
+fn redis_key(lock: &[u8]) -> Vec<u8> {
+    let mut key = vec![0; lock.len() + 32];
+    let length = redis::leader::key(lock, &mut key).expect("32 more bytes are enough").len();
+    key.truncate(length);
+    key
+}
 
-    fn read(&self, answer: Answer<'_>) -> Option<usize> {
-        let seen = Sight::read(answer)?;
-        Some(result(seen.map(|Sight { leader, remaining, value, .. }| (leader, remaining, value))))
+fn redis_proclaim(
+    protocol: Protocol,
+    Proclamation { lock, leader, value }: &Proclamation,
+    exchange: &mut Exchange<'_>,
+) -> Result<(), Stop> {
+    let key = redis_key(lock.as_bytes());
+    let started = redis::leader::proclaim(lock.as_bytes(), &key, *leader, value.as_bytes());
+    published(protocol.run(started, exchange)?)
+}
+
+fn redis_look(
+    protocol: Protocol,
+    lock: &[u8],
+    exchange: &mut Exchange<'_>,
+) -> Result<Option<LeaderRecord>, Stop> {
+    protocol.run(redis::leader::look(lock, &redis_key(lock), CopyRecord), exchange)
+}
+
+/// Copies the leader's value out of Redis's response.
+struct CopyRecord;
+
+impl Ask for CopyRecord {
+    type Reply = Option<LeaderRecord>;
+
+    fn read(&self, answer: redis::Answer<'_>) -> Option<Self::Reply> {
+        Some(redis::leader::Sight::read(answer)?.map(|seen| LeaderRecord {
+            leader: seen.leader,
+            remaining: seen.remaining,
+            value: Bytes(seen.value.into()),
+        }))
     }
+}
+
+/// Returns whether `leader` holds the lease of `lock`.
+fn azure_leads(
+    lock: &str,
+    leader: Leading,
+    exchange: &mut Exchange<'_, Message, HttpResponse>,
+) -> Result<bool, Stop> {
+    let blob = BlobName::of(lock.as_bytes());
+    Ok(ask_azure(&blob, azure::look_under(leader), exchange, azure::leads)?.0)
+}
+
+/// Returns what `read` makes of the response's head, and its body.
+fn ask_azure<R>(
+    blob: &BlobName<'_>,
+    operation: Operation,
+    exchange: &mut Exchange<'_, Message, HttpResponse>,
+    read: fn(azure_blob::Answer<'_>) -> Result<R, azure_blob::Trouble>,
+) -> Result<(R, Bytes), Stop> {
+    let HttpResponse { head, body } = exchange.send(|| Message::new(blob, &operation))?;
+    let result = read(azure_blob::Answer::read(text(&head)));
+    Ok((result.map_err(|error| Stop::failed(error.failure(), &error))?, body))
 }

@@ -1,25 +1,41 @@
-//! Tenure's machines and dialects as a WebAssembly module that imports nothing and allocates nothing.
+//! Tenure's state machines and dialects for JavaScript, bound with `wasm-bindgen`.
 //!
-//! Host and module speak [postcard](https://postcard.jamesmunns.com/wire-format), as the recorded
-//! traces do: arguments in one area of the memory, the result in another (`exchange`). A machine lives
-//! in the host between two calls, which puts it back before each (`slot`): there is nothing to free,
-//! and a trap spoils nothing but the machine that it struck.
+//! Values cross the boundary as plain JavaScript objects. Their conversions and their TypeScript
+//! types come from one declaration each (see `js`).
 #![cfg_attr(target_family = "wasm", no_std)]
+#![cfg_attr(
+    not(target_family = "wasm"),
+    allow(dead_code, unused_imports, unused_macros, reason = "nothing is exported on other targets")
+)]
+#![deny(unsafe_code)]
+#![allow(unreachable_pub, reason = "`wasm-bindgen` exports only `pub` functions")]
 
-#[cfg(any(feature = "stores", feature = "election"))]
+extern crate alloc;
+
+#[cfg(feature = "full")]
 mod conversation;
-mod exchange;
+#[cfg(feature = "full")]
+mod election;
+#[cfg(feature = "full")]
+mod etcd;
 mod fence;
-#[cfg(feature = "election")]
+mod js;
+#[cfg(feature = "full")]
 mod leaders;
 mod machine;
-#[cfg(any(feature = "stores", feature = "election"))]
+#[cfg(feature = "full")]
+mod quorum;
+#[cfg(feature = "full")]
 mod redis;
-#[cfg(feature = "stores")]
+#[cfg(feature = "full")]
 mod settings;
-mod slot;
-#[cfg(feature = "stores")]
+#[cfg(feature = "full")]
 mod stores;
+mod vocabulary;
+
+#[cfg(target_family = "wasm")]
+#[global_allocator]
+static ALLOCATOR: rlsf::SmallGlobalTlsf = rlsf::SmallGlobalTlsf::new();
 
 #[cfg(target_family = "wasm")]
 #[panic_handler]

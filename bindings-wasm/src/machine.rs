@@ -1,126 +1,129 @@
-//! The machines' two verbs and their question. The first argument says which kind is in the slot, by the
-//! numbers of the recorded traces.
+//! The class that holds a state machine of any kind.
 
-use core::mem::MaybeUninit;
+use alloc::{boxed::Box, string::ToString as _};
 
-#[cfg(feature = "election")]
-use tenure_core::Election;
-#[cfg(feature = "quorum")]
-use tenure_core::Quorum;
-use tenure_core::{Instant, Lease, LeaseConfig, LeaseConfigBuilder, Token};
+use tenure_core::{Drift, Held, Instant, Lease, LeaseConfig, LeaseConfigBuilder, Token};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    exchange::{Text, read, write},
-    slot::Slot,
+    js::{
+        convert::{Converted, FromJs as _, ToJs as _},
+        host,
+    },
+    vocabulary::Config,
 };
 
-#[cfg(feature = "quorum")]
-type Largest = Quorum<5>;
-#[cfg(all(feature = "election", not(feature = "quorum")))]
-type Largest = Election;
-#[cfg(not(any(feature = "election", feature = "quorum")))]
-type Largest = Lease;
+/// The methods that all state machines share.
+pub(crate) trait Driven {
+    fn handle(&mut self, now: Instant, input: &JsValue) -> Converted<()>;
+    fn poll(&mut self) -> JsValue;
+    fn held(&self, now: Instant) -> Option<Held>;
+    fn remember(&mut self, token: Token);
+}
 
-static MACHINE: Slot<MaybeUninit<Largest>> = Slot::new(MaybeUninit::uninit());
+/// Implements [`Driven`] by the inherent methods of the same names.
+macro_rules! driven {
+    ($($Machine:ty),*) => {$(
+        impl $crate::machine::Driven for $Machine {
+            fn handle(
+                &mut self,
+                now: tenure_core::Instant,
+                input: &wasm_bindgen::JsValue,
+            ) -> $crate::js::convert::Converted<()> {
+                $crate::js::convert::FromJs::from_js(input).map(|input| self.handle(now, input))
+            }
 
-/// Calls the machine's type `$Machine` in the expression.
-macro_rules! of_kind {
-    ($kind:expr, $Machine:ident => $body:expr) => {
-        match $kind {
-            0 => {
-                type $Machine = Lease;
-                $body
+            fn poll(&mut self) -> wasm_bindgen::JsValue {
+                $crate::js::convert::ToJs::to_js(&self.poll())
             }
-            #[cfg(feature = "quorum")]
-            1 => {
-                type $Machine = Quorum<3>;
-                $body
+
+            fn held(&self, now: tenure_core::Instant) -> Option<tenure_core::Held> {
+                self.held(now)
             }
-            #[cfg(feature = "quorum")]
-            2 => {
-                type $Machine = Quorum<5>;
-                $body
+
+            fn remember(&mut self, token: tenure_core::Token) {
+                self.remember(token);
             }
-            #[cfg(feature = "election")]
-            3 => {
-                type $Machine = Election;
-                $body
-            }
-            _ => panic!("this module has no such machine"),
         }
-    };
+    )*};
+}
+#[cfg(feature = "full")]
+pub(crate) use driven;
+
+driven!(Lease);
+
+/// A state machine in the module's memory. `js/machine.ts` wraps it and manages its lifetime.
+#[wasm_bindgen]
+pub(crate) struct RawMachine(Box<dyn Driven>);
+
+impl RawMachine {
+    pub(crate) fn new<M: Driven + 'static>(
+        new: impl FnOnce(LeaseConfig, u32) -> M,
+        config: &JsValue,
+        instance: &JsValue,
+    ) -> Converted<Self> {
+        Ok(Self(Box::new(new(read_config(config)?, u32::from_js(instance)?))))
+    }
 }
 
-/// Where the host puts a machine before a call, and takes it from afterwards.
-#[unsafe(no_mangle)]
-extern "C" fn machine() -> *mut u8 {
-    MACHINE.address().cast()
+#[wasm_bindgen]
+impl RawMachine {
+    pub fn handle(&mut self, now: f64, input: &JsValue) -> Result<(), JsValue> {
+        self.0.handle(instant(now), input)
+    }
+
+    pub fn poll(&mut self) -> JsValue {
+        self.0.poll()
+    }
+
+    pub fn held(&self, now: f64) -> JsValue {
+        self.0.held(instant(now)).to_js()
+    }
+
+    pub fn remember(&mut self, token: &JsValue) -> Result<(), JsValue> {
+        Token::from_js(token).map(|token| self.0.remember(token))
+    }
 }
 
-/// How many bytes a machine of this kind has.
-#[unsafe(no_mangle)]
-extern "C" fn machine_length(kind: u32) -> usize {
-    of_kind!(kind, Machine => size_of::<Machine>())
+#[wasm_bindgen]
+pub fn new_lease(config: &JsValue, instance: &JsValue) -> Result<RawMachine, JsValue> {
+    RawMachine::new(Lease::new, config, instance)
 }
 
-/// The defaults of a [`LeaseConfigBuilder`].
-#[unsafe(no_mangle)]
-extern "C" fn default_config() -> usize {
-    write(&LeaseConfig::builder())
+/// Returns `config` with exactly the properties that a `Config` has.
+#[wasm_bindgen]
+pub fn known_settings(config: &JsValue) -> Result<JsValue, JsValue> {
+    Ok(Config::from_js(config)?.to_js())
 }
 
-/// Takes a [`LeaseConfigBuilder`] and an instance, and leaves a new machine in the slot, or says what is
-/// wrong.
-#[unsafe(no_mangle)]
-extern "C" fn machine_new(kind: u32, length: usize) -> usize {
-    let (config, instance): (LeaseConfigBuilder, u32) = read(length);
-    let made = config.build().map(|config| {
-        of_kind!(kind, Machine => {
-            slot::<Machine>().write(Machine::new(config, instance));
-        });
-    });
-    write(&made.map_err(Text))
-}
-
-/// Takes an input. `now` is in microseconds; infinity is an instant that no clock reaches.
-#[unsafe(no_mangle)]
-extern "C" fn machine_handle(kind: u32, now: f64, length: usize) {
-    of_kind!(kind, Machine => present::<Machine>().handle(instant(now), read(length)));
-}
-
-/// Gives an output.
-#[unsafe(no_mangle)]
-extern "C" fn machine_poll(kind: u32) -> usize {
-    of_kind!(kind, Machine => write(&present::<Machine>().poll()))
-}
-
-/// Gives the `Held`, if there is one.
-#[unsafe(no_mangle)]
-extern "C" fn machine_held(kind: u32, now: f64) -> usize {
-    of_kind!(kind, Machine => write(&present::<Machine>().held(instant(now))))
-}
-
-/// Takes a token that was seen elsewhere.
-#[unsafe(no_mangle)]
-extern "C" fn machine_remember(kind: u32, length: usize) {
-    let token: Token = read(length);
-    of_kind!(kind, Machine => present::<Machine>().remember(token));
-}
-
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
+/// The cast saturates, so `Infinity` is the instant that no clock reaches.
 const fn instant(micros: f64) -> Instant {
     Instant::from_micros(micros as u64)
 }
 
-fn slot<M>() -> &'static mut MaybeUninit<M> {
-    const {
-        assert!(size_of::<M>() <= size_of::<Largest>() && align_of::<M>() <= align_of::<Largest>());
+#[inline(never)]
+fn read_config(config: &JsValue) -> Converted<LeaseConfig> {
+    fn set<T>(
+        builder: &mut LeaseConfigBuilder,
+        setter: impl FnOnce(LeaseConfigBuilder, T) -> LeaseConfigBuilder,
+        value: Option<T>,
+    ) {
+        if let Some(value) = value {
+            *builder = setter(*builder, value);
+        }
     }
-    // SAFETY: it fits, and each exported function takes it once.
-    unsafe { &mut *MACHINE.address().cast() }
-}
 
-fn present<M>() -> &'static mut M {
-    // SAFETY: the host puts back, at the same address, what `machine_new` or a later call left there.
-    unsafe { slot().assume_init_mut() }
+    let config = Config::from_js(config)?;
+    let (floor, ceiling) = LeaseConfig::default().poll_pause();
+    let mut builder = LeaseConfig::builder()
+        .poll_pause(config.poll_floor.unwrap_or(floor), config.poll_ceiling.unwrap_or(ceiling));
+    set(&mut builder, LeaseConfigBuilder::term, config.term);
+    set(&mut builder, LeaseConfigBuilder::grace, config.grace);
+    set(&mut builder, LeaseConfigBuilder::drift, config.drift.map(Drift::from_ppm));
+    set(&mut builder, LeaseConfigBuilder::quantum, config.quantum);
+    set(&mut builder, LeaseConfigBuilder::margin, config.margin);
+    set(&mut builder, LeaseConfigBuilder::attempt_timeout, config.attempt_timeout);
+    set(&mut builder, LeaseConfigBuilder::waiting, config.waiting);
+    set(&mut builder, LeaseConfigBuilder::assurance, config.assurance);
+    builder.build().map_err(|error| host::range_error(&error.to_string()))
 }

@@ -1,46 +1,65 @@
-//! Redis, over HTTP and over TCP.
+//! Runs a Redis operation over HTTP or over TCP.
 
-use tenure_dialects::redis::{Answer, Ask, Command, Conversation, Step, Trouble, resp, rest};
+use alloc::{string::String, vec};
 
-use crate::conversation::{Heard, failed, send};
+use tenure_dialects::redis::{Answer, Ask, Command, Conversation, Step, resp, rest};
 
-/// Goes through what was heard, and says what to send next or, by `end`, how it ended.
-pub(crate) fn converse<'a, A: Ask>(
-    (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
-    mut heard: impl Iterator<Item = Heard<'static>>,
-    read: impl Fn(&[u8]) -> Answer<'_>,
-    send: impl FnOnce(&Command<'_>) -> usize,
-    end: impl FnOnce(Result<A::Reply, Trouble>) -> usize,
-) -> usize {
-    loop {
-        let command = match step {
-            Step::Send(command) => command,
-            Step::Done(outcome) => return end(outcome),
-        };
-        step = match heard.next() {
-            None => return send(&command),
-            Some(Heard::Nothing(failure)) => return failed(failure, &""),
-            Some(Heard::Answer(bytes)) => conversation.next(read(bytes)),
-        };
+use crate::{
+    conversation::{Exchange, Message, Stop},
+    js::convert::Bytes,
+};
+
+/// How commands and responses are encoded.
+#[derive(Clone, Copy)]
+pub(crate) enum Protocol {
+    /// JSON over HTTP.
+    Rest,
+    /// RESP over TCP. Each response must be complete.
+    Resp,
+}
+
+impl Protocol {
+    pub(crate) fn encode(self, command: &Command<'_>) -> Message {
+        if let Self::Rest = self {
+            return Message::new(&"", &rest::body(command));
+        }
+        let mut body = vec![0; 512];
+        loop {
+            match resp::encode(command.args(), &mut body).map(<[u8]>::len) {
+                Ok(length) => {
+                    body.truncate(length);
+                    return Message { path: String::new(), body: Bytes(body) };
+                }
+                Err(_) => body = vec![0; body.len() * 4],
+            }
+        }
     }
-}
 
-/// Over HTTP.
-pub(crate) fn post(command: &Command<'_>) -> usize {
-    send(&"", &rest::body(command))
-}
+    pub(crate) fn decode(self, response: &[u8]) -> Answer<'_> {
+        match self {
+            Self::Rest => rest::read(response),
+            Self::Resp => match resp::decode(response) {
+                Ok(Some((value, _))) => value.into(),
+                Ok(None) | Err(_) => Answer::Other,
+            },
+        }
+    }
 
-/// Over TCP. The host takes no name and no value that would be too long.
-pub(crate) fn speak(command: &Command<'_>) -> usize {
-    let mut buffer = [0; 8 * 1024];
-    let Ok(bytes) = resp::encode(command.args(), &mut buffer) else { panic!("it is too long") };
-    send(&"", &str::from_utf8(bytes).unwrap_or_default())
-}
-
-/// An answer over TCP.
-pub(crate) fn whole(answer: &[u8]) -> Answer<'_> {
-    match resp::decode(answer) {
-        Ok(Some((value, _))) => value.into(),
-        Ok(None) | Err(_) => Answer::Other,
+    /// Runs an operation that the dialect has started.
+    pub(crate) fn run<'a, A: Ask>(
+        self,
+        (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
+        exchange: &mut Exchange<'_>,
+    ) -> Result<A::Reply, Stop> {
+        loop {
+            step = match step {
+                Step::Send(command) => {
+                    conversation.next(self.decode(&exchange.send(|| self.encode(&command))?.0))
+                }
+                Step::Done(outcome) => {
+                    return outcome.map_err(|error| Stop::failed(error.failure(), &error));
+                }
+            };
+        }
     }
 }

@@ -1,45 +1,106 @@
-//! What to say to a store, and what its answer means.
+//! Lock requests for Redis, etcd and Azure Blob Storage, and the fence of a page blob.
 
-use postcard::take_from_bytes;
-use tenure_core::RequestKind;
+use tenure_core::{Reply, StaleToken, Token};
 use tenure_dialects::{
     azure_blob::{self, BlobName},
-    etcd::{self, gateway},
-    redis::{self, Layout, resp, rest},
+    etcd,
+    redis::{self, Layout, resp},
 };
+use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::{
-    conversation::{Heard, done, failed, send, story},
-    exchange::arguments_of,
-    redis::{converse, post, speak, whole},
+    conversation::{Exchange, LockRequest, Message, Stop, dialect, text},
+    js::{convert::Bytes, declare::js_struct},
+    redis::Protocol,
 };
 
-/// Redis over HTTP.
-#[unsafe(no_mangle)]
-extern "C" fn redis_rest(length: usize) -> usize {
-    redis(length, rest::read, post)
+js_struct! {
+    /// The first and the last byte of a write to a page blob.
+    struct PageRange: FromJs { first: u64, last: u64 }
 }
 
-/// Redis over TCP. The answers must be whole: see [`resp_length`].
-#[unsafe(no_mangle)]
-extern "C" fn redis_resp(length: usize) -> usize {
-    redis(length, whole, speak)
+js_struct! {
+    /// A token for the fence of a page blob. Without a `range`, it is installed.
+    struct PageOffer: FromJs { token: Token, range: Option<PageRange> }
+}
+
+js_struct! {
+    /// A token that a fence has rejected, and the highest that it has seen.
+    StaleToken: ToJs { offered: Token, highest: Token }
+}
+
+dialect! {
+    /// Redis over HTTP.
+    fn redis_rest(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
+        redis(Protocol::Rest, &question, exchange)
+    }
+
+    /// Redis over TCP.
+    fn redis_resp(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
+        redis(Protocol::Resp, &question, exchange)
+    }
+
+    /// The JSON gateway of etcd.
+    fn etcd_gateway(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
+        let LockRequest { lock, request } = question;
+        let seat = etcd::Seat::own(request.nonce());
+        let (mut conversation, step) = etcd::start(lock.as_bytes(), request, seat);
+        crate::etcd::run(step, exchange, |answer| conversation.next(answer))
+            .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
+    }
+
+    /// Azure Blob Storage. A message is the head of a request to the blob `path`, and an answer is
+    /// the head of the response.
+    fn azure_blob(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
+        let blob = BlobName::of(question.lock.as_bytes());
+        let (mut conversation, mut step) = azure_blob::start(question.request);
+        loop {
+            let operation = match step {
+                azure_blob::Step::Send(operation) => operation,
+                azure_blob::Step::Done(outcome) => {
+                    return outcome.map_err(|error| {
+                        Stop::failed(conversation.interrupted(error.failure()), &error)
+                    });
+                }
+            };
+            let head = exchange
+                .send(|| Message::new(&blob, &operation))
+                .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))?;
+            step = conversation.next(azure_blob::Answer::read(text(&head)));
+        }
+    }
+
+    /// The fence of a page blob. The result is the rejection, if there is one.
+    fn azure_fence(offer: PageOffer, exchange: Exchange<Message, Bytes>) -> Result<Option<StaleToken>, Stop> {
+        let (mut conversation, mut step) = match offer.range {
+            Some(PageRange { first, last }) => azure_blob::fence::write(offer.token, (first, last)),
+            None => azure_blob::fence::install(offer.token),
+        };
+        loop {
+            let operation = match step {
+                azure_blob::Step::Send(operation) => operation,
+                azure_blob::Step::Done(Ok(decision)) => return Ok(decision.err()),
+                azure_blob::Step::Done(Err(error)) => return Err(Stop::failed(error.failure(), &error)),
+            };
+            let head = exchange.send(|| Message::new(&"", &operation))?;
+            step = conversation.next(azure_blob::Answer::read(text(&head)));
+        }
+    }
 }
 
 fn redis(
-    length: usize,
-    read: impl Fn(&[u8]) -> redis::Answer<'_>,
-    send: impl FnOnce(&redis::Command<'_>) -> usize,
-) -> usize {
-    let ((lock, request), heard): ((&str, RequestKind), _) = story(length);
-    let begun = redis::start(Layout::Standalone, lock.as_bytes(), request);
-    converse(begun, heard, read, send, |outcome| done(outcome, redis::Trouble::failure))
+    protocol: Protocol,
+    question: &LockRequest,
+    exchange: &mut Exchange<'_>,
+) -> Result<Reply, Stop> {
+    let started = redis::start(Layout::Standalone, question.lock.as_bytes(), question.request);
+    protocol.run(started, exchange)
 }
 
-/// How long the first answer is of which this was received, once that can be told; 0 before, and −1 if it is no RESP.
-#[unsafe(no_mangle)]
-extern "C" fn resp_length(length: usize) -> i32 {
-    let Ok((received, _)) = take_from_bytes(arguments_of(length)) else { panic!("no bytes") };
+/// Returns the length of the first RESP response in `received`: 0 if that is not known yet, and −1
+/// if the bytes are not RESP.
+#[wasm_bindgen]
+pub fn resp_length(received: &[u8]) -> i32 {
     match resp::decode(received) {
         Ok(Some((_, length))) => i32::try_from(length).unwrap_or(-1),
         Ok(None) => announced(received).unwrap_or(0),
@@ -47,78 +108,10 @@ extern "C" fn resp_length(length: usize) -> i32 {
     }
 }
 
-/// What the first line of a string says of its length.
+/// Returns the length of a bulk string from its first line.
 fn announced(received: &[u8]) -> Option<i32> {
     let line = received.split_inclusive(|&byte| byte == b'\n').next()?;
     let digits = line.strip_prefix(b"$")?.strip_suffix(b"\r\n")?;
     let text: usize = str::from_utf8(digits).ok()?.parse().ok()?;
     i32::try_from(line.len().checked_add(text)?.checked_add(2)?).ok()
-}
-
-/// The JSON gateway of etcd.
-#[unsafe(no_mangle)]
-extern "C" fn etcd_gateway(length: usize) -> usize {
-    let ((lock, request), mut heard): ((&str, RequestKind), _) = story(length);
-    let seat = etcd::Seat::own(request.nonce());
-    let (mut conversation, mut step) = etcd::start(lock.as_bytes(), request, seat);
-    loop {
-        let operation = match step {
-            etcd::Step::Send(operation) => operation,
-            etcd::Step::Done(outcome) => return done(outcome, etcd::Trouble::failure),
-        };
-        step = match heard.next() {
-            None => return send(&gateway::path(&operation), &gateway::body(&operation)),
-            Some(Heard::Nothing(failure)) => return failed(conversation.interrupted(failure), &""),
-            Some(Heard::Answer(body)) => {
-                gateway::read(&operation, body, |answer| conversation.next(answer))
-            }
-        };
-    }
-}
-
-/// Azure Blob Storage. What is to be sent to the blob of that path in the container is the head of a request; so is
-/// each answer, of a response.
-#[unsafe(no_mangle)]
-extern "C" fn azure_blob(length: usize) -> usize {
-    let ((lock, request), mut heard): ((&str, _), _) = story(length);
-    let blob = BlobName::of(lock.as_bytes());
-    let (mut conversation, mut step) = azure_blob::start(request);
-    loop {
-        let operation = match step {
-            azure_blob::Step::Send(operation) => operation,
-            azure_blob::Step::Done(outcome) => {
-                return done(outcome, |trouble| conversation.interrupted(trouble.failure()));
-            }
-        };
-        step = match heard.next() {
-            None => return send(&blob, &operation),
-            Some(Heard::Nothing(failure)) => return failed(conversation.interrupted(failure), &""),
-            Some(Heard::Answer(head)) => conversation.next(response(head)),
-        };
-    }
-}
-
-/// The fence of a page blob: takes a token, and the range to write if it is not to be installed.
-#[unsafe(no_mangle)]
-extern "C" fn azure_fence(length: usize) -> usize {
-    let ((token, range), mut heard): ((_, Option<_>), _) = story(length);
-    let (mut offer, mut step) = range.map_or_else(
-        || azure_blob::fence::install(token),
-        |range| azure_blob::fence::write(token, range),
-    );
-    loop {
-        let operation = match step {
-            azure_blob::Step::Send(operation) => operation,
-            azure_blob::Step::Done(outcome) => return done(outcome, azure_blob::Trouble::failure),
-        };
-        step = match heard.next() {
-            None => return send(&"", &operation),
-            Some(Heard::Nothing(failure)) => return failed(failure, &""),
-            Some(Heard::Answer(head)) => offer.next(response(head)),
-        };
-    }
-}
-
-fn response(head: &[u8]) -> azure_blob::Answer<'_> {
-    azure_blob::Answer::read(str::from_utf8(head).unwrap_or_default())
 }

@@ -5,7 +5,7 @@ import { env } from "node:process";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 
-import { etcd, redis } from "tenure";
+import { fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
 
 import { TOKEN, bridge } from "./redis-bridge.mjs";
@@ -72,5 +72,12 @@ test("a value that is too long is never campaigned with", async () => {
 });
 
 test("a store without a place for values holds no elections", () => {
-  assert.throws(() => new Election(etcd("http://127.0.0.1:1"), "office"), /hold the election in Redis/);
+  assert.throws(
+    () =>
+      new Election(
+        fromFunction(() => {}),
+        "office",
+      ),
+    /cannot publish a leader/,
+  );
 });

@@ -279,24 +279,20 @@ test("an answer that makes no sense is none", patience, async () => {
   await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), LeaseDeniedError);
 });
 
-test("a trap ends the lease", patience, async () => {
-  const { module } = await inner("lease");
-  const lease = await new LockManager(memory()).acquire("nightly");
-  const { exports } = module;
-  const machine_handle = () => {
+test("a trap ends its own lease and no other", patience, async (t) => {
+  const { wasm } = await inner("module");
+  const locks = new LockManager(memory());
+  const [struck, other] = [await locks.acquire("struck"), await locks.acquire("other")];
+  const before = wasm();
+  const trap = () => {
     throw new WebAssembly.RuntimeError("unreachable");
   };
-  Object.defineProperty(module, "exports", { value: { ...exports, machine_handle }, configurable: true });
-  const released = lease.release();
-  delete module.exports;
-  assert.equal(await released, false);
-  assert.equal(module.exports, exports);
-});
-
-test("however many traps there were, the module works", patience, async () => {
-  const { module } = await inner("lease");
-  for (let trap = 0; trap < 200; trap++) assert.throws(() => module.exports.redis_resp(0), WebAssembly.RuntimeError);
-  await new LockManager(memory()).request("nightly", () => {});
+  t.mock.method(before.RawMachine.prototype, "handle", trap, { times: 1 });
+  assert.equal(await struck.release(), false);
+  await assert.rejects(struck.lost(), { reason: "broken" });
+  assert.notEqual(wasm(), before, "new machines go to a new instance");
+  assert.equal(await other.release(), true);
+  assert.equal(await locks.request("next", () => "held"), "held");
 });
 
 test("a holder looks at the clock each second: timers stand still while a machine sleeps", patience, async (t) => {

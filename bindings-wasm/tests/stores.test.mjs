@@ -148,7 +148,7 @@ test("a page blob takes no older holder's write", patience, async () => {
   const blob = azure.container.replace("?", "/orders?");
   const headers = { "x-ms-blob-type": "PageBlob", "x-ms-blob-content-length": "1024", "x-ms-version": "2021-12-02" };
   const fence = new PageBlobFence(blob);
-  await assert.rejects(fence.install(33n), { name: "StoreError", message: /no page blob/ });
+  await assert.rejects(fence.install(33n), { name: "StoreError", message: /page blob/ });
   assert.equal((await fetch(blob, { method: "PUT", headers })).status, 201);
 
   const page = (letter) => new TextEncoder().encode(letter.repeat(512));

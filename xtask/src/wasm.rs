@@ -1,8 +1,8 @@
 //! The npm package: built, packed, and tested as its users get it.
 
-use std::{fs, path::PathBuf, process::Command};
+use std::{fs, path::PathBuf, process::Command, thread};
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use tenure_servers::{etcd, redis};
 
 use crate::{
@@ -12,9 +12,8 @@ use crate::{
     shell::{self, command, root, run, target},
 };
 
-/// What each module is built of.
-const MODULES: [(&str, &str); 4] =
-    [("tenure", "stores"), ("quorum", "quorum"), ("election", "election"), ("lease", "")];
+/// The modules and their features: everything, and `Lease` and `Fence` alone.
+const MODULES: [(&str, &str); 2] = [("tenure", "full"), ("lease", "")];
 
 /// What the compiler uses of WebAssembly beyond its first version.
 const FEATURES: [&str; 6] = [
@@ -26,12 +25,20 @@ const FEATURES: [&str; 6] = [
     "--enable-sign-ext",
 ];
 
-/// Of SHA-256, which names some blobs in Azure, the shorter code.
-const COMPACT: &str =
-    r#"target.wasm32-unknown-unknown.rustflags = ['--cfg', 'sha2_backend_soft="compact"']"#;
+/// The smaller implementation of SHA-256, a stack of 128 KiB in place of 1 MiB, and no `externref`
+/// (see `bindgen/src/main.rs`).
+const RUSTFLAGS: &str = r#"target.wasm32-unknown-unknown.rustflags = [
+    '--cfg', 'sha2_backend_soft="compact"', '-Clink-arg=-zstack-size=131072',
+    '-Ctarget-feature=-reference-types']"#;
+
+/// wasm-bindgen needs the names of functions, so that both modules export the same ones.
+const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
 /// Where `npm pack` leaves it, in the target folder.
 const TARBALL: &str = "wasm/tenure-0.1.0.tgz";
+
+/// The recorded traces of `tests/vectors`, for the tests to replay.
+const TRACES: &str = "wasm/traces.json";
 
 /// The page that shows a pause with and without a fence.
 const PAGE: &str = "site/index.html";
@@ -51,6 +58,7 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("wasm: the npm package", package);
     report.step("wasm: the page", page);
     report.step("wasm: the command that contends with it", || shell::build(&["tenure"]));
+    report.step("wasm: the recorded traces as JSON", traces);
     let servers = (|| Ok((etcd::start(&[])?, redis::start(&[])?)))();
     let (etcd, redis) = match servers {
         Ok(servers) => servers,
@@ -79,18 +87,28 @@ fn tests() -> Command {
     tests.current_dir(folder().join("tests")).args(["--expose-gc", "--test"]);
     tests.arg("--test-reporter=./summary.mjs");
     tests.env("TENURE_TARBALL", target().join(TARBALL)).env("TENURE_SITE", target().join(PAGE));
+    tests.env("TENURE_TRACES", target().join(TRACES));
     tests
+}
+
+fn traces() -> Result<()> {
+    let mut cargo = shell::cargo(["build", "--quiet", "--locked", "--example", "traces"]);
+    run(cargo.args(shell::selection(&["--package=tenure-wasm".into()])))?;
+    run(command(target().join("debug/examples/traces")).arg(target().join(TRACES)))
 }
 
 fn package() -> Result<()> {
     setup::npm(&folder())?;
-    let mut build = command("node");
-    build.arg(folder().join("build.mjs"));
-    for (name, features) in MODULES {
-        build.arg(module(name, features)?);
-    }
-    run(&mut build)?;
     let built = target().join("wasm");
+    fs::create_dir_all(&built)?;
+    // Link-time optimisation uses one core, so the tool is compiled meanwhile.
+    thread::scope(|scope| {
+        let tool = scope.spawn(compile_bindgen);
+        MODULES.iter().try_for_each(|(name, features)| compile_module(name, features))?;
+        tool.join().map_err(|_| anyhow!("the build of tenure-bindgen panicked"))?
+    })?;
+    MODULES.iter().try_for_each(|(name, _)| bind(name))?;
+    run(command("node").arg(folder().join("build.mjs")).arg(&built))?;
     run(command("npm").current_dir(folder()).arg("pack").arg("--pack-destination").arg(&built))?;
     let mut install = command("npm");
     install.current_dir(folder().join("tests"));
@@ -100,25 +118,42 @@ fn package() -> Result<()> {
 
 fn page() -> Result<()> {
     fs::create_dir_all(target().join("site"))?;
+    if folder().join("site/tsconfig.json").exists() {
+        let mut tsc = command("node");
+        run(tsc.current_dir(folder()).args(["node_modules/typescript/bin/tsc", "-p", "site"]))?;
+    }
     run(command("node").arg(folder().join("site/build.mjs")).arg(target().join(PAGE)))
 }
 
-/// Builds the WebAssembly module of this name, with these features.
-fn module(name: &str, features: &str) -> Result<PathBuf> {
+/// Compiles the tool that runs wasm-bindgen. It is not a member of the workspace.
+fn compile_bindgen() -> Result<()> {
+    let mut cargo = shell::cargo(["build", "--quiet", "--locked", "--manifest-path"]);
+    cargo.arg(folder().join("bindgen/Cargo.toml"));
+    run(cargo.env("CARGO_TARGET_DIR", target().join("bindgen")))
+}
+
+fn compile_module(name: &str, features: &str) -> Result<()> {
     let mut cargo = Compiler::find().cargo();
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
-    cargo.args(["--config", COMPACT]);
+    cargo.args(["--config", RUSTFLAGS, "--config", KEEP_NAMES]);
+    if Compiler::find() == Compiler::Distribution {
+        cargo.arg("-Zbuild-std=core,alloc");
+    }
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;
-    let built = target().join("cross/wasm32-unknown-unknown/wasm/tenure_wasm.wasm");
-    let kept = target().join("wasm").join(format!("{name}.wasm"));
-    fs::create_dir_all(target().join("wasm"))?;
+    let compiled = target().join("cross/wasm32-unknown-unknown/wasm/tenure_wasm.wasm");
+    fs::copy(compiled, target().join(format!("wasm/{name}-unbound.wasm")))?;
+    Ok(())
+}
+
+/// Generates the glue of a compiled module in `wasm/NAME/`, and shrinks the module to `wasm/NAME.wasm`.
+fn bind(name: &str) -> Result<()> {
+    let glue = target().join("wasm").join(name);
+    let mut bindgen = command(target().join("bindgen/debug/tenure-bindgen"));
+    run(bindgen.arg(target().join(format!("wasm/{name}-unbound.wasm"))).arg(&glue))?;
     let mut shrink = command("wasm-opt");
-    shrink
-        .args(["-Oz", "--reorder-functions", "--strip-producers", "--strip-target-features"])
-        .args(FEATURES);
-    run(shrink.arg(built).arg("--output").arg(&kept))?;
-    Ok(kept)
+    shrink.args(["-Oz", "--reorder-functions"]).args(FEATURES).arg(glue.join("tenure_bg.wasm"));
+    run(shrink.arg("--output").arg(glue.with_extension("wasm")))
 }
 
 fn folder() -> PathBuf {

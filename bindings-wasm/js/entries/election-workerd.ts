@@ -1,7 +1,4 @@
-import wasm from "../election.wasm";
-import { module } from "../election.js";
-
-module.provide(() => wasm);
+import "./imported-workerd.js";
 
 export { Election } from "../election.js";
 export type { CampaignOptions, Leader, Leadership } from "../election.js";

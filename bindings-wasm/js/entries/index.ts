@@ -1,7 +1,3 @@
-import { wasm } from "../embedded/tenure.js";
-import { module } from "../lease.js";
-import { embedded } from "../module.js";
-
-module.provide(embedded(wasm));
+import "./embedded.js";
 
 export * from "../slim.js";

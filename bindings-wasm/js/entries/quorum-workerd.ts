@@ -1,6 +1,3 @@
-import wasm from "../quorum.wasm";
-import { module } from "../quorum.js";
-
-module.provide(() => wasm);
+import "./imported-workerd.js";
 
 export { Quorum } from "../quorum.js";

@@ -1,7 +1,3 @@
-import { wasm } from "../embedded/quorum.js";
-import { embedded } from "../module.js";
-import { module } from "../quorum.js";
-
-module.provide(embedded(wasm));
+import "./embedded.js";
 
 export { Quorum } from "../quorum.js";

@@ -1,7 +1,3 @@
-// Workers may not compile: their bundlers hand them the module.
-import wasm from "../tenure.wasm";
-import { init } from "../slim.js";
-
-init(wasm);
+import "./imported-workerd.js";
 
 export * from "../slim.js";

@@ -1,6 +1,6 @@
-import { flag, text } from "../codec.js";
+import type { HttpResponse, Message } from "../generated/types.js";
 import type { Store } from "../store.js";
-import { type Exchange, acquires, ask, converse } from "./converse.js";
+import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type HttpOptions, httpAddress, send } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
@@ -12,8 +12,17 @@ import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 export function azureBlob(container: string, options: HttpOptions = {}): Store {
   httpAddress(container, options);
   const check = new SelfCheck(warner(options));
+  const checked = (signal: AbortSignal, value?: Uint8Array<ArrayBuffer>) => async (message: Message) => {
+    await check.ensure(signal, (timeout) => readSettings(container, true, options, timeout));
+    return request(container, message, options, signal, value);
+  };
   return {
     quantum: 1e6,
+    leaders: {
+      proclaim: (lock, leader, value, signal) =>
+        run("azure_proclaim", { lock, leader, value }, checked(signal, new TextEncoder().encode(value))),
+      look: async (lock, signal) => toSight(await run("azure_look", lock, checked(signal))),
+    },
     async ask(call) {
       if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(container, true, options, timeout));
       return converse("azure_blob", call, overHttp(container, options, call.signal));
@@ -29,7 +38,7 @@ export async function readSettings(
   signal: AbortSignal,
 ): Promise<Findings> {
   let failedWith: number | undefined;
-  const concerns = await ask("azure_settings", flag, isContainer, text, async (blob, head) => {
+  const concerns = await ask("azure_settings", isContainer, async (blob, head) => {
     const answer = await overHttp(address, options, signal)(blob, head);
     const status = Number.parseInt(new TextDecoder().decode(answer));
     if (isTemporary(status)) failedWith = status;
@@ -48,21 +57,30 @@ export function overHttp(
   signal: AbortSignal | undefined,
   pages?: Uint8Array<ArrayBuffer>,
 ): Exchange {
-  return async (blob, head) => {
-    const [start = "", ...lines] = new TextDecoder().decode(head).split("\n");
-    const [method = "", query = ""] = start.split(" ");
-    const url = new URL(address);
-    if (blob) url.pathname = url.pathname.replace(/\/*$/, `/${blob}`);
-    url.search = [url.search.slice(1), query].filter(Boolean).join("&");
-    const headers = Object.fromEntries(lines.map((line) => line.split(": ", 2)));
-    const body = query === "comp=page" ? pages! : null;
-    // Firefox answers HEAD from its cache. Workers with a compatibility date before 2024-11-11 refuse the option.
-    const fresh = "cache" in Request.prototype ? ({ cache: "no-store" } as const) : {};
-    const request = { method, headers, body, signal: signal ?? null, ...fresh };
-    const response = await send(url.href, request, options);
-    // Cloudflare's Workers keep the connection of an answer that nobody has read.
-    await response.arrayBuffer();
-    const told = Array.from(response.headers, ([name, value]) => `${name}: ${value}`);
-    return new TextEncoder().encode([response.status, ...told].join("\n"));
-  };
+  return async (path, body) => (await request(address, { path, body }, options, signal, pages)).head;
+}
+
+/** Sends a request whose head is the message's body. `content` is the body of a `PUT`. */
+async function request(
+  address: string,
+  { path: blob, body: head }: Message,
+  options: HttpOptions,
+  signal: AbortSignal | undefined,
+  content: Uint8Array<ArrayBuffer> | undefined,
+): Promise<HttpResponse> {
+  const [start = "", ...lines] = new TextDecoder().decode(head).split("\n");
+  const [method = "", query = ""] = start.split(" ");
+  const url = new URL(address);
+  if (blob) url.pathname = url.pathname.replace(/\/*$/, `/${blob}`);
+  url.search = [url.search.slice(1), query].filter(Boolean).join("&");
+  const headers = Object.fromEntries(lines.map((line) => line.split(": ", 2)));
+  const hasContent = method === "PUT" && (query === "" || query === "comp=page");
+  // Firefox answers HEAD from its cache. Workers with a compatibility date before 2024-11-11 refuse the option.
+  const fresh = "cache" in Request.prototype ? ({ cache: "no-store" } as const) : {};
+  const init = { method, headers, body: (hasContent && content) || null, signal: signal ?? null, ...fresh };
+  const response = await send(url.href, init, options);
+  // Cloudflare's Workers keep the connection of a response that has not been read.
+  const body = new Uint8Array(await response.arrayBuffer());
+  const fields = Array.from(response.headers, ([name, value]) => `${name}: ${value}`);
+  return { head: new TextEncoder().encode([response.status, ...fields].join("\n")), body };
 }

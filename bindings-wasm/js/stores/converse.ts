@@ -1,23 +1,28 @@
-// One request to a store: what to send, and what the answers mean, is the dialect's in the module.
-import { type Codec, bytes, struct, text, union } from "../codec.js";
+// Runs one operation on a store. The dialect in the module decides what to send and what the responses mean.
 import { StoreError } from "../errors.js";
-import { module } from "../lease.js";
-import type { Module } from "../module.js";
-import type { Call } from "../store.js";
-import { type Failure, type Reply, failure, reply, request } from "../vocabulary.js";
+import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
+import { instance, isComplete, retireIfTrapped } from "../module.js";
+import type { Call, Sight } from "../store.js";
+import type { Failure, Reply } from "../vocabulary.js";
 
-type Heard = { kind: "answer"; bytes: Uint8Array } | { kind: "nothing"; failure: Failure };
-type Next<Result> =
-  | { kind: "send"; path: string; body: Uint8Array }
-  | { kind: "done"; result: Result }
-  | { kind: "failed"; failure: Failure; message: string };
+/** See `step` in src/conversation.rs. */
+type Step<Send, Result> =
+  | { kind: "send"; value: Send }
+  | { kind: "done"; value: Result }
+  | { kind: "failed"; value: Failure; message?: string };
 
-const heardCodec = union<Heard>({ answer: { bytes }, nothing: { failure } });
+type Response = { answer: unknown } | { failure: Failure };
 
-/** The longest answer that is read: with those before it, it must fit into the module's 64 KiB. */
-const LONGEST = 56 * 1024;
+type ByteDialect = {
+  [Name in keyof Dialects]: Dialects[Name] extends { send: Message; answer: Uint8Array } ? Name : never;
+}[keyof Dialects];
 
-/** Sends one part of a request, and gives back what came. */
+type LockDialect = { [Name in ByteDialect]: Dialects[Name]["result"] extends Reply ? Name : never }[ByteDialect];
+
+/** The longest response that is read, in bytes. The module's memory never shrinks. */
+const MAX_RESPONSE = 2 ** 20;
+
+/** Sends one message, and returns the response. */
 export type Exchange = (path: string, body: Uint8Array) => Promise<Uint8Array>;
 
 /** Returns whether a request starts an attempt. Only those wait for the self-check: it must never delay a release. */
@@ -25,58 +30,71 @@ export function acquires({ request: { kind } }: Call): boolean {
   return kind === "acquire" || kind === "enqueue";
 }
 
-/** Asks for what a machine requests of a lock. */
-export function converse(
-  dialect: "azure_blob" | "etcd_gateway" | "redis_resp" | "redis_rest",
-  { lock, request: asked }: Call,
-  exchange: Exchange,
-): Promise<Reply> {
-  return ask(dialect, struct({ lock: text, request }), { lock, request: asked }, reply, exchange);
+/** Executes a machine's request. */
+export function converse(dialect: LockDialect, { lock, request }: Call, exchange: Exchange): Promise<Reply> {
+  return ask(dialect, { lock, request }, exchange);
 }
 
-type Dialect =
-  | "azure_blob"
-  | "azure_fence"
-  | "etcd_gateway"
-  | "redis_leader_resp"
-  | "redis_leader_rest"
-  | "redis_resp"
-  | "redis_rest"
-  | `${"azure" | "etcd" | "redis_resp" | "redis_rest"}_settings`;
-
-/** Asks for anything that a module has a conversation about. */
-export async function ask<Question, Result>(
-  dialect: Dialect,
-  questionCodec: Codec<Question>,
-  question: Question,
-  result: Codec<Result>,
+/** Runs an operation whose messages and responses are bytes. */
+export function ask<Name extends ByteDialect>(
+  dialect: Name,
+  question: Dialects[Name]["question"],
   exchange: Exchange,
-  spoken: Module = module,
-): Promise<Result> {
-  const nextCodec: Codec<Next<Result>> = union<Next<Result>>({
-    send: { path: text, body: bytes },
-    done: { result },
-    failed: { failure, message: text },
+): Promise<Dialects[Name]["result"]> {
+  return run(dialect, question, async ({ path, body }) => {
+    const answer = await exchange(path, body);
+    if (answer.length <= MAX_RESPONSE) return answer;
+    throw new RangeError(`an answer of ${answer.length} bytes; ${MAX_RESPONSE} are read at most`);
   });
-  const heard: Heard[] = [];
+}
+
+/** Runs any operation. `send` sends one message and returns the response. */
+export async function run<Name extends keyof Dialects>(
+  dialect: Name,
+  question: Dialects[Name]["question"],
+  send: (message: Dialects[Name]["send"]) => Promise<Dialects[Name]["answer"]>,
+): Promise<Dialects[Name]["result"]> {
+  const responses: Response[] = [];
   let cause: unknown;
   for (;;) {
-    const story = heard.map((one): [Codec<Heard>, Heard] => [heardCodec, one]);
-    const length = spoken.write([questionCodec, question], ...story);
-    const next = spoken.read(nextCodec, spoken.exports[dialect](length));
-    if (next.kind === "done") return next.result;
-    if (next.kind === "failed") {
-      const message = next.message || (cause instanceof Error ? cause.message : String(cause));
-      throw new StoreError(next.failure, message, { cause });
-    }
+    const step = replay(dialect, question, responses);
+    if (step.kind === "done") return step.value;
+    if (step.kind === "failed") throw failed(step.value, step.message, cause);
     try {
-      const answer = await exchange(next.path, next.body);
-      if (answer.length > LONGEST)
-        throw new RangeError(`an answer of ${answer.length} bytes; ${LONGEST} are read at most`);
-      heard.push({ kind: "answer", bytes: answer });
+      responses.push({ answer: await send(step.value) });
     } catch (error) {
       cause = error;
-      heard.push({ kind: "nothing", failure: error instanceof StoreError ? error.failure : { kind: "unknown" } });
+      responses.push({ failure: error instanceof StoreError ? error.failure : { kind: "unknown" } });
     }
   }
+}
+
+/** Decodes the value of a leader. */
+export function toSight(record: LeaderRecord | undefined): Sight | undefined {
+  return record && { ...record, value: new TextDecoder("utf-8", { ignoreBOM: true }).decode(record.value) };
+}
+
+function replay<Name extends keyof Dialects>(
+  dialect: Name,
+  question: Dialects[Name]["question"],
+  responses: Response[],
+): Step<Dialects[Name]["send"], Dialects[Name]["result"]> {
+  if (!isComplete()) {
+    const message = "lease.wasm has no stores: pass tenure/tenure.wasm to init()";
+    throw new StoreError({ kind: "refused", permanent: true }, message);
+  }
+  const current = instance();
+  try {
+    return current.bindings[dialect](question, responses);
+  } catch (error) {
+    retireIfTrapped(current, error);
+    throw error;
+  }
+}
+
+/** Without a `message` from the dialect, there was no response, and `cause` says why. */
+function failed(failure: Failure, message: string | undefined, cause: unknown): StoreError {
+  if (message !== undefined) return new StoreError(failure, message, { cause });
+  const { kind, code } = cause instanceof StoreError ? cause : { kind: undefined, code: undefined };
+  return new StoreError(failure, cause instanceof Error ? cause.message : String(cause), { cause, kind, code });
 }

@@ -1,7 +1,6 @@
-import { nothing, text } from "../codec.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
-import { acquires, ask, converse } from "./converse.js";
+import { type Exchange, acquires, ask, converse, toSight } from "./converse.js";
 import { type HttpOptions, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
@@ -18,7 +17,17 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
   if (option) throw unsupported(...option, "an etcd URL takes no options");
   const base = origin + pathname.replace(/\/+$/, "");
   const check = new SelfCheck(warner(options));
+  const checked =
+    (signal: AbortSignal): Exchange =>
+    async (path, body) => {
+      await check.ensure(signal, (timeout) => readSettings(base, options, timeout));
+      return new Uint8Array(await (await post(base + path, body, signal, options)).arrayBuffer());
+    };
   return {
+    leaders: {
+      proclaim: (lock, leader, value, signal) => ask("etcd_proclaim", { lock, leader, value }, checked(signal)),
+      look: async (lock, signal) => toSight(await ask("etcd_look", lock, checked(signal))),
+    },
     waiting: "queue",
     ask: (call) =>
       converse("etcd_gateway", call, async (path, body) => {
@@ -32,7 +41,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
 
 async function readSettings(base: string, options: HttpOptions, signal: AbortSignal): Promise<Findings> {
   let failedWith: number | undefined;
-  const concerns = await ask("etcd_settings", nothing, undefined, text, async (path, query) => {
+  const concerns = await ask("etcd_settings", undefined, async (path, query) => {
     const response = await post(base + path, query, signal, options);
     const body = await response.text();
     // Some releases deny access with status 500.

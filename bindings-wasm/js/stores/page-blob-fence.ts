@@ -1,21 +1,10 @@
-import { type Codec, optional, struct, union, whole } from "../codec.js";
 import { StaleTokenError } from "../fence.js";
-import { type Token, token } from "../vocabulary.js";
+import type { PageOffer } from "../generated/types.js";
+import type { Token } from "../vocabulary.js";
 import { overHttp, readSettings } from "./azure-blob.js";
 import { ask } from "./converse.js";
 import { type HttpOptions, httpAddress } from "./post.js";
 import { SelfCheck, warner } from "./self-check.js";
-
-interface Offer {
-  token: Token;
-  /** The first byte and the last one; without them the token is installed. */
-  range?: { first: number; last: number } | undefined;
-}
-
-type Verdict = { kind: "ok" } | { kind: "stale"; offered: Token; highest: Token };
-
-const offer: Codec<Offer> = struct({ token, range: optional(struct({ first: whole, last: whole })) });
-const verdict = union<Verdict>({ ok: {}, stale: { offered: token, highest: token } });
 
 /**
  * Fences writes to a page blob in Azure Storage. The blob's sequence number holds the token, so the service itself
@@ -45,14 +34,15 @@ export class PageBlobFence {
    * Writes whole 512-byte pages, at most 4 MiB per call, at an offset that is a multiple of 512. Throws
    * `StaleTokenError` if a newer holder was installed.
    */
-  write(token: Token, start: number, pages: Uint8Array<ArrayBuffer>, signal?: AbortSignal): Promise<void> {
-    return this.#offer({ token, range: { first: start, last: start + pages.length - 1 } }, signal, pages);
+  async write(token: Token, start: number, pages: Uint8Array<ArrayBuffer>, signal?: AbortSignal): Promise<void> {
+    const range = { first: BigInt(start), last: BigInt(start + pages.length - 1) };
+    await this.#offer({ token, range }, signal, pages);
   }
 
-  async #offer(offered: Offer, signal?: AbortSignal, pages?: Uint8Array<ArrayBuffer>): Promise<void> {
+  async #offer(offered: PageOffer, signal?: AbortSignal, pages?: Uint8Array<ArrayBuffer>): Promise<void> {
     await this.#check.ensure(signal, (timeout) => readSettings(this.#blob, false, this.#options, timeout));
     const exchange = overHttp(this.#blob, this.#options, signal, pages);
-    const answer = await ask("azure_fence", offer, offered, verdict, exchange);
-    if (answer.kind === "stale") throw new StaleTokenError(answer.offered, answer.highest);
+    const stale = await ask("azure_fence", offered, exchange);
+    if (stale) throw new StaleTokenError(stale.offered, stale.highest);
   }
 }

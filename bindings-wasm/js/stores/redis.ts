@@ -1,7 +1,6 @@
-import { nothing, text } from "../codec.js";
 import type { Store } from "../store.js";
 import { parsed } from "./address.js";
-import { acquires, ask, converse } from "./converse.js";
+import { acquires, ask, converse, toSight } from "./converse.js";
 import { type HttpOptions, httpAddress, post } from "./post.js";
 import { Connection } from "./resp.js";
 import { SelfCheck, isTemporary, warner } from "./self-check.js";
@@ -26,7 +25,14 @@ export function redis(url: string, { token, ...options }: RedisOptions = {}): St
   const send = protocol === "resp" ? overTcp(url, options) : overRest(url, options);
   return {
     ask: (call) => converse(`redis_${protocol}`, call, (_, body) => send(body, call.signal, acquires(call))),
-    leaders: { dialect: `redis_leader_${protocol}`, exchange: (body, signal) => send(body, signal, true) },
+    leaders: {
+      proclaim: (lock, leader, value, signal) =>
+        ask(`redis_${protocol}_proclaim`, { lock, leader, value }, (_, body) => send(body, signal, true)),
+      async look(lock, signal) {
+        const sight = toSight(await ask(`redis_${protocol}_look`, lock, (_, body) => send(body, signal, true)));
+        return sight && protocol === "rest" ? { ...sight, value: JSON.parse(`"${sight.value}"`) } : sight;
+      },
+    },
   };
 }
 
@@ -38,7 +44,7 @@ function overTcp(url: string, options: HttpOptions): Send {
     if (!checked) return connection.exchange(command, signal);
     return connection.exchange(command, signal, (link, send) => {
       const run = async (timeout: AbortSignal) => ({
-        concerns: await ask("redis_resp_settings", nothing, undefined, text, (_, query) => send(query, timeout)),
+        concerns: await ask("redis_resp_settings", undefined, (_, query) => send(query, timeout)),
       });
       return check.ensure(signal, run, link);
     });
@@ -50,7 +56,7 @@ function overRest(url: string, options: HttpOptions): Send {
   const check = new SelfCheck(warner(options));
   const run = async (timeout: AbortSignal) => {
     let failedWith: number | undefined;
-    const concerns = await ask("redis_rest_settings", nothing, undefined, text, async (_, query) => {
+    const concerns = await ask("redis_rest_settings", undefined, async (_, query) => {
       const response = await post(url, query, timeout, options);
       const body = await response.text();
       // Some gateways report a forbidden command with status 500.

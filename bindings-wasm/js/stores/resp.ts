@@ -1,8 +1,7 @@
 import type { Socket } from "node:net";
 
-import { bytes } from "../codec.js";
 import { StoreError } from "../errors.js";
-import { module } from "../lease.js";
+import { wasm } from "../module.js";
 import { type TlsFiles, readOptions } from "./redis-options.js";
 import { type Warn, unlessAborted, warner } from "./self-check.js";
 
@@ -216,7 +215,7 @@ function readFiles(files: TlsFiles): Record<string, Buffer> {
 }
 
 function answerLength(received: Uint8Array): number {
-  return module.exports.resp_length(module.write([bytes, received]));
+  return wasm().resp_length(received);
 }
 
 /** Before Redis 7 a script is told so in other words: `-@user_script: 5: -READONLY …`. */

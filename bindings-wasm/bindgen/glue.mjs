@@ -1,0 +1,31 @@
+// Makes one TypeScript module of the glue that wasm-bindgen generated.
+import assert from "node:assert/strict";
+
+/** Wraps the script `glue` in a function, so that each call has an instance of its own (see js/module.ts). */
+export function factory(glue, functions) {
+  return `// @ts-nocheck
+declare namespace generated {
+${functions}
+export function initSync(options: { module: WebAssembly.Module }): { memory: WebAssembly.Memory };
+}
+
+export type Bindings = typeof generated;
+
+export function createBindings(host: object): Bindings {
+// The glue would look for its own <script> element, to fetch the module from beside it.
+const document = undefined;
+${glue}
+return wasm_bindgen;
+}
+`;
+}
+
+/** Checks that `glue` can serve the smaller module for which `subset` was generated. */
+export function assertServes(glue, subset) {
+  const imports = subset.match(/^ {12}__wb\w+: function[^]*?^ {12}\},$/gm);
+  const exports = subset.match(/\bwasm\.\w+[.(;]/g);
+  assert.ok(imports && exports, "the layout of wasm-bindgen's output has changed");
+  for (const text of [...imports, ...exports]) {
+    assert.ok(glue.includes(text), `the two modules need different glue:\n${text}`);
+  }
+}

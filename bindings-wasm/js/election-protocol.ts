@@ -1,0 +1,53 @@
+// The protocol of an election: that of a lock, plus requests that publish and read the leader's value.
+import type { ElectionInput, ElectionOutput, QuorumElectionInput, QuorumElectionOutput } from "./generated/types.js";
+import { Machine } from "./machine.js";
+import { type AnyInput, type AnyOutput, type Protocol, locking } from "./protocol.js";
+import type { Leaders, Store } from "./store.js";
+import type { Config, Instant } from "./vocabulary.js";
+
+/** `value` returns what the candidate wants to publish. */
+export function electing(store: Store, leaders: Leaders, value: () => string): Protocol {
+  const lock = locking(store);
+  return {
+    store,
+    createMachine: (config, instance) => new ElectionMachine(store.quorum?.size ?? 1, config, instance),
+    async ask(call, node) {
+      const { request } = call;
+      if (request.kind === "look") return { kind: "seen", sight: await leaders.look(call.lock, call.signal) };
+      if (request.kind !== "proclaim") return lock.ask(call, node);
+      await leaders.proclaim(call.lock, request.leader, value(), call.signal);
+      return { kind: "proclaimed" };
+    },
+  };
+}
+
+/** The core's `Election` or `QuorumElection`, with its inputs and outputs flattened for the driver. */
+class ElectionMachine extends Machine<AnyInput, AnyOutput> {
+  readonly #inner: "lease" | "quorum";
+
+  constructor(nodes: number, config: Config, instance: number) {
+    super((wasm) => wasm.new_election(nodes, config, instance));
+    this.#inner = nodes === 1 ? "lease" : "quorum";
+  }
+
+  override handle(now: Instant, input: AnyInput): void {
+    super.handle(now, this.#wrap(input) as AnyInput);
+  }
+
+  override poll(): AnyOutput {
+    const output = super.poll() as unknown as ElectionOutput | QuorumElectionOutput;
+    if (output.kind === "lease" || output.kind === "quorum") return output.output;
+    if (output.kind === "leaderChanged") return { kind: "event", event: output };
+    return { kind: "request", op: output.op, request: output, respondBy: output.respondBy };
+  }
+
+  #wrap(input: AnyInput): ElectionInput | QuorumElectionInput {
+    if (input.kind === "proclaim" || input.kind === "observe") return { kind: input.kind };
+    if (input.kind === "reply") {
+      const { op, reply } = input;
+      if (reply?.kind === "proclaimed") return { kind: "proclaimed", op };
+      if (reply?.kind === "seen") return { kind: "seen", op, ...reply.sight };
+    }
+    return { kind: this.#inner, input } as ElectionInput | QuorumElectionInput;
+  }
+}

@@ -1,0 +1,29 @@
+import { StoreError, printable } from "./errors.js";
+import type { ErrorContext, LeaseOptions } from "./options.js";
+
+/** After this many failures in a row, a wait without an `onError` hook is reported. */
+const FAILURES_TO_WARN = 3;
+
+/** Makes the failures of one manager or election visible. */
+export class ErrorReporter {
+  #failures = 0;
+
+  succeeded(): void {
+    this.#failures = 0;
+  }
+
+  /** `retrying` says that the caller is still waiting, and learns of the failure in no other way. */
+  failed(thrown: unknown, context: ErrorContext, onError: LeaseOptions["onError"], retrying: boolean): void {
+    const error =
+      thrown instanceof Error ? thrown : new StoreError({ kind: "unknown" }, "the store failed", { cause: thrown });
+    if (onError) {
+      try {
+        onError(error, context);
+      } catch (mistake) {
+        console.error("tenure: onError threw", mistake);
+      }
+    } else if (retrying && ++this.#failures === FAILURES_TO_WARN) {
+      console.warn(`tenure: still trying to reach the store for "${printable(context.lock)}": ${error.message}`);
+    }
+  }
+}

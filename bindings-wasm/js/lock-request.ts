@@ -1,0 +1,200 @@
+// One call of `LockManager.acquire`, from the wait to the end of its lease.
+import { toTiming } from "./arguments.js";
+import { Driver, type DriverEvent, type Listener } from "./driver.js";
+import { entropy } from "./entropy.js";
+import type { ErrorReporter } from "./error-reporter.js";
+import { LeaseDeniedError, LeaseLostError, abortReason } from "./errors.js";
+import { HeldLease, type TokenWentBack } from "./held-lease.js";
+import { LocalQueue, type Queued } from "./local-queue.js";
+import type { LeaseOptions, LockOptions } from "./options.js";
+import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
+import type { Store } from "./store.js";
+import type { TokenHistory } from "./token-history.js";
+import type { Instant, Token } from "./vocabulary.js";
+
+/** A store that has never given a valid reply is given up after this many malformed ones. */
+const MAX_MALFORMED = 3;
+
+const workingStores = new WeakSet<Store>();
+
+/** What the requests of one manager share. */
+export interface Shared {
+  readonly defaults: LeaseOptions;
+  /** The requests that wait or hold, in the order in which they were made. */
+  readonly requests: Set<LockRequest>;
+  readonly queues: Map<string, LocalQueue<LockRequest>>;
+  readonly tokens: TokenHistory;
+  readonly errors: ErrorReporter;
+}
+
+export class LockRequest implements Listener, Queued {
+  readonly name: string;
+  readonly #shared: Shared;
+  readonly #store: Store;
+  readonly #options: LockOptions;
+  readonly #driver: Driver;
+  readonly #resolve: (lease: HeldLease | null) => void;
+  readonly #reject: (error: unknown) => void;
+  #state: "queued" | "waiting" | "held" | "over" = "queued";
+  #lease: HeldLease | undefined;
+  #tokenWentBack: TokenWentBack | undefined;
+  #quorumWatch: AbortController | undefined;
+  #malformed = 0;
+  #failedReleases = 0;
+
+  /** Makes the request. It ends with one call of `resolve` or `reject`. */
+  constructor(
+    shared: Shared,
+    protocol: Protocol,
+    name: string,
+    options: LockOptions,
+    resolve: (lease: HeldLease | null) => void,
+    reject: (error: unknown) => void,
+  ) {
+    const { signal, ifAvailable, onError = shared.defaults.onError } = options;
+    this.name = name;
+    this.#shared = shared;
+    this.#store = protocol.store;
+    this.#options = { signal, ifAvailable, onError };
+    this.#resolve = resolve;
+    this.#reject = reject;
+    this.#driver = new Driver(protocol, name, toTiming(options, shared.defaults), this);
+  }
+
+  get isHeld(): boolean {
+    return this.#state === "held";
+  }
+
+  get due(): Instant {
+    return this.#driver.due;
+  }
+
+  enter(): void {
+    const { queues, requests } = this.#shared;
+    const queue = queues.get(this.name) ?? new LocalQueue();
+    queues.set(this.name, queue);
+    requests.add(this);
+    this.#options.signal?.addEventListener("abort", this.#abort);
+    const ahead = this.#options.ifAvailable ? queue.head : undefined;
+    if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
+    // An earlier request proves that the lock is taken only while the store answers and its lease is valid.
+    if (ahead.#driver.lastError !== undefined || ahead.#hasExpired()) return queue.bypass(this);
+    this.#resolve(null);
+    this.#withdraw();
+  }
+
+  start(): void {
+    if (this.#state !== "queued") return;
+    this.#state = "waiting";
+    const seen = this.#shared.tokens.highest(this.name);
+    if (seen !== undefined) this.#driver.remember(seen);
+    const wait = { kind: this.#options.ifAvailable ? "once" : "forever" } as const;
+    this.#driver.handle({ kind: "acquire", entropy: entropy(), wait });
+  }
+
+  hint(): void {
+    if (this.#state === "waiting") this.#driver.hint();
+  }
+
+  event(event: DriverEvent): void {
+    switch (event.kind) {
+      case "tokenWentBack":
+        this.#tokenWentBack = { seen: event.seen, got: event.got };
+        return;
+      case "acquired":
+        return this.#acquired(event.token);
+      case "denied":
+        if (this.#state === "over") return;
+        if (event.reason.kind === "busy") this.#resolve(null);
+        else this.#reject(new LeaseDeniedError(this.name, event.reason.kind, { cause: this.#driver.lastError }));
+        return this.#end();
+      case "lost":
+        if (!this.#lease) this.#reject(new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError }));
+        this.#end();
+        break;
+      case "released":
+        this.#end();
+        break;
+      case "closed":
+        // Clean-up may have freed the lock after the next request found it busy.
+        return this.#queue?.hint();
+    }
+    this.#lease?.notify(event);
+  }
+
+  replied({ kind }: AnyReply): void {
+    this.#shared.errors.succeeded();
+    if (this.#state !== "waiting") return;
+    workingStores.add(this.#store);
+    // The store's own queue keeps the order from here on, also among other clients.
+    if (kind === "enqueued") this.#queue?.pass(this);
+    if (kind === "busy" && !this.#options.ifAvailable && this.#store.quorum?.watch && !this.#quorumWatch) {
+      this.#quorumWatch = new AbortController();
+      this.#store.quorum.watch(this.name, this.#driver.hint, this.#quorumWatch.signal);
+    }
+  }
+
+  failed(error: unknown, { kind }: AnyRequest, malformed: boolean): void {
+    if (this.#state === "waiting" && malformed && !workingStores.has(this.#store)) {
+      if (++this.#malformed === MAX_MALFORMED) {
+        this.#reject(new LeaseDeniedError(this.name, "failed", { cause: error }));
+        this.#withdraw();
+      }
+    }
+    // The machine retries a release until the lease has expired. The caller does not wait for that.
+    if (kind === "release" && this.#state === "held" && this.#lease?.releasing) {
+      if (++this.#failedReleases > (this.#store.quorum?.size ?? 1) / 2)
+        this.event({ kind: "released", confirmed: false });
+    }
+    const context = { lock: this.name, request: kind };
+    this.#shared.errors.failed(error, context, this.#options.onError, this.#state === "waiting");
+  }
+
+  get #queue(): LocalQueue<LockRequest> | undefined {
+    return this.#shared.queues.get(this.name);
+  }
+
+  #hasExpired(): boolean {
+    return this.#state === "held" && !this.#lease?.releasing && !this.#driver.held();
+  }
+
+  #acquired(token: Token): void {
+    this.#stopWaiting();
+    this.#state = "held";
+    this.#shared.tokens.record(this.name, token);
+    this.#lease = new HeldLease(this.name, token, this.#driver, this.#tokenWentBack);
+    this.#resolve(this.#lease);
+    if (this.#store.waiting === "queue") this.#queue?.pass(this);
+  }
+
+  readonly #abort = () => {
+    // A request that has not started is kept waiting by whatever keeps the first one waiting.
+    const first = this.#state === "queued" ? (this.#queue?.head ?? this) : this;
+    this.#reject(abortReason(this.#options.signal!, first.#driver.lastError));
+    this.#withdraw();
+  };
+
+  /** Gives up before the grant. */
+  #withdraw(): void {
+    const started = this.#state === "waiting";
+    this.#end();
+    if (started) this.#driver.handle({ kind: "cancel" });
+    else this.#driver.stop();
+  }
+
+  #stopWaiting(): void {
+    this.#options.signal?.removeEventListener("abort", this.#abort);
+    this.#quorumWatch?.abort();
+  }
+
+  #end(): void {
+    if (this.#state === "over") return;
+    if (this.#state !== "held") this.#stopWaiting();
+    this.#state = "over";
+    this.#driver.unref();
+    this.#shared.requests.delete(this);
+    const queue = this.#queue;
+    queue?.remove(this);
+    if (queue?.isEmpty) this.#shared.queues.delete(this.name);
+  }
+}

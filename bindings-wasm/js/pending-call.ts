@@ -1,0 +1,70 @@
+import type { Instant } from "./vocabulary.js";
+
+/** What the calls of one driver share. */
+export interface Caller {
+  readonly lock: string;
+  readonly hint: () => void;
+  readonly finished: AbortSignal;
+}
+
+/** The `Call` that a driver passes to a store. Its signals are created on first use. */
+export class PendingCall<Request> {
+  readonly lock: string;
+  readonly request: Request;
+  readonly hint: () => void;
+  declare signal: AbortSignal;
+  readonly #caller: Caller;
+  readonly #respondBy: Instant;
+  #controller: AbortController | undefined;
+  #listeners: Set<() => void> | undefined;
+  #reason: Error | undefined;
+
+  constructor(caller: Caller, request: Request, respondBy: Instant) {
+    this.lock = caller.lock;
+    this.request = request;
+    this.hint = caller.hint;
+    this.#caller = caller;
+    this.#respondBy = respondBy;
+    // An own property, so that a store that wraps another can pass on `{ ...call }`.
+    Object.defineProperty(this, "signal", {
+      enumerable: true,
+      configurable: true,
+      get: () => this.#signal(),
+      set(value) {
+        Object.defineProperty(this, "signal", { value, writable: true });
+      },
+    });
+  }
+
+  get respondBy(): Instant {
+    return this.#respondBy;
+  }
+
+  get finished(): AbortSignal {
+    return this.#caller.finished;
+  }
+
+  /** Why the call was aborted, if it was. */
+  get reason(): Error | undefined {
+    return this.#reason;
+  }
+
+  whenAborted(listener: () => void): () => void {
+    if (this.#reason) listener();
+    else (this.#listeners ??= new Set()).add(listener);
+    return () => this.#listeners?.delete(listener);
+  }
+
+  abort(reason: Error): void {
+    if (this.#reason) return;
+    this.#reason = reason;
+    this.#controller?.abort(reason);
+    for (const listener of this.#listeners ?? []) listener();
+  }
+
+  #signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+}

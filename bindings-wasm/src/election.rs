@@ -1,0 +1,77 @@
+//! The state machines of elections, and their inputs and outputs as JavaScript sees them.
+
+use tenure_core::{
+    Election, ElectionInput, ElectionOutput, Input, Instant, Leader as Leading, Nonce, OpId,
+    Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput, QuorumOutput,
+    Token,
+};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    js::declare::{js_enum, js_struct},
+    machine::{RawMachine, driven},
+    vocabulary::Micros,
+};
+
+driven!(Election, QuorumElection<3>, QuorumElection<5>);
+
+/// `nodes` is 3 or 5 for a quorum, and 1 for a single store.
+#[wasm_bindgen]
+pub fn new_election(
+    nodes: u8,
+    config: &JsValue,
+    instance: &JsValue,
+) -> Result<RawMachine, JsValue> {
+    match nodes {
+        1 => RawMachine::new(Election::new, config, instance),
+        3 => RawMachine::new(QuorumElection::<3>::new, config, instance),
+        _ => RawMachine::new(QuorumElection::<5>::new, config, instance),
+    }
+}
+
+js_struct! {
+    /// The attempt that leads, its token, and the version of its value.
+    Leading: FromJs, ToJs { nonce: Nonce, token: Token, edition: u32 }
+}
+
+js_enum! {
+    /// An input to the state machine of an election.
+    ElectionInput: FromJs {
+        Lease { input = 0: Input },
+        Proclaim,
+        Observe,
+        Proclaimed { op: OpId },
+        Seen { op: OpId, leader: Option<Leading>, remaining: Option<Micros> },
+    }
+}
+
+js_enum! {
+    /// An output of the state machine of an election.
+    ElectionOutput: ToJs {
+        Lease { output = 0: Output },
+        Proclaim { op: OpId, leader: Leading, respond_by: Instant },
+        Look { op: OpId, respond_by: Instant },
+        LeaderChanged { leader = 0: Option<Leading> },
+    }
+}
+
+js_enum! {
+    /// An input to the state machine of an election on a quorum.
+    QuorumElectionInput: FromJs {
+        Quorum { input = 0: QuorumInput },
+        Proclaim,
+        Observe,
+        Proclaimed { op: OpId },
+        Seen { op: OpId, leader: Option<Leading>, remaining: Option<Micros> },
+    }
+}
+
+js_enum! {
+    /// An output of the state machine of an election on a quorum.
+    QuorumElectionOutput: ToJs {
+        Quorum { output = 0: QuorumOutput },
+        Proclaim { op: OpId, leader: Leading, respond_by: Instant },
+        Look { op: OpId, respond_by: Instant },
+        LeaderChanged { leader = 0: Option<Leading> },
+    }
+}
