@@ -293,8 +293,9 @@ mod tests {
     fn passwords_come_from_where_the_mysql_client_reads_them() {
         let folder = tempfile::tempdir().unwrap();
         let home = folder.path().display().to_string();
-        let included = format!("!includedir {home}\n");
-        std::fs::write(folder.path().join("a.cnf"), "[mysql]\npassword=deep").unwrap();
+        let included = format!("!includedir {home}/conf.d\n!include {home}/.my.cnf");
+        std::fs::create_dir(folder.path().join("conf.d")).unwrap();
+        std::fs::write(folder.path().join("conf.d/a.cnf"), "[mysql]\npassword=deep").unwrap();
         for (file, login, expected) in [
             ("", "u@", "u env"),
             ("[client]\npassword = plain # note\n", "u@", "u plain"),

@@ -7,7 +7,7 @@ use super::{
     rules,
     scheme::{Family, Scheme, lists},
 };
-use crate::ConnectError;
+use crate::{ConnectError, url::mentions_secret};
 
 const SERVER: &str = "host server servername datasource address addr networkaddress";
 
@@ -116,6 +116,7 @@ fn recognise(pairs: &Pairs) -> Result<Scheme, ConnectError> {
 }
 
 fn to_parts(scheme: Scheme, mut pairs: Pairs) -> Result<Parts, ConnectError> {
+    check_separators(&pairs)?;
     let mut parts = Parts::new(scheme);
     let port = pairs.take("port portnumber");
     let socket = pairs.has(rules::MYSQL_SOCKET).then_some("localhost");
@@ -140,6 +141,24 @@ fn to_parts(scheme: Scheme, mut pairs: Pairs) -> Result<Parts, ConnectError> {
         parts.add_option(key, value);
     }
     Ok(parts)
+}
+
+/// Refuses a value that has swallowed the next pair. It could carry the password into a message.
+fn check_separators(pairs: &Pairs) -> Result<(), ConnectError> {
+    let has_swallowed = |(key, value): &(String, String)| match fold(key) {
+        key if lists(rules::PASSWORD, &key) => false,
+        key => {
+            mentions_secret(&value.replace(' ', ""))
+                || lists(SERVER, &key) && value.contains(['=', '@'])
+        }
+    };
+    if pairs.0.iter().any(has_swallowed) {
+        return invalid(
+            "the connection string is malformed: separate all key=value pairs by spaces or all by \
+             semicolons, and put a value that contains either in single quotes",
+        );
+    }
+    Ok(())
 }
 
 fn host_list(hosts: &str, ports: &str) -> Result<String, ConnectError> {

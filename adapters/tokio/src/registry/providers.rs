@@ -132,7 +132,14 @@ pub(super) static PROVIDERS: &[Provider] = &[
     },
 ];
 
-#[cfg(feature = "file")]
+#[cfg(all(feature = "file", not(unix)))]
+async fn open_folder(
+    _: &str,
+) -> Result<std::sync::Arc<dyn tenure_store::Store>, tenure_store::ConnectError> {
+    Err(tenure_store::ConnectError::Invalid("the file store needs a Unix system".into()))
+}
+
+#[cfg(all(feature = "file", unix))]
 async fn open_folder(url: &str) -> Result<tenure_file::FileStore, tenure_store::ConnectError> {
     tenure_file::FileStore::open(
         tenure_store::StoreAddress::parse(url)?.folder().unwrap_or_default(),
