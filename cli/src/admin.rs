@@ -11,7 +11,7 @@ use crate::{
     exit::Failure,
     manual::print,
     run::say,
-    store::{Address, VARIABLE},
+    store::{Address, VARIABLE, ignored_options},
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,7 +32,10 @@ async fn init(store: StoreOperand) -> Result<u8, Failure> {
     tenure::init(address.expose()).await?;
     // The outcome stands even if this fails: an administrator's login may be unfit for locking.
     let cause = match timeout(CONNECT_TIMEOUT, address.open()).await {
-        Ok(Ok(store)) => return print(scope_line(&*store).as_bytes()),
+        Ok(Ok(store)) => {
+            ignored_options(&*store).for_each(say);
+            return print(scope_line(&*store).as_bytes());
+        }
         Ok(Err(failure)) => failure.text,
         Err(_) => "the connection timed out".to_owned(),
     };

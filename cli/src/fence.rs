@@ -5,8 +5,9 @@ use tenure::{FenceError, Token};
 use crate::{
     args,
     exit::{self, Failure},
+    run::say,
     secrets,
-    store::Address,
+    store::{self, Address},
 };
 
 /// Raises a fence, or asks it. Exits 0 if the token is welcome.
@@ -17,6 +18,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     let address = Address::of(fence.store.clone())?;
     secrets::check_resource(&fence.resource, !address.is_default())?;
     let store = address.open().await?;
+    store::ignored_options(&*store).for_each(say);
     let fences = store.fences().ok_or_else(|| {
         Failure::usage(format_args!(
             "{address} keeps no data, so no fence for them: fence where the data are"

@@ -4,7 +4,7 @@ use crate::{
     args,
     exit::{self, Failure},
     manual::print,
-    run::{held_by, holder_fields},
+    run::{held_by, holder_fields, say},
     store::{self, Address},
 };
 
@@ -13,6 +13,7 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let name = store::lock_name(&args.name)?;
     let address = Address::of(args.store)?;
     let store = address.open().await?;
+    store::ignored_options(&*store).for_each(say);
     let seen = store.inspect(&name).await.map_err(Failure::unavailable)?;
     let text = if args.json {
         let mut object = holder_fields(&seen);

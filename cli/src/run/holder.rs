@@ -85,8 +85,7 @@ impl<'a> Holder<'a> {
         };
 
         let on_file_store = address.is_folder();
-        let ignored = store.guarantees().findings.iter().filter(|finding| finding.about_address);
-        ignored.for_each(|finding| report.ignored_option(&finding.text));
+        store::ignored_options(&*store).for_each(|text| report.ignored_option(text));
 
         let contended = Arc::new(Notify::new());
         let notify = Arc::clone(&contended);

@@ -72,7 +72,7 @@ pub(super) fn of_jdbc_properties(
 fn recognise(pairs: &Pairs) -> Result<Scheme, ConnectError> {
     let value = |keys| pairs.get(keys).map(fold).unwrap_or_default();
     let (driver, server, port) = (value("driver provider"), value(SERVER), value("port"));
-    let has_port = !port.is_empty();
+    let (has_host, has_port) = (pairs.has("host"), !port.is_empty());
     let clues = [
         (driver.contains("postgres") || driver.contains("psql"), Scheme::POSTGRES),
         (driver.contains("mysql") || driver.contains("maria"), Scheme::MYSQL),
@@ -96,14 +96,14 @@ fn recognise(pairs: &Pairs) -> Result<Scheme, ConnectError> {
                 && pairs.has("initialcatalog encrypt multipleactiveresultsets trustedconnection"),
             Scheme::SQLSERVER,
         ),
-        (pairs.has("host") && !pairs.has("uid pwd"), Scheme::POSTGRES),
+        (pairs.has("dbname") || has_host && !pairs.has("uid pwd user"), Scheme::POSTGRES),
         (
             !has_port && (pairs.has("trustservercertificate") || value(rules::USER) == "sa"),
             Scheme::SQLSERVER,
         ),
         (pairs.has("username"), Scheme::POSTGRES),
-        (pairs.has("uid pwd") || has_port && pairs.has("user"), Scheme::MYSQL),
-        (!has_port && !pairs.has("user"), Scheme::SQLSERVER),
+        (!has_host && (pairs.has("uid pwd") || has_port && pairs.has("user")), Scheme::MYSQL),
+        (!has_host && !has_port && !pairs.has("user"), Scheme::SQLSERVER),
     ];
     match clues.into_iter().find(|(applies, _)| *applies) {
         Some((_, scheme)) => Ok(scheme),

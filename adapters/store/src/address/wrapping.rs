@@ -1,6 +1,6 @@
 //! Removes what surrounds an address that was copied from a `.env` file, a shell or a document.
 
-use crate::ConnectError;
+use crate::{ConnectError, url::mentions_secret};
 
 const QUOTES: [(char, char); 6] =
     [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’'), ('<', '>')];
@@ -23,7 +23,22 @@ pub(super) fn strip(text: &str) -> Result<&str, ConnectError> {
         };
         text = trim(inner);
     }
-    Ok(text)
+    Ok(without_comment(text))
+}
+
+/// Removes ` # comment` after a URL, unless it may belong to a password or a folder's name.
+fn without_comment(text: &str) -> &str {
+    match text.split_once(" # ") {
+        Some((url, comment))
+            if url.contains("://")
+                && !url.contains(":///")
+                && !comment.contains(['@', '&', '?'])
+                && !mentions_secret(url) =>
+        {
+            url.trim_end()
+        }
+        Some(_) | None => text,
+    }
 }
 
 fn trim(text: &str) -> &str {

@@ -14,7 +14,11 @@ use self::{
 
 pub(crate) async fn open(address: &str) -> Result<Arc<dyn Store>, ConnectError> {
     let address = StoreAddress::parse(address)?;
-    (client(address.scheme())?.connect)(address).await
+    let store = (client(address.scheme())?.connect)(address).await?;
+    for finding in store.guarantees().findings.iter().filter(|finding| finding.about_address) {
+        tracing::warn!("{}", finding.text);
+    }
+    Ok(store)
 }
 
 pub(crate) async fn init(address: &str) -> Result<(), ConnectError> {
@@ -75,4 +79,33 @@ fn client(scheme: &str) -> Result<&'static Client, ConnectError> {
              `{feature}` (--features {feature})"
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_scheme_is_a_clean_form_and_has_one_provider() {
+        for entry in PROVIDERS {
+            for scheme in entry.schemes {
+                assert_eq!(StoreAddress::parse(&format!("{scheme}://")).unwrap().scheme(), *scheme);
+                assert!(std::ptr::eq(provider(scheme).unwrap(), entry), "{scheme}");
+                if let Err(missing) = client(scheme) {
+                    assert!(missing.to_string().contains(&format!("`{}`", entry.feature)));
+                }
+            }
+        }
+    }
+
+    #[cfg(feature = "memory")]
+    #[tokio::test]
+    async fn memory_stores_are_shared_by_name_and_need_no_upkeep() {
+        let lock = async |address| crate::Lock::new(open(address).await.unwrap(), "n").unwrap();
+        let _held = lock("memory://shared").await.acquire().await.unwrap();
+        assert!(lock(" MEMORY://shared/").await.try_acquire().await.is_err());
+        assert!(lock("memory://other").await.try_acquire().await.is_ok());
+        init("memory://shared").await.unwrap();
+        assert_eq!(prune("memory://shared").await.unwrap(), 0);
+    }
 }
