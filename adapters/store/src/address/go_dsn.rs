@@ -14,6 +14,13 @@ pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
         None if has_network(text) && !text.starts_with('/') => (None, text),
         None => return None,
     };
+    // Without the network's name, the `@` may be inside the password of another form.
+    let is_unnamed = rest.starts_with(['/', '(']);
+    let database = rest.split('?').next().unwrap_or(rest);
+    if database.contains('@') || is_unnamed && login.is_some_and(|login| login.contains(['=', '/']))
+    {
+        return None;
+    }
     let scheme = expected.filter(|own| own.family == Family::MySql).unwrap_or(&Scheme::MYSQL);
     let mut parts = Parts::new(*scheme);
     if let Some(login) = login {

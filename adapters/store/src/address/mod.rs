@@ -52,7 +52,13 @@ impl StoreAddress {
     pub fn parse(text: &str) -> Result<Self, ConnectError> {
         let text = wrapping::strip(within_limit(text)?)?;
         let url = normalise(text, None)?.ok_or_else(|| unrecognised(text))?;
-        within_limit(&url)?;
+        // The store's constructor parses it again, and must not read it differently.
+        if normalise(wrapping::strip(within_limit(&url)?)?, None)?.as_ref() != Some(&url) {
+            return Err(ConnectError::Invalid(
+                "the address contains a stray space, separator or scheme: remove or percent-encode it"
+                    .into(),
+            ));
+        }
         Ok(Self(Secret::new(url)))
     }
 
