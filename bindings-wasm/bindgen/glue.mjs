@@ -14,6 +14,8 @@ export type Bindings = typeof generated;
 export function createBindings(host: object): Bindings {
 // The glue would look for its own <script> element, to fetch the module from beside it.
 const document = undefined;
+// Finalizers are slow, and are not needed: an instance is collected as a whole.
+const FinalizationRegistry = undefined;
 ${glue}
 return wasm_bindgen;
 }

@@ -1,7 +1,20 @@
-const words = new BigUint64Array(2);
+import { clock } from "./clock.js";
 
-/** Returns 128 fresh random bits. None are drawn in advance, because a snapshot of the process would copy them. */
+/** Bits are drawn in batches, since each draw takes microseconds in Node. */
+const words = new BigUint64Array(128);
+
+/** How long a batch is used, in µs. A process that is restored from a snapshot must not share bits with its copies. */
+const MAX_AGE = 10_000;
+
+let used = words.length;
+let drawn = 0;
+
+/** Returns 128 fresh random bits. */
 export function entropy(): bigint {
-  crypto.getRandomValues(words);
-  return (words[0]! << 64n) | words[1]!;
+  const now = clock.now();
+  if (used === words.length || now - drawn > MAX_AGE) {
+    crypto.getRandomValues(words);
+    [used, drawn] = [0, now];
+  }
+  return (words[used++]! << 64n) | words[used++]!;
 }

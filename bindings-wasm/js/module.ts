@@ -3,8 +3,8 @@ import { type Bindings, createBindings } from "./generated/glue.js";
 import { createHost } from "./host.js";
 
 /**
- * How many unfreed machines an instance takes. Users never free machines, a Worker's runtime can cancel a request before
- * the driver does, and finalizers run late or not at all. So a full instance is replaced, and the garbage collector
+ * How many unfreed machines an instance takes. A driver frees its machine, but users never do, and a Worker's runtime can
+ * cancel a driver. So a full instance is replaced, and the garbage collector
  * takes it once its last machine is unreachable.
  */
 const MAX_MACHINES = 4_096;

@@ -7,8 +7,24 @@ export interface Caller {
   readonly finished: AbortSignal;
 }
 
+/** Leads to a call's private fields from a proxy or a derived object. */
+const SELF = Symbol();
+
 /** The `Call` that a driver passes to a store. Its signals are created on first use. */
 export class PendingCall<Request> {
+  /** An own property, so that a store that wraps another can pass on `{ ...call }`. */
+  static readonly #signalProperty: PropertyDescriptor & ThisType<PendingCall<unknown>> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      return this[SELF].#signal();
+    },
+    set(value) {
+      Object.defineProperty(this, "signal", { value, writable: true });
+    },
+  };
+
+  readonly [SELF] = this;
   readonly lock: string;
   readonly request: Request;
   readonly hint: () => void;
@@ -25,15 +41,7 @@ export class PendingCall<Request> {
     this.hint = caller.hint;
     this.#caller = caller;
     this.#respondBy = respondBy;
-    // An own property, so that a store that wraps another can pass on `{ ...call }`.
-    Object.defineProperty(this, "signal", {
-      enumerable: true,
-      configurable: true,
-      get: () => this.#signal(),
-      set(value) {
-        Object.defineProperty(this, "signal", { value, writable: true });
-      },
-    });
+    Object.defineProperty(this, "signal", PendingCall.#signalProperty);
   }
 
   get respondBy(): Instant {
