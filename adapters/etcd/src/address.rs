@@ -3,6 +3,7 @@ use std::{env, fmt, time::Duration};
 use tenure_store::{
     AtAfterSlash, ConnectError, Host, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
 };
+use tenure_support::tls;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 /// Where etcd listens for clients, unless it is told otherwise.
@@ -19,6 +20,8 @@ pub(crate) struct Address {
     pub(crate) credentials: Option<Credentials>,
     /// Any credentials come from the environment, so a cluster without authentication needs none.
     pub(crate) login_is_optional: bool,
+    /// For diagnosing a failed connection. The members' endpoints have their own copy.
+    pub(crate) tls: Option<tls::Settings>,
 }
 
 #[derive(Clone)]
@@ -61,7 +64,8 @@ impl Address {
         let config = tls.then(|| tls_config(&files)).transpose()?;
         let member = |host| Member::new(host, config.as_ref());
         let members = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
-        Ok(Self { members, credentials, login_is_optional: !has_login(&url) })
+        let tls = tls.then(|| tls::Settings::from_files(&files)).transpose()?;
+        Ok(Self { members, credentials, login_is_optional: !has_login(&url), tls })
     }
 
     pub(crate) fn members(&self) -> &[Member] {

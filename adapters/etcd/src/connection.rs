@@ -1,6 +1,5 @@
 use std::{
-    error::Error,
-    iter,
+    error::Error as _,
     sync::{
         PoisonError, RwLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -11,8 +10,8 @@ use futures_util::{TryStreamExt as _, stream};
 use http::uri::PathAndQuery;
 use prost::Message;
 use tenure_core::Failure;
-use tenure_dialects::etcd::{Bytes, LeaseId, Operation, Status};
-use tenure_store::{StoreError, Unanswered};
+use tenure_dialects::etcd::{Bytes, LeaseId, Operation};
+use tenure_store::{ErrorKind, StoreError, Unanswered};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},
@@ -26,20 +25,21 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 use crate::{
-    address::{Credentials, Member},
+    address::{Address, Credentials, Member},
+    error::{CallError, ServerError, from_transport, sources},
     proto,
-    wire::{self, Said},
+    wire::{self, Received},
 };
 
-/// A connection that many requests share. It sends each once.
+/// A connection to one member, shared by many requests. It sends each request once.
 pub(crate) struct Connection {
     member: Member,
     channel: Channel,
+    credentials: Option<Credentials>,
     token: RwLock<Option<LoginToken>>,
-    /// Whoever finds the log-in to have run out logs in while the others wait for this: it costs the
-    /// server a good deal.
+    /// Lets one request renew an expired login for all, because a login is costly for the server.
     logging_in: Mutex<()>,
-    /// How many requests have been answered.
+    /// The number of responses so far.
     answered: AtomicUsize,
     broken: AtomicBool,
 }
@@ -47,74 +47,85 @@ pub(crate) struct Connection {
 type LoginToken = MetadataValue<Ascii>;
 
 impl Connection {
-    /// Connects to this member, and logs in.
-    ///
-    /// # Errors
-    ///
-    /// Never [`Failure::Unknown`].
-    pub(crate) async fn make(
+    /// Connects to `member` of `address`, and logs in. An error is never [`Failure::Unknown`].
+    pub(crate) async fn open(
+        address: &Address,
         member: &Member,
-        credentials: Option<&Credentials>,
         deadline: Instant,
     ) -> Result<Self, StoreError> {
-        let connected = timeout_at(deadline, member.endpoint.connect()).await;
-        let channel = match connected {
-            Ok(Ok(channel)) => channel,
-            Ok(Err(error)) => {
-                let cause = cause(&error);
-                return Err(StoreError::not_sent(format!("{member}: cannot connect: {cause}")));
+        let channel = timeout_at(deadline, member.endpoint.connect())
+            .await
+            .map_err(|_| StoreError::not_sent(format!("{member}: the connection timed out")))?
+            .map_err(|error| from_transport(member, Failure::NotSent, &error))?;
+        let connection = Self::new(member, channel, address.credentials.clone());
+        match connection.log_in(deadline).await {
+            Ok(()) => Ok(connection),
+            // As etcdctl does with a login from the environment.
+            Err(CallError::Server(error))
+                if address.login_is_optional && error.is_auth_disabled() =>
+            {
+                Ok(connection)
             }
-            Err(_) => return Err(StoreError::not_sent(format!("{member}: no connection in time"))),
-        };
-        let connection = Self {
+            Err(error) => Err(connection.login_error(error)),
+        }
+    }
+
+    fn new(member: &Member, channel: Channel, credentials: Option<Credentials>) -> Self {
+        Self {
             member: member.clone(),
             channel,
+            credentials,
             token: RwLock::default(),
             logging_in: Mutex::default(),
             answered: AtomicUsize::default(),
             broken: AtomicBool::default(),
-        };
-        if let Some(credentials) = credentials {
-            connection.log_in(credentials, deadline).await?;
         }
-        Ok(connection)
     }
 
-    /// # Errors
-    ///
-    /// Whatever was to be sent after it has not been sent.
-    async fn log_in(&self, credentials: &Credentials, deadline: Instant) -> Result<(), StoreError> {
-        let Credentials { user, password } = credentials.clone();
-        let request =
-            proto::AuthenticateRequest { name: user, password: password.expose().to_owned() };
-        let answer: Result<proto::AuthenticateResponse, _> =
-            self.unary(proto::AUTHENTICATE, request, deadline).await;
-        let answer = answer.map_err(|fault| {
-            let error = match fault {
-                Fault::Status { code, message } => self.refused(code, &message),
-                Fault::Silence(error) => error,
-            };
-            if error.failure() == Failure::Unknown { StoreError::not_sent(error) } else { error }
-        })?;
-        let mut token = LoginToken::try_from(answer.token).map_err(|_| {
-            StoreError::not_sent(format!("{}: the log-in brought no token", self.member))
+    pub(crate) const fn member(&self) -> &Member {
+        &self.member
+    }
+
+    async fn log_in(&self, deadline: Instant) -> Result<(), CallError> {
+        let Some(Credentials { user, password }) = &self.credentials else { return Ok(()) };
+        let request = proto::AuthenticateRequest {
+            name: user.clone(),
+            password: password.expose().to_owned(),
+        };
+        let response: proto::AuthenticateResponse =
+            self.unary(proto::AUTHENTICATE, request, deadline).await?;
+        let mut token = LoginToken::try_from(response.token).map_err(|_| {
+            let text = format!("{}: the login returned a malformed token", self.member);
+            CallError::Transport(StoreError::not_sent(text).with_kind(ErrorKind::Authentication))
         })?;
         token.set_sensitive(true);
         *self.token.write().unwrap_or_else(PoisonError::into_inner) = Some(token);
         Ok(())
     }
 
-    /// Logs in, unless somebody has since `stale` was the token.
+    /// Logs in, unless another request has already replaced the `expired` token.
     pub(crate) async fn log_in_again(
         &self,
-        credentials: &Credentials,
-        stale: Option<LoginToken>,
+        expired: Option<LoginToken>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let _logging_in = timeout_at(deadline, self.logging_in.lock())
             .await
-            .map_err(|_| StoreError::not_sent(format!("{}: no log-in in time", self.member)))?;
-        if self.token() == stale { self.log_in(credentials, deadline).await } else { Ok(()) }
+            .map_err(|_| StoreError::not_sent(format!("{}: the login timed out", self.member)))?;
+        if self.token() != expired {
+            return Ok(());
+        }
+        self.log_in(deadline).await.map_err(|error| self.login_error(error))
+    }
+
+    /// Whatever happened to the login, the request that needed it has not been sent.
+    fn login_error(&self, error: CallError) -> StoreError {
+        let error = self.store_error(error);
+        if error.failure() == Failure::Unknown {
+            error.with_failure(Failure::NotSent)
+        } else {
+            error
+        }
     }
 
     pub(crate) fn token(&self) -> Option<LoginToken> {
@@ -125,40 +136,40 @@ impl Connection {
         &self,
         operation: &Operation<'_>,
         deadline: Instant,
-    ) -> Result<Said, StoreError> {
+    ) -> Result<Received, StoreError> {
         let of = |lease: LeaseId| proto::LeaseRequest { id: lease.get() };
-        let said = match *operation {
+        let received = match *operation {
             Operation::Grant { lease, ttl } => {
                 let request = proto::LeaseGrantRequest { ttl, id: lease.get() };
-                self.unary(proto::LEASE_GRANT, request, deadline).await.map(Said::Granted)
+                self.unary(proto::LEASE_GRANT, request, deadline).await.map(Received::Granted)
             }
             Operation::TimeToLive { lease } => {
-                self.unary(proto::LEASE_TIME_TO_LIVE, of(lease), deadline).await.map(Said::Left)
+                self.unary(proto::LEASE_TIME_TO_LIVE, of(lease), deadline).await.map(Received::Left)
             }
             Operation::Revoke { lease } => {
                 let revoked: Result<proto::Nothing, _> =
                     self.unary(proto::LEASE_REVOKE, of(lease), deadline).await;
-                revoked.map(|_| Said::Revoked)
+                revoked.map(|_| Received::Revoked)
             }
             Operation::KeepAlive { lease } => {
                 let kept = self.keep_alive(vec![of(lease)], deadline).await;
-                kept.map(|kept| Said::KeptAlive(kept.first().copied().unwrap_or_default()))
+                kept.map(|kept| Received::KeptAlive(kept.first().copied().unwrap_or_default()))
             }
             Operation::Range(ref range) => {
-                self.unary(proto::RANGE, wire::range(range), deadline).await.map(Said::Found)
+                self.unary(proto::RANGE, wire::range(range), deadline).await.map(Received::Found)
             }
             Operation::Txn(ref txn) => {
-                self.unary(proto::TXN, wire::txn(txn), deadline).await.map(Said::Txn)
+                self.unary(proto::TXN, wire::txn(txn), deadline).await.map(Received::Txn)
             }
             Operation::Watch { ref key } => {
                 self.watch(key, deadline).await?;
-                Ok(Said::Watching)
+                Ok(Received::Watching)
             }
         };
-        match said {
-            Ok(said) => Ok(said),
-            Err(Fault::Status { code, message }) => Ok(Said::Error { code, message }),
-            Err(Fault::Silence(error)) => Err(error),
+        match received {
+            Ok(received) => Ok(received),
+            Err(CallError::Server(error)) => Ok(Received::Error(error)),
+            Err(CallError::Transport(error)) => Err(error),
         }
     }
 
@@ -175,29 +186,28 @@ impl Connection {
         let begin = async {
             // No more requests follow, or the watch would live on when its answers are dropped.
             let mut events = self.stream(proto::WATCH, vec![request]).await?;
-            let first = events.message().await.map_err(|status| self.fault(&status))?;
+            let first = events.message().await.map_err(|status| self.call_error(&status))?;
             Ok((first, events))
         };
         let begun: Result<(Option<proto::WatchResponse>, _), _> =
-            self.in_time(deadline, begin).await;
+            self.with_deadline(deadline, begin).await;
         match begun {
-            Ok((Some(said), events)) if said.created && !said.canceled => Ok(events),
+            Ok((Some(received), events)) if received.created && !received.canceled => Ok(events),
             Ok(_) => Err(StoreError::refused_for_now(format!(
-                "{}: the key cannot be watched; does the user lack the right to read it?",
+                "{}: etcd cancelled the watch; check that this user may read the lock's keys",
                 self.member
             ))),
-            Err(Fault::Status { code, message }) => Err(self.refused(code, &message)),
-            Err(Fault::Silence(error)) => Err(error),
+            Err(error) => Err(self.store_error(error)),
         }
     }
 
-    /// One message there and one back.
+    /// Sends one message and returns the response.
     pub(crate) async fn unary<Q, A>(
         &self,
         path: &'static str,
         request: Q,
         deadline: Instant,
-    ) -> Result<A, Fault>
+    ) -> Result<A, CallError>
     where
         Q: Message + 'static,
         A: Message + Default + 'static,
@@ -208,9 +218,9 @@ impl Connection {
             client.ready().await.map_err(|error| self.not_ready(&error))?;
             let path = PathAndQuery::from_static(path);
             let answer = client.unary(request, path, ProstCodec::<Q, A>::default()).await;
-            answer.map(tonic::Response::into_inner).map_err(|status| self.fault(&status))
+            answer.map(tonic::Response::into_inner).map_err(|status| self.call_error(&status))
         };
-        self.in_time(deadline, exchange).await
+        self.with_deadline(deadline, exchange).await
     }
 
     /// Keeps leases alive, one after another, and gives the answers in the same order.
@@ -218,22 +228,22 @@ impl Connection {
         &self,
         leases: Vec<proto::LeaseRequest>,
         deadline: Instant,
-    ) -> Result<Vec<proto::LeaseKeepAliveResponse>, Fault> {
+    ) -> Result<Vec<proto::LeaseKeepAliveResponse>, CallError> {
         let exchange = async {
             let answers: Streaming<proto::LeaseKeepAliveResponse> =
                 self.stream(proto::LEASE_KEEP_ALIVE, leases).await?;
-            // To the end: a stream that is left before is reset, and a connection bears only so many resets.
-            answers.try_collect().await.map_err(|status| self.fault(&status))
+            // Read to the end: an abandoned stream is reset, and servers limit the number of resets.
+            answers.try_collect().await.map_err(|status| self.call_error(&status))
         };
-        self.in_time(deadline, exchange).await
+        self.with_deadline(deadline, exchange).await
     }
 
-    /// Messages there, and those that come back.
+    /// Sends `messages`, and returns the stream of responses.
     async fn stream<Q, A>(
         &self,
         path: &'static str,
         messages: Vec<Q>,
-    ) -> Result<Streaming<A>, Fault>
+    ) -> Result<Streaming<A>, CallError>
     where
         Q: Message + 'static,
         A: Message + Default + 'static,
@@ -243,25 +253,28 @@ impl Connection {
         client.ready().await.map_err(|error| self.not_ready(&error))?;
         let path = PathAndQuery::from_static(path);
         let begun = client.streaming(request, path, ProstCodec::<Q, A>::default()).await;
-        begun.map(tonic::Response::into_inner).map_err(|status| self.fault(&status))
+        begun.map(tonic::Response::into_inner).map_err(|status| self.call_error(&status))
     }
 
-    /// The member may be stopped, or cut off: then nobody shall wait for it again. One that answered others
-    /// meanwhile is only slow.
-    async fn in_time<A>(
+    /// After a timeout the connection is marked as broken, because the member may be stopped or cut
+    /// off. If it has answered other requests meanwhile, it is only slow.
+    async fn with_deadline<A>(
         &self,
         deadline: Instant,
-        exchange: impl Future<Output = Result<A, Fault>>,
-    ) -> Result<A, Fault> {
+        exchange: impl Future<Output = Result<A, CallError>>,
+    ) -> Result<A, CallError> {
         let time_left = deadline.saturating_duration_since(Instant::now());
         let answered = self.answered.load(Ordering::Relaxed);
         let unanswered = Unanswered::new(time_left, || {
             if self.answered.load(Ordering::Relaxed) == answered {
-                self.give_up();
+                self.mark_broken();
             }
         });
         let answer = timeout_at(deadline, exchange).await.map_err(|_| {
-            Fault::Silence(StoreError::unknown(format!("{}: no answer in time", self.member)))
+            CallError::Transport(StoreError::unknown(format!(
+                "{}: the request timed out",
+                self.member
+            )))
         })?;
         unanswered.over();
         self.answered.fetch_add(1, Ordering::Relaxed);
@@ -270,9 +283,9 @@ impl Connection {
 
     fn request<T>(&self, path: &str, message: T) -> Request<T> {
         let mut request = Request::new(message);
-        // A member that knows no leader then says so, and does not let us wait.
+        // A member without a leader then fails at once instead of waiting.
         request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        // An old one does not get one a new one.
+        // etcd rejects a login that carries an expired token.
         if path != proto::AUTHENTICATE
             && let Some(token) = self.token()
         {
@@ -281,73 +294,43 @@ impl Connection {
         request
     }
 
-    /// Leaves this member if it cannot do what another one can.
-    pub(crate) fn heed(&self, said: Said) -> Said {
-        if said.status().is_some_and(Status::wants_another_member) {
-            self.give_up();
+    fn store_error(&self, error: CallError) -> StoreError {
+        match error {
+            CallError::Server(error) => error.to_store_error(&self.member),
+            CallError::Transport(error) => error,
         }
-        said
     }
 
-    pub(crate) fn refused(&self, code: u32, message: &str) -> StoreError {
-        let status = Status::read(code, message);
-        if status.wants_another_member() {
-            self.give_up();
-        }
-        StoreError::new(status.failure(), format!("{}: {status}", self.member))
+    fn not_ready(&self, error: &tonic::transport::Error) -> CallError {
+        self.mark_broken();
+        CallError::Transport(from_transport(&self.member, Failure::NotSent, error))
     }
 
-    fn not_ready(&self, error: &tonic::transport::Error) -> Fault {
-        self.give_up();
-        let cause = cause(error);
-        Fault::Silence(StoreError::not_sent(format!("{}: {cause}", self.member)))
-    }
-
-    /// The server's own words, or why there are none.
-    fn fault(&self, status: &tonic::Status) -> Fault {
+    /// Converts `status`, and marks the connection as broken if another member may do better.
+    fn call_error(&self, status: &tonic::Status) -> CallError {
         let Some(source) = status.source() else {
-            return Fault::Status {
-                code: i32::from(status.code()).unsigned_abs(),
-                message: status.message().to_owned(),
-            };
+            let token = self.token();
+            let password = self.credentials.as_ref().map(|login| login.password.expose());
+            let secrets = [password, token.as_ref().and_then(|token| token.to_str().ok())];
+            let error = ServerError::new(status, secrets.into_iter().flatten());
+            if error.status().wants_another_member() {
+                self.mark_broken();
+            }
+            return CallError::Server(error);
         };
-        self.give_up();
-        let cause = cause(source);
-        let never_left = sources(source).any(|error| error.is::<tonic::ConnectError>());
-        Fault::Silence(if never_left {
-            StoreError::not_sent(format!("{}: cannot connect: {cause}", self.member))
-        } else {
-            let text = format!("{}: no answer, it may have been executed: {cause}", self.member);
-            StoreError::unknown(text)
-        })
+        self.mark_broken();
+        let not_sent = sources(source).any(|error| error.is::<tonic::ConnectError>());
+        let failure = if not_sent { Failure::NotSent } else { Failure::Unknown };
+        CallError::Transport(from_transport(&self.member, failure, source))
     }
 
-    fn give_up(&self) {
+    fn mark_broken(&self) {
         self.broken.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Relaxed)
     }
-}
-
-/// Why a message brought none back.
-pub(crate) enum Fault {
-    /// The server answered with an error.
-    Status { code: u32, message: String },
-    /// It did not answer, or was not asked.
-    Silence(StoreError),
-}
-
-/// The innermost error, which says most.
-fn cause<'e>(error: &'e (dyn Error + 'static)) -> &'e (dyn Error + 'static) {
-    sources(error).last().unwrap_or(error)
-}
-
-fn sources<'e>(
-    error: &'e (dyn Error + 'static),
-) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
-    iter::successors(Some(error), |&error| error.source())
 }
 
 #[cfg(test)]
@@ -358,23 +341,15 @@ mod tests {
     };
 
     use super::*;
-    use crate::address::Address;
 
     #[tokio::test]
-    async fn who_answers_others_is_slow_and_not_gone() {
+    async fn timeout_breaks_the_connection_only_if_nothing_else_was_answered() {
         let address = Address::parse("etcd://127.0.0.1:1").unwrap();
         let [member] = address.members() else { panic!("one member") };
-        let connection = Connection {
-            member: member.clone(),
-            channel: member.endpoint.connect_lazy(),
-            token: RwLock::default(),
-            logging_in: Mutex::default(),
-            answered: AtomicUsize::default(),
-            broken: AtomicBool::default(),
-        };
+        let connection = Connection::new(member, member.endpoint.connect_lazy(), None);
         let soon = || Instant::now() + Duration::from_millis(100);
-        let silence = || connection.in_time(soon(), pending::<Result<(), Fault>>());
-        let answer = connection.in_time(soon(), ready(Ok(())));
+        let silence = || connection.with_deadline(soon(), pending::<Result<(), CallError>>());
+        let answer = connection.with_deadline(soon(), ready(Ok(())));
         let (silence_meanwhile, answer) = tokio::join!(silence(), answer);
         assert!(silence_meanwhile.is_err() && answer.is_ok() && !connection.is_broken());
         assert!(silence().await.is_err());

@@ -5,10 +5,7 @@ use tenure_dialects::etcd::{
 };
 use tenure_store::{Admitting, FenceError, Fences, LockName, StoreError};
 
-use crate::{
-    EtcdStore,
-    link::{PATIENCE, deadline},
-};
+use crate::{client::deadline, store::EtcdStore};
 
 impl EtcdStore {
     /// Puts `value` at `key` unless a token above `token` was installed for `resource`. The check
@@ -43,13 +40,14 @@ impl EtcdStore {
     ) -> Result<Option<Vec<u8>>, StoreError> {
         let (find, step) = fence::find(lock.as_bytes(), token);
         let Step::Send(operation) = step else { return Ok(None) };
-        let said = self.0.link.ask(&operation, deadline(Some(PATIENCE))).await?;
-        said.tell(|answer| find.read(answer).map(|key| key.map(<[u8]>::to_vec)))
-            .map_err(|trouble| self.0.trouble(trouble))
+        let received = self.0.client.send(&operation, deadline(None)).await?;
+        received
+            .pass_to(|answer| find.read(answer).map(|key| key.map(<[u8]>::to_vec)))
+            .map_err(|trouble| self.0.error(trouble, received.error()))
     }
 
     async fn offer(&self, (offer, step): (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {
-        Ok(self.0.converse(step, |answer| offer.next(answer)).await??)
+        Ok(self.0.run(step, |answer| offer.next(answer)).await??)
     }
 }
 

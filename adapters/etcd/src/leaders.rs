@@ -2,7 +2,7 @@ use tenure_core::Leader;
 use tenure_dialects::etcd::leader;
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
-use crate::EtcdStore;
+use crate::store::EtcdStore;
 
 impl Leaders for EtcdStore {
     fn proclaim<'a>(
@@ -15,7 +15,7 @@ impl Leaders for EtcdStore {
             let lease = self.0.seats.shows(leader.nonce, leader.edition);
             let lease = lease.ok_or_else(StoreError::deposed)?;
             let (mut proclaim, step) = leader::proclaim(lock.as_bytes(), leader, lease, value);
-            let shown = self.0.converse(step, |answer| proclaim.next(answer)).await?;
+            let shown = self.0.run(step, |answer| proclaim.next(answer)).await?;
             shown.then_some(()).ok_or_else(StoreError::deposed)
         })
     }
@@ -24,7 +24,7 @@ impl Leaders for EtcdStore {
         Box::pin(async move {
             let shown = |leader, value: &[u8]| Shown::new(leader, None, value);
             let (mut look, step) = leader::look(lock.as_bytes(), shown);
-            let seen = self.0.converse(step, |answer| look.next(answer)).await?;
+            let seen = self.0.run(step, |answer| look.next(answer)).await?;
             Ok(seen.map(|(shown, remaining)| Shown { remaining, ..shown }))
         })
     }

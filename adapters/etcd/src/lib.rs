@@ -1,10 +1,12 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod client;
 mod connection;
+mod connector;
+mod error;
 mod fence;
 mod leaders;
-mod link;
 mod proto;
 mod renewals;
 mod seats;

@@ -7,23 +7,23 @@ use tenure_store::{Call, Notices, Renewal, Renewing, StoreError};
 use tokio::time::Instant;
 
 use crate::{
-    connection::Fault,
-    link::deadline,
+    client::deadline,
+    error::CallError,
     proto::{self, LeaseRequest, Response},
     seats::Visit,
     store::Shared,
-    wire::{self, Said},
+    wire::{self, Received},
 };
 
 /// How many leases go together. etcd keeps those of one stream alive one after another, and a member that does not
 /// lead asks the leader for each, which may be far away.
-const MOST: usize = 16;
+const MAX_BATCH: usize = 16;
 
 impl tenure_store::Renewals for Shared {
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         let deadline = deadline(Some(time_left));
         Box::pin(async move {
-            let some = renewals.chunks(MOST).map(|some| self.renew_some(some, deadline));
+            let some = renewals.chunks(MAX_BATCH).map(|some| self.renew_some(some, deadline));
             join_all(some).await.into_iter().flatten().collect()
         })
     }
@@ -38,12 +38,19 @@ impl Shared {
         if renewals.len() > 1 {
             match self.renew_together(renewals, deadline).await {
                 Ok(replies) => return replies,
-                Err(Fault::Silence(error)) => {
-                    let copy = |_| Err(StoreError::new(error.failure(), error.to_string()));
+                Err(CallError::Transport(error)) => {
+                    let copy = |_| {
+                        let copy = StoreError::new(error.failure(), error.to_string())
+                            .with_kind(error.kind());
+                        Err(match error.code() {
+                            Some(code) => copy.with_code(code),
+                            None => copy,
+                        })
+                    };
                     return renewals.iter().map(copy).collect();
                 }
-                // It may be for the sake of one, or because they are many.
-                Err(Fault::Status { .. }) => {}
+                // One renewal or the batch's size may be the cause, so each is sent alone.
+                Err(CallError::Server(_)) => {}
             }
         }
         let alone = renewals.iter().map(async |&Renewal { lock, nonce, term }| {
@@ -61,25 +68,25 @@ impl Shared {
         &self,
         renewals: &[Renewal<'_>],
         deadline: Instant,
-    ) -> Result<Vec<Result<Reply, StoreError>>, Fault> {
-        let connection = self.link.connection(deadline).await.map_err(Fault::Silence)?;
+    ) -> Result<Vec<Result<Reply, StoreError>>, CallError> {
+        let connection = self.client.connection(deadline).await.map_err(CallError::Transport)?;
         let now = self.clock.now();
         let begun = renewals.iter().map(|&Renewal { lock, nonce, term }| {
             let request = RequestKind::Renew { nonce, term };
             let visit = self.seats.visit(request, now);
             let (conversation, step) = dialect::start(lock.as_bytes(), request, visit.seat);
-            UnderWay { visit, conversation, step }
+            InFlight { visit, conversation, step }
         });
-        let mut under_way: Vec<_> = begun.collect();
+        let mut in_flight: Vec<_> = begun.collect();
 
-        let leases = under_way.iter().filter_map(|one| {
+        let leases = in_flight.iter().filter_map(|one| {
             let Step::Send(Operation::KeepAlive { lease }) = one.step else { return None };
             Some(LeaseRequest { id: lease.get() })
         });
         let kept = connection.keep_alive(leases.collect(), deadline).await?;
-        tell(&mut under_way, kept.into_iter().map(Said::KeptAlive));
+        distribute(&mut in_flight, kept.into_iter().map(Received::KeptAlive));
 
-        let looks = under_way.iter().filter_map(|one| {
+        let looks = in_flight.iter().filter_map(|one| {
             let Step::Send(Operation::Range(range)) = &one.step else { return None };
             Some(range)
         });
@@ -87,32 +94,32 @@ impl Shared {
         let done: proto::TxnResponse = connection.unary(proto::TXN, looks, deadline).await?;
         let found = done.responses.into_iter().filter_map(|response| {
             let Some(Response::Range(range)) = response.response else { return None };
-            Some(Said::Found(range))
+            Some(Received::Found(range))
         });
-        tell(&mut under_way, found);
+        distribute(&mut in_flight, found);
 
-        let end = |UnderWay { visit, step, .. }| {
+        let end = |InFlight { visit, step, .. }| {
             let outcome = match step {
                 Step::Done(outcome) => outcome,
                 Step::Send(_) => Err(Trouble::Garbled),
             };
             self.seats.leave(visit, visit.seat, outcome.map_err(Trouble::failure));
-            outcome.map_err(|trouble| self.trouble(trouble))
+            outcome.map_err(|trouble| self.error(trouble, []))
         };
-        Ok(under_way.into_iter().map(end).collect())
+        Ok(in_flight.into_iter().map(end).collect())
     }
 }
 
-struct UnderWay<'a> {
+struct InFlight<'a> {
     visit: Visit,
     conversation: Conversation<'a>,
     step: Step<'a, Reply>,
 }
 
 /// Gives these answers to those that wait for one, in their order.
-fn tell(under_way: &mut [UnderWay<'_>], said: impl Iterator<Item = Said>) {
-    let waiting = under_way.iter_mut().filter(|one| matches!(one.step, Step::Send(_)));
-    for (one, said) in waiting.zip(said) {
-        one.step = said.tell(|answer| one.conversation.next(answer));
+fn distribute(in_flight: &mut [InFlight<'_>], received: impl Iterator<Item = Received>) {
+    let waiting = in_flight.iter_mut().filter(|one| matches!(one.step, Step::Send(_)));
+    for (one, received) in waiting.zip(received) {
+        one.step = received.pass_to(|answer| one.conversation.next(answer));
     }
 }

@@ -1,12 +1,13 @@
 use std::{
     collections::HashMap,
     fmt, mem,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
 use tenure_core::{Failure, Instant, Nonce, Reply, RequestKind};
 use tenure_dialects::etcd::{LeaseId, Seat};
+use tenure_support::locked;
 
 /// The most leases that wait for another attempt. One that is left over ends by itself.
 const MOST_LEFT_OVER: usize = 1024;
@@ -139,7 +140,7 @@ impl Seats {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.state)
     }
 }
 

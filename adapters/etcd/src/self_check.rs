@@ -1,31 +1,31 @@
 use std::sync::Arc;
 
 use futures_util::future::{join, join_all};
-use tenure_dialects::etcd::{
-    Status,
-    settings::{Concern, Settings},
-};
+use tenure_dialects::etcd::settings::{Concern, Settings};
 use tenure_store::{
-    ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
+use tenure_support::{timeouts, tls};
 use tokio::time::Instant;
 
 use crate::{
-    connection::{Connection, Fault},
-    link::{Link, PATIENCE},
-    proto, settings,
+    address::Address, client::Client, connection::Connection, error::CallError, proto, settings,
 };
 
 /// Checks that the cluster accepts this client and judges every member in the URL. Returns the
 /// guarantees and the scope.
-pub(crate) async fn self_check(link: &Link) -> Result<(Guarantees, String), ConnectError> {
-    let deadline = Instant::now() + PATIENCE;
-    let connection = readable(link, deadline).await.map_err(ConnectError::Unreachable)?;
-    let credentials = link.address().credentials.as_ref();
-    let named = join_all(link.address().members().iter().map(|member| async move {
+pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), ConnectError> {
+    let deadline = Instant::now() + timeouts::DEFAULT;
+    let connection = match readable(client, deadline).await {
+        Ok(connection) => connection,
+        Err(error) => {
+            return Err(ConnectError::Unreachable(diagnose(client.address(), error).await));
+        }
+    };
+    let named = join_all(client.address().members().iter().map(|member| async move {
         // Those that are up answer soon.
-        let soon = deadline.min(Instant::now() + PATIENCE / 4);
-        let settings = match Connection::make(member, credentials, soon).await {
+        let soon = deadline.min(Instant::now() + timeouts::DEFAULT / 4);
+        let settings = match Connection::open(client.address(), member, soon).await {
             Ok(connection) => settings::read(&connection, soon).await,
             Err(_) => Settings::default(),
         };
@@ -36,25 +36,42 @@ pub(crate) async fn self_check(link: &Link) -> Result<(Guarantees, String), Conn
     let guarantees = judge(in_use, &named)?;
     let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
     let Some(id) = cluster else {
-        return Ok((guarantees, format!("the cluster at {}", link.address())));
+        return Ok((guarantees, format!("the cluster at {}", client.address())));
     };
-    link.pin(id, named.iter().map(|(_, member)| member.cluster().is_some()).collect());
-    Ok((guarantees, format!("cluster {id:x} at {}", link.address())))
+    client
+        .connector()
+        .pin(id, named.iter().map(|(_, member)| member.cluster().is_some()).collect());
+    Ok((guarantees, format!("cluster {id:x} at {}", client.address())))
 }
 
 /// A connection to a member that the cluster answers through.
-async fn readable(link: &Link, deadline: Instant) -> Result<Arc<Connection>, StoreError> {
-    let mut members = link.address().members().len();
+async fn readable(client: &Client, deadline: Instant) -> Result<Arc<Connection>, StoreError> {
+    let mut members = client.address().members().len();
     loop {
-        let connection = link.connection(deadline).await?;
+        let connection = client.connection(deadline).await?;
         members = members.saturating_sub(1);
         match may_read(&connection, deadline).await {
             Ok(()) => return Ok(connection),
-            // A learner, or one that is cut off: the link has left it.
+            // A learner, or one that is cut off: the client has left it.
             Err(error) if members == 0 || !connection.is_broken() => return Err(error),
             Err(_) => {}
         }
     }
+}
+
+/// Returns the TLS failure behind `error`, if there is one: the gRPC transport reports a rejected
+/// client certificate only as a closed connection.
+async fn diagnose(address: &Address, error: StoreError) -> StoreError {
+    let Some(settings) = address.tls.as_ref().filter(|_| error.kind() == ErrorKind::Unreachable)
+    else {
+        return error;
+    };
+    let failures = join_all(address.members().iter().map(|member| async move {
+        let uri = member.endpoint.uri();
+        let server = (uri.host()?.trim_matches(['[', ']']), uri.port_u16()?);
+        tls::diagnose(server, settings, "cacert=FILE").await
+    }));
+    failures.await.into_iter().flatten().next().unwrap_or(error)
 }
 
 /// A read that a majority must confirm. It matters not whether this key may be read, but whether
@@ -70,9 +87,17 @@ async fn may_read(connection: &Connection, deadline: Instant) -> Result<(), Stor
         connection.unary(proto::RANGE, request, deadline).await;
     match read {
         Ok(_) => Ok(()),
-        Err(Fault::Silence(error)) => Err(error),
-        Err(Fault::Status { code, message }) if Status::read(code, &message).is_denied() => Ok(()),
-        Err(Fault::Status { code, message }) => Err(connection.refused(code, &message)),
+        Err(CallError::Transport(error)) if error.kind() == ErrorKind::Unreachable => {
+            Err(StoreError::new(
+                error.failure(),
+                format!(
+                    "{error}; check that this is etcd's client port, and whether it needs TLS (etcds://)"
+                ),
+            ))
+        }
+        Err(CallError::Transport(error)) => Err(error),
+        Err(CallError::Server(error)) if error.status().is_denied() => Ok(()),
+        Err(CallError::Server(error)) => Err(error.to_store_error(connection.member())),
     }
 }
 

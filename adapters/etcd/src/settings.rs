@@ -4,10 +4,7 @@ use prost::Message;
 use tenure_dialects::etcd::settings::{Query, Settings};
 use tokio::time::Instant;
 
-use crate::{
-    connection::{Connection, Fault},
-    proto,
-};
+use crate::{connection::Connection, error::CallError, proto};
 
 pub(crate) async fn read(connection: &Connection, deadline: Instant) -> Settings {
     let mut reader = Reader { connection, deadline, settings: Settings::default() };
@@ -52,8 +49,8 @@ impl Reader<'_> {
             return None;
         }
         let answer = self.connection.unary(path, proto::Nothing {}, self.deadline).await;
-        if let Err(Fault::Status { code, message }) = &answer {
-            self.settings.note_error(query, *code, message);
+        if let Err(CallError::Server(error)) = &answer {
+            self.settings.note_error(query, error.code, &error.message);
         }
         answer.ok()
     }

@@ -10,22 +10,23 @@ use tokio::time::{Duration, Instant};
 
 use crate::{
     address::Address,
-    link::{Link, deadline},
+    client::{Client, deadline},
+    error::{ServerError, from_trouble},
     seats::Seats,
     self_check::self_check,
     watches::Watches,
-    wire::Said,
+    wire::Received,
 };
 
-/// When to look at the latest whether a watch has missed something.
-const LOOK: Duration = Duration::from_secs(5);
+/// How often a waiter checks whether its watch has missed an event.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Locks in an etcd cluster. Cheap to clone; all clones share one connection.
 #[derive(Clone)]
 pub struct EtcdStore(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
-    pub(crate) link: Link,
+    pub(crate) client: Client,
     guarantees: Guarantees,
     scope: String,
     pub(crate) seats: Seats,
@@ -55,11 +56,11 @@ impl EtcdStore {
     ///
     /// The same as for [`connect`](Self::connect).
     pub async fn connect_with(url: &str, clock: impl Clock) -> Result<Self, ConnectError> {
-        let link = Link::new(Address::parse(url)?);
-        let (guarantees, scope) = self_check(&link).await?;
+        let client = Client::new(Address::parse(url)?);
+        let (guarantees, scope) = self_check(&client).await?;
         let (seats, watches) = (Seats::default(), Watches::default());
         Ok(Self(Arc::new(Shared {
-            link,
+            client,
             guarantees,
             scope,
             seats,
@@ -78,7 +79,7 @@ impl Shared {
         if let RequestKind::Unwatch { nonce } = call.request {
             self.watches.stop(nonce);
         }
-        // The answer before the claim has said so already.
+        // The previous response has already shown that others come first.
         if let RequestKind::Claim { nonce, .. } = call.request
             && self.seats.take_waits(nonce)
             && self.watches.heard(nonce) != Some(true)
@@ -88,21 +89,27 @@ impl Shared {
         let visit = self.seats.visit(call.request, self.clock.now());
         let (mut conversation, mut step) =
             dialect::start(call.lock.as_bytes(), call.request, visit.seat);
+        let mut errors = Vec::new();
         let outcome = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
-                Step::Done(outcome) => break outcome.map_err(|trouble| self.trouble(trouble)),
+                Step::Done(outcome) => {
+                    break outcome.map_err(|trouble| self.error(trouble, &errors));
+                }
             };
-            let said = if let Operation::Watch { key } = &operation {
+            let received = if let Operation::Watch { key } = &operation {
                 self.watch(call.request.nonce(), key, call.notices, deadline).await
             } else {
-                self.link.ask(&operation, deadline).await
+                self.client.send(&operation, deadline).await
             };
-            match said {
-                Ok(said) => step = said.tell(|answer| conversation.next(answer)),
+            match received {
+                Ok(received) => {
+                    errors.extend(received.error().cloned());
+                    step = received.pass_to(|answer| conversation.next(answer));
+                }
                 Err(error) => {
                     let failure = conversation.interrupted(error.failure());
-                    break Err(StoreError::new(failure, error));
+                    break Err(error.with_failure(failure));
                 }
             }
         };
@@ -118,10 +125,10 @@ impl Shared {
         Ok(visit.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
     }
 
-    /// A watch that stands tells when the one before goes; without one, the machine asks for it.
+    /// An active watch reports when the predecessor leaves. Without one, the machine requests it.
     fn not_yet(&self, nonce: Nonce) -> Reply {
-        let stands = self.watches.heard(nonce) == Some(false);
-        Reply::NotYet { retry_after: stands.then_some(LOOK) }
+        let is_watching = self.watches.heard(nonce) == Some(false);
+        Reply::NotYet { retry_after: is_watching.then_some(RECHECK_INTERVAL) }
     }
 
     async fn watch(
@@ -130,44 +137,53 @@ impl Shared {
         key: &Bytes<'_>,
         notices: &Notices,
         deadline: Instant,
-    ) -> Result<Said, StoreError> {
-        let events = self.link.watch(key, deadline).await?;
+    ) -> Result<Received, StoreError> {
+        let events = self.client.watch(key, deadline).await?;
         self.watches.start(nonce, events, notices.clone());
-        Ok(Said::Watching)
+        Ok(Received::Watching)
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let (mut look, step) = dialect::inspect(lock.as_bytes());
-        match self.converse(step, |answer| look.next(answer)).await? {
+        match self.run(step, |answer| look.next(answer)).await? {
             Sight::Free => Ok(Inspection::Free),
             Sight::Held { token, nonce, remaining, .. } => Ok(Inspection::Held {
                 token: Some(token),
                 remaining,
                 holder: nonce.map(|nonce| nonce.to_string()),
             }),
-            _ => Err(self.trouble(Trouble::Garbled)),
+            _ => Err(self.error(Trouble::Garbled, [])),
         }
     }
 
-    /// Has a whole conversation, for which no machine sets a limit.
-    pub(crate) async fn converse<'a, R>(
+    /// Runs a multi-step operation that no state machine times.
+    pub(crate) async fn run<'a, R>(
         &self,
         mut step: Step<'a, R>,
         mut next: impl FnMut(dialect::Answer<'_>) -> Step<'a, R>,
     ) -> Result<R, StoreError> {
         let deadline = deadline(None);
+        let mut errors = Vec::new();
         loop {
             match step {
                 Step::Send(operation) => {
-                    step = self.link.ask(&operation, deadline).await?.tell(&mut next);
+                    let received = self.client.send(&operation, deadline).await?;
+                    errors.extend(received.error().cloned());
+                    step = received.pass_to(&mut next);
                 }
-                Step::Done(result) => return result.map_err(|trouble| self.trouble(trouble)),
+                Step::Done(result) => {
+                    return result.map_err(|trouble| self.error(trouble, &errors));
+                }
             }
         }
     }
 
-    pub(crate) fn trouble(&self, trouble: Trouble) -> StoreError {
-        StoreError::new(trouble.failure(), format!("{}: {trouble}", self.link.address()))
+    pub(crate) fn error<'a>(
+        &self,
+        trouble: Trouble,
+        errors: impl IntoIterator<Item = &'a ServerError>,
+    ) -> StoreError {
+        from_trouble(self.client.address(), trouble, errors)
     }
 }
 
@@ -208,9 +224,9 @@ impl Store for EtcdStore {
 
 impl fmt::Debug for EtcdStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { link, guarantees, seats, watches, .. } = &*self.0;
+        let Shared { client, guarantees, seats, watches, .. } = &*self.0;
         f.debug_struct("EtcdStore")
-            .field("link", link)
+            .field("client", client)
             .field("guarantees", guarantees)
             .field("seats", seats)
             .field("watches", watches)

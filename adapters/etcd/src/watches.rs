@@ -2,13 +2,14 @@ use std::{
     collections::HashMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
 };
 
 use tenure_core::Nonce;
 use tenure_store::Notices;
+use tenure_support::locked;
 use tokio::task::JoinHandle;
 use tonic::Streaming;
 
@@ -51,7 +52,7 @@ impl Watches {
     }
 
     fn watches(&self) -> MutexGuard<'_, HashMap<Nonce, Watch>> {
-        self.watches.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.watches)
     }
 }
 

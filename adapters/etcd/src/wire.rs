@@ -4,11 +4,14 @@ use tenure_dialects::etcd::{
     Act, Answer, Bytes, Compare, KeyValue, Property, Range, Relation, Status, Txn,
 };
 
-use crate::proto::{self, CompareResult, CompareTarget, Request, Response, SortOrder, TargetUnion};
+use crate::{
+    error::ServerError,
+    proto::{self, CompareResult, CompareTarget, Request, Response, SortOrder, TargetUnion},
+};
 
-/// What etcd said.
+/// etcd's response to an operation.
 #[derive(Debug)]
-pub(crate) enum Said {
+pub(crate) enum Received {
     Granted(proto::LeaseGrantResponse),
     Left(proto::LeaseTimeToLiveResponse),
     KeptAlive(proto::LeaseKeepAliveResponse),
@@ -16,29 +19,29 @@ pub(crate) enum Said {
     Found(proto::RangeResponse),
     Txn(proto::TxnResponse),
     Watching,
-    Error { code: u32, message: String },
+    Error(ServerError),
 }
 
-impl Said {
+impl Received {
     /// Hands it to a conversation.
-    pub(crate) fn tell<R>(&self, hear: impl FnOnce(Answer<'_>) -> R) -> R {
+    pub(crate) fn pass_to<R>(&self, next: impl FnOnce(Answer<'_>) -> R) -> R {
         match self {
-            Self::Granted(granted) => hear(Answer::Granted { id: granted.id, ttl: granted.ttl }),
-            Self::Left(left) => hear(Answer::Left { ttl: left.ttl, granted_ttl: left.granted_ttl }),
-            Self::KeptAlive(kept) => hear(Answer::KeptAlive { id: kept.id, ttl: kept.ttl }),
-            Self::Revoked => hear(Answer::Revoked),
-            Self::Watching => hear(Answer::Watching),
-            Self::Error { code, message } => hear(Answer::Error { code: *code, message }),
+            Self::Granted(granted) => next(Answer::Granted { id: granted.id, ttl: granted.ttl }),
+            Self::Left(left) => next(Answer::Left { ttl: left.ttl, granted_ttl: left.granted_ttl }),
+            Self::KeptAlive(kept) => next(Answer::KeptAlive { id: kept.id, ttl: kept.ttl }),
+            Self::Revoked => next(Answer::Revoked),
+            Self::Watching => next(Answer::Watching),
+            Self::Error(error) => next(Answer::Error { code: error.code, message: &error.message }),
             Self::Found(range) => {
                 let found: Vec<KeyValue<'_>> = range.kvs.iter().map(key_value).collect();
-                // Nobody asks for the revision of a read.
-                hear(Answer::Txn { succeeded: true, revision: 0, found: &[&found] })
+                // The dialect does not use a read's revision.
+                next(Answer::Txn { succeeded: true, revision: 0, found: &[&found] })
             }
             Self::Txn(done) => {
                 let found: Vec<Vec<KeyValue<'_>>> =
                     done.responses.iter().filter_map(found).collect();
                 let found: Vec<&[KeyValue<'_>]> = found.iter().map(Vec::as_slice).collect();
-                hear(Answer::Txn {
+                next(Answer::Txn {
                     succeeded: done.succeeded,
                     revision: done.header.map_or(0, |header| header.revision),
                     found: &found,
@@ -47,18 +50,12 @@ impl Said {
         }
     }
 
-    /// The error, if it is one.
+    pub(crate) const fn error(&self) -> Option<&ServerError> {
+        if let Self::Error(error) = self { Some(error) } else { None }
+    }
+
     pub(crate) fn status(&self) -> Option<Status> {
-        match self {
-            Self::Error { code, message } => Some(Status::read(*code, message)),
-            Self::Granted(_)
-            | Self::Left(_)
-            | Self::KeptAlive(_)
-            | Self::Revoked
-            | Self::Found(_)
-            | Self::Txn(_)
-            | Self::Watching => None,
-        }
+        self.error().map(ServerError::status)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Configurations are built with an explicit cryptography provider, so they work in a program that
 //! links both ring and aws-lc-rs.
 
-use std::{error::Error, fmt, io, iter, sync::Arc};
+use std::{error::Error, fmt, io, iter, sync::Arc, time::Duration};
 
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
@@ -16,6 +16,8 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
 };
 use tenure_store::{ConnectError, ErrorKind, StoreError, TlsFiles};
+use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
+use tokio_rustls::TlsConnector;
 
 /// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
 #[must_use]
@@ -188,6 +190,26 @@ pub fn handshake_failure(
 ) -> Option<StoreError> {
     let text = explain(find_error(error)?, ca_option);
     Some(StoreError::not_sent(format!("{server}: {text}")).with_kind(ErrorKind::Tls))
+}
+
+/// Performs a TLS handshake with a server and sends nothing else, to find out why a client library
+/// that hides the cause could not connect. Returns the TLS failure, if one occurs within a second.
+/// See [`handshake_failure`] for `ca_option`.
+pub async fn diagnose(
+    (host, port): (&str, u16),
+    settings: &Settings,
+    ca_option: &str,
+) -> Option<StoreError> {
+    let connector = TlsConnector::from(Arc::new(settings.client_config().ok()?));
+    let name = ServerName::try_from(host.to_owned()).ok()?;
+    let handshake = async {
+        let mut stream = connector.connect(name, TcpStream::connect((host, port)).await?).await?;
+        // With TLS 1.3 a client certificate is rejected only after the handshake.
+        stream.read_u8().await
+    };
+    let error = timeout(Duration::from_secs(1), handshake).await.ok()?.err()?;
+    let server = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+    handshake_failure(&format_args!("{server}:{port}"), &error, ca_option)
 }
 
 /// Describes a TLS error and its remedy. See [`handshake_failure`] for `ca_option`.

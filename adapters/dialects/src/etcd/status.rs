@@ -75,7 +75,7 @@ pub(super) fn contains(message: &[u8], text: &str) -> bool {
 /// What a learner answers to nearly every request.
 pub(super) const LEARNER: &str = "not supported for learner";
 const LEARNER_ADVICE: &str =
-    "this member is a learner and takes no locks: name the voting members in the address";
+    "this member is a learner and grants no locks: name the voting members in the address";
 
 #[derive(Debug, PartialEq, Eq)]
 struct Rule {
@@ -119,7 +119,7 @@ const UNKNOWN: Rule = Rule {
     code: 2,
     text: "",
     meaning: Meaning::Unknown,
-    advice: "etcd answered with an error after which it may still have executed the request",
+    advice: "etcd returned an error, and may still have executed the request",
 };
 
 const fn rule(code: u32, text: &'static str, meaning: Meaning, advice: &'static str) -> Rule {
@@ -131,25 +131,25 @@ const fn rule(code: u32, text: &'static str, meaning: Meaning, advice: &'static 
 /// returned). Time-outs, "server stopped" and "leader changed" come after, and are unknown.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
-    rule(NOT_FOUND, "requested lease not found", Meaning::NoLease, "etcd does not know the lease any more"),
+    rule(NOT_FOUND, "requested lease not found", Meaning::NoLease, "the etcd lease no longer exists"),
     rule(FAILED_PRECONDITION, "lease already exists", Meaning::LeaseExists, "etcd has a lease of this id already"),
 
-    rule(UNAUTHENTICATED, "invalid auth token", Meaning::LogIn, "the log-in is not valid any more"),
-    rule(INVALID_ARGUMENT, "revision of auth store is old", Meaning::LogIn, "users or roles were changed since the log-in"),
+    rule(UNAUTHENTICATED, "invalid auth token", Meaning::LogIn, "the login has expired"),
+    rule(INVALID_ARGUMENT, "revision of auth store is old", Meaning::LogIn, "users or roles have changed since the login"),
 
-    rule(UNAVAILABLE, "etcdserver: no leader", Meaning::Elsewhere, "this member knows no leader: too few members are up, or it is cut off from them"),
+    rule(UNAVAILABLE, "etcdserver: no leader", Meaning::Elsewhere, "this member has no leader: too few members are up, or it is cut off from them"),
     rule(UNAVAILABLE, LEARNER, Meaning::Elsewhere, LEARNER_ADVICE),
     // The same error from etcd 3.6 on.
     rule(FAILED_PRECONDITION, LEARNER, Meaning::Elsewhere, LEARNER_ADVICE),
-    rule(RESOURCE_EXHAUSTED, "database space exceeded", Meaning::Later, "etcd's database is full, and it takes no writes: compact and defragment it, then `etcdctl alarm disarm`"),
-    rule(RESOURCE_EXHAUSTED, "too many requests", Meaning::Later, "etcd is overloaded and takes no more requests"),
-    rule(DATA_LOSS, "corrupt cluster", Meaning::Later, "etcd found its members' data to differ, and takes no writes: see `etcdctl alarm list`"),
+    rule(RESOURCE_EXHAUSTED, "database space exceeded", Meaning::Later, "etcd's database is full, so it refuses writes: compact and defragment it, then `etcdctl alarm disarm`"),
+    rule(RESOURCE_EXHAUSTED, "too many requests", Meaning::Later, "etcd is overloaded: try later"),
+    rule(DATA_LOSS, "corrupt cluster", Meaning::Later, "the members' data differs, so etcd refuses writes: see `etcdctl alarm list`"),
 
-    rule(INVALID_ARGUMENT, "user name is empty", Meaning::Never, "etcd wants a user: put it into the address, etcd://user:password@host"),
-    rule(INVALID_ARGUMENT, "authentication failed", Meaning::Never, "etcd does not accept this user and password"),
+    rule(INVALID_ARGUMENT, "user name is empty", Meaning::Never, "etcd requires a login: write etcd://user:password@host"),
+    rule(INVALID_ARGUMENT, "authentication failed", Meaning::Never, "etcd does not accept this user and password: check both"),
     rule(FAILED_PRECONDITION, "authentication is not enabled", Meaning::Never, "etcd has no authentication enabled: leave user and password out of the address"),
-    rule(PERMISSION_DENIED, "permission denied", Meaning::Never, "this user lacks a right: it needs readwrite on the prefix \"NAME/\" of the lock, and for a fence on \"RESOURCE:fence:1\""),
-    rule(OUT_OF_RANGE, "too large lease TTL", Meaning::Never, "the term is too long for etcd"),
+    rule(PERMISSION_DENIED, "permission denied", Meaning::Never, "this user lacks a permission: it needs readwrite on the prefix \"NAME/\" of the lock, and for a fence on \"RESOURCE:fence:1\""),
+    rule(OUT_OF_RANGE, "too large lease TTL", Meaning::Never, "the TTL is too long for etcd"),
     rule(INVALID_ARGUMENT, "request is too large", Meaning::Never, "the request is too large: see --max-request-bytes"),
     rule(UNIMPLEMENTED, "unknown", Meaning::Never, "this server does not know the request: etcd 3.4 or later is needed"),
 ];

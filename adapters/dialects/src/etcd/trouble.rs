@@ -40,19 +40,19 @@ impl Trouble {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unsupported => f.write_str("etcd keeps a queue and a term: set the machine so"),
+            Self::Unsupported => f.write_str("etcd needs a machine with a queue and a TTL"),
             Self::Answered(status) => status.fmt(f),
             Self::Halfway(status) => write!(f, "it may have been executed in part: {status}"),
             Self::Disturbed => f.write_str(
-                "somebody else deleted or overwrote the key of this attempt: \
-                 let nobody write under the lock's name who does not take part",
+                "another client deleted or overwrote this attempt's key: \
+                 only lock clients may write under the lock's name",
             ),
             Self::NoToken => f.write_str(
-                "the fence's key holds no token: find out who changed it, \
+                "the fence's key holds no token: find out what changed it, \
                  and set it to the highest token ever installed, in 19 digits",
             ),
             Self::Garbled => f.write_str(
-                "the answer does not fit the request: is something else than etcd in between?",
+                "the response does not match the request: check for a proxy in front of etcd",
             ),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tenure_core::{Failure, Reply};
 use tenure_etcd::EtcdStore;
 use tenure_servers::{Proxy, Server, etcd};
-use tenure_store::{ConnectError, Store as _};
+use tenure_store::{ConnectError, ErrorKind, Store as _};
 
 use crate::{asking::*, tap::Tap};
 
@@ -14,7 +14,7 @@ const RUN_OUT: Duration = Duration::from_secs(3);
 
 /// With the users `root` and `app`, who may use locks under `jobs` and the fence of `orders`.
 fn server_with_users(flags: &[&str]) -> Server {
-    let server = etcd::start(flags).unwrap();
+    let server = etcd::start(&[flags, &["--bcrypt-cost", "4"]].concat()).unwrap();
     for args in [
         &["user", "add", "root:hunter1"][..],
         &["user", "grant-role", "root", "root"],
@@ -37,14 +37,20 @@ fn address(server: &Server, login: &str) -> String {
 #[tokio::test]
 async fn who_is_not_let_in_is_told_why() {
     let server = server_with_users(&[]);
+    let closing = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let down = closing.local_addr().unwrap().port();
+    tokio::spawn(async move { while closing.accept().await.is_ok() {} });
     for (address, word) in [
-        (url(server.port()), "etcd wants a user"),
+        (url(server.port()), "(InvalidArgument: etcdserver: user name is empty)"),
         (address(&server, "app:wrong"), "does not accept this user and password"),
         (address(&server, "nobody:hunter2"), "does not accept this user and password"),
+        // A member that is down does not hide the refusal.
+        (format!("{},127.0.0.1:{down}", address(&server, "app:wrong")), "authentication failed"),
     ] {
         let refused = EtcdStore::connect(&address).await;
         let Err(ConnectError::Unreachable(error)) = refused else { panic!("{refused:?}") };
         assert_eq!(error.failure(), REFUSED, "{error}");
+        assert_eq!(error.kind(), ErrorKind::Authentication, "{error}");
         let text = error.to_string();
         assert!(
             text.contains(word) && !text.contains("wrong") && !text.contains("hunter"),
@@ -89,6 +95,8 @@ async fn a_lack_of_rights_is_told_and_leaves_nothing_behind() {
     let error = answer(&store, &lock, enqueue(1), &deaf(), TERM).await.unwrap_err();
     assert_eq!(error.failure(), REFUSED, "{error}");
     assert!(error.to_string().contains("readwrite on the prefix \"NAME/\""), "{error}");
+    assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("PermissionDenied")));
+    assert!(error.to_string().contains("etcdserver: permission denied"), "{error}");
     let leases =
         said(etcd::etcdctl(server.port()).args(["--user", "root:hunter1", "lease", "list"]));
     assert!(leases.starts_with("found 0 leases"), "{leases}");

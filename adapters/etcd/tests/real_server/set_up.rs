@@ -42,6 +42,7 @@ async fn a_full_database_is_found() {
     let error = answer(&store, &name("nightly"), enqueue(3), &deaf(), TERM).await.unwrap_err();
     assert_eq!(error.failure(), REFUSED_FOR_NOW);
     assert!(error.to_string().contains("database is full"), "{error}");
+    assert_eq!(error.kind(), tenure_store::ErrorKind::Overloaded);
     // Who has a lock, or a place, keeps it. Some versions (3.5.1) refuse that it is given back.
     for byte in [1, 2] {
         assert_eq!(ask(&store, &held, renew(byte)).await, Ok(Reply::Renewed { term: TERM }));

@@ -6,7 +6,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use tenure_core::Reply;
 use tenure_etcd::EtcdStore;
 use tenure_servers::etcd;
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, ErrorKind};
 
 use crate::asking::*;
 
@@ -65,14 +65,15 @@ async fn both_sides_show_a_certificate() {
     grant(ask(&store, &name("jobs/nightly"), enqueue(2)).await);
     assert_eq!(ask(&store, &name("others"), enqueue(3)).await, Err(REFUSED));
 
-    for without in [
-        // The server's certificate is not trusted; the client has none; no TLS.
-        format!("etcds://{host}?cert={cert}&key={key}"),
-        format!("etcds://{host}?cacert={ca}"),
-        format!("etcd://{host}"),
+    for (url, kind, remedy) in [
+        (format!("etcds://{host}?cert={cert}&key={key}"), ErrorKind::Tls, "cacert=FILE"),
+        (format!("etcds://{host}?cacert={ca}"), ErrorKind::Tls, "client certificate"),
+        (format!("etcd://{host}"), ErrorKind::Unreachable, "etcds://"),
     ] {
-        let refused = EtcdStore::connect(&without).await;
-        assert!(matches!(refused, Err(ConnectError::Unreachable(_))), "{without}: {refused:?}");
+        let error = EtcdStore::connect(&url).await.unwrap_err();
+        assert!(matches!(error, ConnectError::Unreachable(_)), "{url}: {error:?}");
+        assert_eq!(error.kind(), kind, "{url}: {error:?}");
+        assert!(error.to_string().contains(remedy), "{url}: {error}");
     }
     let garbage = file("garbage");
     fs::write(&garbage, "-----BEGIN CERTIFICATE-----").unwrap();
