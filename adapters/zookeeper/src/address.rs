@@ -1,8 +1,8 @@
 use std::{fmt, time::Duration};
 
-use rustls::crypto::{CryptoProvider, ring};
 use tenure_dialects::zookeeper::Layout;
 use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
+use tenure_support::tls;
 use zookeeper_client::{Acls, Client, SaslOptions, TlsOptions};
 
 /// How long a server may be silent before another one is tried: short enough to connect there in
@@ -17,7 +17,8 @@ pub(crate) struct Address {
     /// `/` if there is none.
     pub(crate) chroot: String,
     login: Option<Login>,
-    tls: Option<TlsOptions>,
+    /// For the client library, and the same for diagnosing its failures.
+    tls: Option<(TlsOptions, tls::Settings)>,
     pub(crate) layout: Layout,
     pub(crate) acls: Acls<'static>,
     /// The servers' `tickTime`, if the address says it.
@@ -101,9 +102,13 @@ impl Address {
         };
         let cluster = format!("{}{}", self.servers, self.chroot);
         match &self.tls {
-            Some(tls) => connector.with_tls(tls.clone()).secure_connect(&cluster).await,
+            Some((tls, _)) => connector.with_tls(tls.clone()).secure_connect(&cluster).await,
             None => connector.connect(&cluster).await,
         }
+    }
+
+    pub(crate) fn tls_settings(&self) -> Option<&tls::Settings> {
+        self.tls.as_ref().map(|(_, settings)| settings)
     }
 
     pub(crate) const fn is_tls(&self) -> bool {
@@ -146,7 +151,7 @@ fn choice<T: Copy>(
     })
 }
 
-fn tls_options(files: &TlsFiles) -> Result<TlsOptions, ConnectError> {
+fn tls_options(files: &TlsFiles) -> Result<(TlsOptions, tls::Settings), ConnectError> {
     let bad = |what: &str| {
         let text = format!("{what} holds no certificate, or no key, in PEM");
         move |_| ConnectError::Invalid(text)
@@ -163,11 +168,9 @@ fn tls_options(files: &TlsFiles) -> Result<TlsOptions, ConnectError> {
     if let Some([cert, key]) = &identity {
         options = options.with_pem_identity(&text(cert), &text(key)).map_err(bad("cert or key"))?;
     }
-    if CryptoProvider::get_default().is_none() {
-        // Another thread may have been faster; then its choice counts.
-        let _ = ring::default_provider().install_default();
-    }
-    Ok(options)
+    // The client library accepts no provider.
+    tls::install_default_provider();
+    Ok((options, tls::Settings::default().with_ca(Some(ca)).with_identity(identity)))
 }
 
 /// `cause` must not repeat the address, which may hold the password.

@@ -1,7 +1,7 @@
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use tenure_core::{Instant, Leader, Nonce, Reply, RequestKind};
@@ -9,10 +9,15 @@ use tenure_dialects::zookeeper::{
     Answer, Attempt, Conversation, Layout, LockPath, NodePath, Session as SessionId, Step, leader,
 };
 use tenure_store::{Notices, StoreError};
+use tenure_support::locked;
 use tokio::task::AbortHandle;
 use zookeeper_client::OneshotWatcher;
 
-use crate::{failure::unanswered, link::Said, session::Session};
+use crate::{
+    connection::Response,
+    failure::{from_trouble, unanswered},
+    session::Session,
+};
 
 /// What is under way or held, by nonce.
 #[derive(Default)]
@@ -130,7 +135,7 @@ impl Attempts {
         now: Instant,
     ) -> Vec<(Nonce, LockPath, Attempt)> {
         let overdue = |record: &Record| {
-            record.session.link().session().id == session.id
+            record.session.connection().session().id == session.id
                 && now.saturating_since(record.asked) > session.term
         };
         let mut records = self.records();
@@ -146,7 +151,7 @@ impl Attempts {
     pub(crate) fn end_of(&self, session: i64) {
         let ended: Vec<_> = self
             .records()
-            .extract_if(|_, record| record.session.link().session().id == session)
+            .extract_if(|_, record| record.session.connection().session().id == session)
             .collect();
         // Outside of the lock: what a notice sets off is not ours.
         ended.iter().for_each(|(nonce, record)| record.notices.session_lost(*nonce));
@@ -157,12 +162,12 @@ impl Attempts {
     /// # Errors
     ///
     /// No answer came, or the server would not.
-    pub(crate) async fn converse(
+    pub(crate) async fn run(
         &self,
         session: &Session,
         (mut conversation, mut step): (Conversation, Step),
     ) -> Result<Outcome, StoreError> {
-        let place = session.link().place();
+        let place = session.connection().place();
         let (mut as_of, mut watcher) = (None, None);
         let result = loop {
             let operation = match &step {
@@ -173,42 +178,41 @@ impl Attempts {
                 // Under the lock, so that a release is sent after all that it must undo.
                 let mut records = self.records();
                 if !note(&mut records, &conversation) {
-                    let text = "it was given up meanwhile, or taken up again";
+                    let text = "the attempt was cancelled or restarted meanwhile";
                     return Err(StoreError::unknown(format!("{place}: {text}")));
                 }
                 session.send(operation)
             };
-            let said = sending.await.map_err(|error| unanswered(&place, &error))?;
-            step = match said {
-                Said::Created { number, stat, as_of: counted } => {
+            let response = sending.await.map_err(|error| unanswered(&place, &error))?;
+            step = match response {
+                Response::Created { number, stat, as_of: counted } => {
                     as_of = counted;
                     conversation.next(Answer::created(number, stat))
                 }
-                Said::Children(children) => {
+                Response::Children(children) => {
                     let children: Vec<&str> = children.iter().map(String::as_str).collect();
                     conversation.next(Answer::Children(&children))
                 }
-                Said::Exists(stat) => conversation.next(Answer::Exists(stat)),
-                Said::Watched(stat, watched) => {
+                Response::Exists(stat) => conversation.next(Answer::Exists(stat)),
+                Response::Watched(stat, watched) => {
                     watcher = stat.is_some().then_some(watched);
                     conversation.next(Answer::Exists(stat))
                 }
-                Said::Checked { as_of: counted } => {
+                Response::Checked { as_of: counted } => {
                     as_of = counted;
                     conversation.next(Answer::Done)
                 }
-                Said::Done => conversation.next(Answer::Done),
-                Said::Refused(code) => conversation.next(Answer::Error(code)),
+                Response::Done => conversation.next(Answer::Done),
+                Response::Refused(code) => conversation.next(Answer::Error(code)),
             };
         };
         settle(&mut self.records(), &conversation);
-        let reply = result
-            .map_err(|trouble| StoreError::new(trouble.failure(), format!("{place}: {trouble}")))?;
+        let reply = result.map_err(|trouble| from_trouble(&place, trouble))?;
         Ok(Outcome { reply, as_of, watcher, woken: conversation.woken() })
     }
 
     fn records(&self) -> MutexGuard<'_, Records> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.records)
     }
 }
 

@@ -1,13 +1,9 @@
-use std::{
-    fmt,
-    pin::Pin,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{fmt, pin::Pin, sync::Mutex, time::Duration};
 
 use tenure_core::Instant;
 use tenure_dialects::zookeeper::{ErrorCode, Layout, Operation, Pulse, Session, Stat};
 use tenure_store::{Clock as _, StoreError, SystemClock};
+use tenure_support::locked;
 use tokio::time::timeout;
 use zookeeper_client::{
     Acls, Client, CreateMode, Error, MultiWriteError, OneshotWatcher, SessionState,
@@ -15,8 +11,8 @@ use zookeeper_client::{
 
 use crate::{address::Address, failure::code};
 
-/// One session, and what was heard in it.
-pub(crate) struct Link {
+/// The client of one session, and the times at which the server last answered it.
+pub(crate) struct Connection {
     client: Client,
     /// Where it leads, for errors.
     place: String,
@@ -26,9 +22,9 @@ pub(crate) struct Link {
     pulse: Mutex<Pulse>,
 }
 
-/// What the server said.
+/// The server's response to an operation.
 #[derive(Debug)]
-pub(crate) enum Said {
+pub(crate) enum Response {
     Created { number: i32, stat: Stat, as_of: Option<Instant> },
     Children(Vec<String>),
     Exists(Option<Stat>),
@@ -39,9 +35,10 @@ pub(crate) enum Said {
 }
 
 /// An operation that was sent, and whose answer is out.
-pub(crate) type Sending<'a> = Pin<Box<dyn Future<Output = Result<Said, Error>> + Send + 'a>>;
+pub(crate) type PendingResponse<'a> =
+    Pin<Box<dyn Future<Output = Result<Response, Error>> + Send + 'a>>;
 
-impl Link {
+impl Connection {
     pub(crate) fn new(client: Client, address: &Address, pulse: Pulse) -> Self {
         let (place, acls) = (address.to_string(), address.acls);
         // What the node of a latch says is its value.
@@ -82,7 +79,7 @@ impl Link {
     /// # Errors
     ///
     /// It has none in time. Whatever was to be sent has not been.
-    pub(crate) async fn ready(&self, patience: Duration) -> Result<(), StoreError> {
+    pub(crate) async fn ready(&self, limit: Duration) -> Result<(), StoreError> {
         let settled = |state: SessionState| state != SessionState::Disconnected;
         if settled(self.client.state()) {
             return Ok(());
@@ -93,14 +90,14 @@ impl Link {
                 states.changed().await;
             }
         };
-        timeout(patience, reconnected).await.map_err(|_| {
-            StoreError::not_sent(format!("{}: no connection within {patience:?}", self.place))
+        timeout(limit, reconnected).await.map_err(|_| {
+            StoreError::not_sent(format!("{}: no connection within {limit:?}", self.place))
         })
     }
 
     /// Sends an operation: it has left for the server's queue when this returns. What is called for later
     /// is executed later.
-    pub(crate) fn send<'a>(&'a self, operation: &'a Operation) -> Sending<'a> {
+    pub(crate) fn send<'a>(&'a self, operation: &'a Operation) -> PendingResponse<'a> {
         let path = operation.path();
         match operation {
             Operation::Create(_) => {
@@ -110,41 +107,41 @@ impl Link {
                 self.answered(sent, async move {
                     let (stat, sequence) = created.await?;
                     let number = i32::try_from(sequence.into_i64()).unwrap_or(i32::MIN);
-                    Ok(Said::Created { number, stat: kept(&stat), as_of })
+                    Ok(Response::Created { number, stat: convert_stat(&stat), as_of })
                 })
             }
             // Only this takes several operations, and is of no use to others before it is done.
             Operation::MakeFolder(_) => self.answered(now(), async move {
                 let options = CreateMode::Container.with_acls(self.acls);
-                self.client.mkdir(path, &options).await.map(|()| Said::Done)
+                self.client.mkdir(path, &options).await.map(|()| Response::Done)
             }),
             Operation::List(_) => {
                 let listed = self.client.list_children(path);
-                self.answered(now(), async move { listed.await.map(Said::Children) })
+                self.answered(now(), async move { listed.await.map(Response::Children) })
             }
             Operation::SyncAndList(_) => {
                 let (synced, listed) = (self.client.sync(path), self.client.list_children(path));
                 self.answered(now(), async move {
                     synced.await?;
-                    listed.await.map(Said::Children)
+                    listed.await.map(Response::Children)
                 })
             }
             Operation::Look(_) => {
                 let looked = self.client.check_stat(path);
                 self.answered(now(), async move {
-                    Ok(Said::Exists(looked.await?.map(|stat| kept(&stat))))
+                    Ok(Response::Exists(looked.await?.map(|stat| convert_stat(&stat))))
                 })
             }
             Operation::Watch(_) => {
                 let watched = self.client.check_and_watch_stat(path);
                 self.answered(now(), async move {
                     let (stat, watcher) = watched.await?;
-                    Ok(Said::Watched(stat.map(|stat| kept(&stat)), watcher))
+                    Ok(Response::Watched(stat.map(|stat| convert_stat(&stat)), watcher))
                 })
             }
             Operation::Delete(_) => {
                 let deleted = self.client.delete(path, None);
-                self.answered(now(), async move { deleted.await.map(|()| Said::Done) })
+                self.answered(now(), async move { deleted.await.map(|()| Response::Done) })
             }
             Operation::Check(_) => self.check(&[path]),
         }
@@ -152,7 +149,7 @@ impl Link {
 
     /// Checks, as [`send`](Self::send) does, that these nodes are there: in one transaction, which is refused
     /// if any is not.
-    pub(crate) fn check<'a>(&'a self, paths: &[&str]) -> Sending<'a> {
+    pub(crate) fn check<'a>(&'a self, paths: &[&str]) -> PendingResponse<'a> {
         let mut check = self.client.new_multi_writer();
         let added = paths.iter().try_for_each(|path| check.add_check_version(path, -1));
         let (sent, as_of) = self.about_to_write();
@@ -161,37 +158,37 @@ impl Link {
             added?;
             match checked.await {
                 Ok(_) => {
-                    self.heard(sent);
-                    Ok(Said::Checked { as_of })
+                    self.note_response(sent);
+                    Ok(Response::Checked { as_of })
                 }
                 Err(MultiWriteError::OperationFailed { source, .. }) => {
-                    code(&source).map(Said::Refused).ok_or(source)
+                    code(&source).map(Response::Refused).ok_or(source)
                 }
                 Err(error) => Err(error.into()),
             }
         })
     }
 
-    /// Sends a sign of life.
-    pub(crate) async fn beat(&self) {
+    /// Sends a request that proves the session alive.
+    pub(crate) async fn heartbeat(&self) {
         let sent = now();
         if self.client.check_stat("/").await.is_ok() {
-            self.heard(sent);
+            self.note_response(sent);
         }
     }
 
     fn answered<'a>(
         &'a self,
         sent: Instant,
-        answer: impl Future<Output = Result<Said, Error>> + Send + 'a,
-    ) -> Sending<'a> {
+        answer: impl Future<Output = Result<Response, Error>> + Send + 'a,
+    ) -> PendingResponse<'a> {
         Box::pin(async move {
             match answer.await {
-                Ok(said) => {
-                    self.heard(sent);
-                    Ok(said)
+                Ok(response) => {
+                    self.note_response(sent);
+                    Ok(response)
                 }
-                Err(error) => code(&error).map(Said::Refused).ok_or(error),
+                Err(error) => code(&error).map(Response::Refused).ok_or(error),
             }
         })
     }
@@ -199,11 +196,11 @@ impl Link {
     /// When a write is sent, and what its acknowledgement counts from if that is earlier.
     fn about_to_write(&self) -> (Instant, Option<Instant>) {
         let sent = now();
-        (sent, self.pulse.lock().unwrap_or_else(PoisonError::into_inner).as_of(sent))
+        (sent, locked(&self.pulse).as_of(sent))
     }
 
-    fn heard(&self, sent: Instant) {
-        self.pulse.lock().unwrap_or_else(PoisonError::into_inner).answered(sent, now());
+    fn note_response(&self, sent: Instant) {
+        locked(&self.pulse).answered(sent, now());
     }
 }
 
@@ -211,7 +208,7 @@ pub(crate) fn now() -> Instant {
     SystemClock::default().now()
 }
 
-fn kept(stat: &zookeeper_client::Stat) -> Stat {
+fn convert_stat(stat: &zookeeper_client::Stat) -> Stat {
     Stat { czxid: stat.czxid, ephemeral_owner: stat.ephemeral_owner }
 }
 
@@ -221,9 +218,9 @@ fn label() -> Vec<u8> {
     format!("{}:{}", system.nodename().to_string_lossy(), std::process::id()).into_bytes()
 }
 
-impl fmt::Debug for Link {
+impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Link")
+        f.debug_struct("Connection")
             .field("session", &self.session())
             .field("state", &self.client.state())
             .finish_non_exhaustive()

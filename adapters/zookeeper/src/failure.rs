@@ -1,9 +1,13 @@
-use tenure_dialects::zookeeper::ErrorCode;
-use tenure_store::StoreError;
+use std::fmt::Display;
+
+use tenure_core::Failure;
+use tenure_dialects::zookeeper::{ErrorCode, Trouble};
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::server_text;
 use zookeeper_client::Error;
 
-/// What the server answered, if `error` is its answer and not the want of one.
-#[expect(clippy::wildcard_enum_match_arm, reason = "what is not known brought no answer")]
+/// Returns the server's error code, or `None` if `error` is not a response.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other errors come from the client")]
 pub(crate) const fn code(error: &Error) -> Option<ErrorCode> {
     Some(ErrorCode(match error {
         Error::MarshallingError => -5,
@@ -27,26 +31,71 @@ pub(crate) const fn code(error: &Error) -> Option<ErrorCode> {
     }))
 }
 
-/// No answer came. It may have been executed.
-pub(crate) fn unanswered(place: &impl std::fmt::Display, error: &Error) -> StoreError {
-    StoreError::unknown(format!("{place}: no answer, it may have been executed: {error}"))
+/// Converts the error of a request that got no response.
+pub(crate) fn unanswered(server: &impl Display, error: &Error) -> StoreError {
+    let cause = server_text(&error.to_string(), []);
+    StoreError::unknown(format!(
+        "{server}: no response, so the request may have been executed: {cause}"
+    ))
 }
 
-/// What is not asked again here, whatever the server says.
-pub(crate) fn failed(place: &impl std::fmt::Display, error: &Error) -> StoreError {
+/// Converts the error of a request.
+pub(crate) fn failed(server: &impl Display, error: &Error) -> StoreError {
     match code(error) {
-        Some(code) => StoreError::new(code.failure(), format!("{place}: {code}")),
-        None => unanswered(place, error),
+        Some(code) => from_code(server, code, code.failure()),
+        None => unanswered(server, error),
     }
 }
 
-/// No session could be opened: whatever was to be asked never left.
-pub(crate) fn not_connected(place: &impl std::fmt::Display, error: &Error) -> StoreError {
+/// Converts the error of opening a session. The caller's request was not sent.
+pub(crate) fn not_connected(server: &impl Display, error: &Error) -> StoreError {
     match code(error) {
-        Some(code) if matches!(error, Error::AuthFailed) => {
-            StoreError::refused(format!("{place}: {code}"))
+        Some(code) if kind(code) == ErrorKind::Authentication => {
+            from_code(server, code, code.failure())
         }
-        Some(code) => StoreError::not_sent(format!("{place}: {code}")),
-        None => StoreError::not_sent(format!("{place}: {error}")),
+        Some(code) => from_code(server, code, Failure::NotSent),
+        None => StoreError::not_sent(format!("{server}: {}", server_text(&error.to_string(), []))),
+    }
+}
+
+/// Converts the dialect's error.
+pub(crate) fn from_trouble(server: &impl Display, trouble: Trouble) -> StoreError {
+    if let Trouble::Answered(code) | Trouble::Halfway(code) = trouble {
+        return from_code(server, code, trouble.failure());
+    }
+    StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(ErrorKind::Other)
+}
+
+fn from_code(server: &impl Display, code: ErrorCode, failure: Failure) -> StoreError {
+    StoreError::new(failure, format!("{server}: {code}")).with_kind(kind(code)).with_code(code.0)
+}
+
+const fn kind(code: ErrorCode) -> ErrorKind {
+    match code.0 {
+        // AuthFailed, SessionClosedRequireAuth
+        -115 | -124 => ErrorKind::Authentication,
+        // NoAuth, InvalidACL
+        -102 | -114 => ErrorKind::Permission,
+        // QuotaExceeded, Throttled
+        -125 | -127 => ErrorKind::Overloaded,
+        // ConnectionLoss, OperationTimeout, SessionExpired, SessionMoved, NotReadOnly
+        -4 | -7 | -112 | -118 | -119 => ErrorKind::Unreachable,
+        _ => ErrorKind::Other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn throttling_and_quotas_are_overload() {
+        for (error, code, name) in
+            [(Error::Throttled, "-127", "Throttled"), (Error::QuotaExceeded, "-125", "Quota")]
+        {
+            let error = failed(&"host", &error);
+            assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some(code)));
+            assert!(error.to_string().contains(name), "{error}");
+        }
     }
 }

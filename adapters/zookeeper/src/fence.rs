@@ -6,7 +6,7 @@ use tenure_dialects::zookeeper::{
 use tenure_store::{Admitting, FenceError, Fences, StoreError};
 use zookeeper_client::{CreateMode, Error, MultiWriter};
 
-use crate::{ZooKeeperStore, failure::failed, link::Link};
+use crate::{connection::Connection, failure::failed, store::ZooKeeperStore};
 
 /// How often others may come in between before it is told.
 const ROUNDS: usize = 16;
@@ -57,14 +57,14 @@ impl ZooKeeperStore {
     ) -> Result<(), FenceError> {
         let session = self.session().await?;
         let path = LockPath::of(resource).fence();
-        let place = format!("{}: fence {path}", session.link().place());
+        let place = format!("{}: fence {path}", session.connection().place());
         for _ in 0..ROUNDS {
-            match attempt(session.link(), &path, token, writes).await {
+            match attempt(session.connection(), &path, token, writes).await {
                 Ok(()) => return Ok(()),
                 Err(Trouble::Refused(Refusal::Stale(stale))) => return Err(stale.into()),
                 Err(Trouble::Refused(_)) => {
                     let text = format!(
-                        "{place}: this node is no fence, since its data are no token; name another"
+                        "{place}: this node holds no token, so it is not a fence; use another resource name"
                     );
                     return Err(StoreError::refused(text).into());
                 }
@@ -72,7 +72,7 @@ impl ZooKeeperStore {
                 Err(Trouble::Overtaken) => {}
             }
         }
-        let text = format!("{place}: others raised it {ROUNDS} times in between; try again");
+        let text = format!("{place}: other clients raised it first {ROUNDS} times; try again");
         Err(StoreError::refused_for_now(text).into())
     }
 }
@@ -98,19 +98,19 @@ impl From<Error> for Trouble {
 
 /// Reads the fence, and writes if it is still the same then.
 async fn attempt(
-    link: &Link,
+    connection: &Connection,
     path: &str,
     token: Token,
     writes: &[Write<'_>],
 ) -> Result<(), Trouble> {
-    let client = link.client();
+    let client = connection.client();
     let read = match client.get_data(path).await {
         Err(Error::NoNode) => None,
         read => Some(read?),
     };
     let data = read.as_ref().map(|(data, _)| data.as_slice());
     let version = read.as_ref().map_or(0, |(_, stat)| stat.version);
-    let acls = link.acls();
+    let acls = connection.acls();
     let options = CreateMode::Persistent.with_acls(acls);
     let mut transaction = client.new_multi_writer();
     match judge(data, token).map_err(Trouble::Refused)? {

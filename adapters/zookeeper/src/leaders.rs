@@ -1,9 +1,13 @@
 use tenure_core::Leader;
 use tenure_dialects::zookeeper::{LockPath, leader};
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_support::timeouts;
 use zookeeper_client::{CreateMode, Error, MultiWriteError::OperationFailed};
 
-use crate::{ZooKeeperStore, link::Link, sessions::PATIENCE, store::Holder};
+use crate::{
+    connection::Connection,
+    store::{Holder, ZooKeeperStore},
+};
 
 impl Leaders for ZooKeeperStore {
     fn proclaim<'a>(
@@ -16,10 +20,10 @@ impl Leaders for ZooKeeperStore {
             let layout = self.0.sessions.address().layout;
             let place = self.0.attempts.place(layout, leader);
             let (session, place) = place.ok_or_else(StoreError::deposed)?;
-            session.link().ready(PATIENCE).await?;
+            session.connection().ready(timeouts::DEFAULT).await?;
             let node = LockPath::of(lock.as_bytes()).leader();
-            let showing = show(session.link(), &place, &node, leader, value);
-            self.0.in_time(showing).await?.then_some(()).ok_or_else(StoreError::deposed)
+            let showing = show(session.connection(), &place, &node, leader, value);
+            self.0.with_timeout(showing).await?.then_some(()).ok_or_else(StoreError::deposed)
         })
     }
 
@@ -27,20 +31,20 @@ impl Leaders for ZooKeeperStore {
         Box::pin(async move {
             let path = LockPath::of(lock.as_bytes());
             let session = self.session().await?;
-            self.0.in_time(look(session.link(), &path)).await
+            self.0.with_timeout(look(session.connection(), &path)).await
         })
     }
 }
 
 /// Puts the value into `node`, if `place` is still there. Whether it is shown.
 async fn show(
-    link: &Link,
+    connection: &Connection,
     place: &str,
     node: &str,
     leader: Leader,
     value: &[u8],
 ) -> Result<bool, Error> {
-    let (client, acls) = (link.client(), link.acls());
+    let (client, acls) = (connection.client(), connection.acls());
     let value = [leader::heading(leader).as_bytes(), value].concat();
     loop {
         let read = match client.get_data(node).await {
@@ -71,14 +75,14 @@ async fn show(
 }
 
 /// What is left of a leader's term is not told: nobody can ask it of another's session.
-async fn look(link: &Link, lock: &LockPath) -> Result<Option<Shown>, Error> {
-    let Some(Holder { place, data, czxid }) = Holder::find(link.client(), lock).await? else {
+async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<Shown>, Error> {
+    let Some(Holder { place, data, czxid }) = Holder::find(connection.client(), lock).await? else {
         return Ok(None);
     };
     if let Some(leader) = leader::latch(&place, &data, czxid) {
         return Ok(Some(Shown::new(leader, None, &data)));
     }
-    let (data, _) = match link.client().get_data(&lock.leader()).await {
+    let (data, _) = match connection.client().get_data(&lock.leader()).await {
         Err(Error::NoNode) => return Ok(None),
         read => read?,
     };

@@ -2,15 +2,17 @@
 
 mod address;
 mod attempts;
+mod connection;
 mod failure;
 mod fence;
 mod leaders;
-mod link;
+mod open;
 mod self_check;
 mod session;
 mod sessions;
 mod store;
 mod survey;
+mod upkeep;
 
 pub use fence::Write;
 pub use store::ZooKeeperStore;

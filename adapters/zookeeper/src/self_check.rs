@@ -53,18 +53,18 @@ pub(crate) async fn check_rights(client: &Client, acls: Acls<'static>) -> Result
 fn refused(chroot: &str, error: &Error) -> ConnectError {
     match error {
         Error::NoAuth => ConnectError::Unsafe(format!(
-            "this user may not make and see nodes in {chroot}, so no lock can be taken: give it the \
-             rights cdr there (in a zkCli.sh of its own, addauth digest USER:PASSWORD and setAcl {chroot} \
-             auth::cdra; for auth=sasl, whoever has the right a there says setAcl {chroot} \
-             sasl:USER:cdra), or name another chroot in the address"
+            "this user may not create and list nodes in {chroot} (error -102, NoAuth): check the \
+             password, which ZooKeeper's digest scheme does not verify; grant the permissions cdr \
+             (in a new zkCli.sh, addauth digest USER:PASSWORD and setAcl {chroot} auth::cdra; for \
+             auth=sasl, as an administrator, setAcl {chroot} sasl:USER:cdra); or use another chroot"
         )),
         Error::InvalidAcl => ConnectError::Unsafe(
-            "nodes for their creator alone need a login: write zookeeper://user:password@host, or \
+            "acl=creator needs a login (error -114, InvalidACL): write zookeeper://user:password@host, or \
              acl=open"
                 .into(),
         ),
         Error::Unimplemented => ConnectError::Unsafe(
-            "this server knows no container nodes, or turns them off: use ZooKeeper 3.5.3 or later"
+            "this server does not support container nodes (error -6, Unimplemented): use ZooKeeper 3.5.3 or later"
                 .into(),
         ),
         other => ConnectError::Unreachable(failed(&chroot, other)),

@@ -1,56 +1,43 @@
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
+use tenure_core::Instant;
 use tenure_dialects::zookeeper::Pulse;
 use tenure_store::StoreError;
-use tokio::{runtime::Handle, sync::Mutex as AsyncMutex, time::timeout};
-use zookeeper_client::Error;
+use tenure_support::{ConnectGate, locked, timeouts};
+use tokio::runtime::Handle;
+use zookeeper_client::Client;
 
 use crate::{
-    address::Address,
-    attempts::Attempts,
-    failure::not_connected,
-    link::{Link, now},
-    session::Session,
+    address::Address, attempts::Attempts, connection::Connection, open::open, session::Session,
+    upkeep,
 };
 
-/// The term of a session that is opened for no lock in particular.
+/// The timeout of a session that is opened for no particular lock.
 pub(crate) const DEFAULT_TERM: Duration = Duration::from_secs(30);
-
-/// How long a request takes at most whose machine sets no limit.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// No server grants less by default.
 const SHORTEST_TERM: Duration = Duration::from_millis(500);
 
-/// The sessions, one for each term that is asked for. Locks of one term share theirs, and its fate.
+/// The open sessions, one for each requested TTL. Locks with the same TTL share theirs.
 #[derive(Debug)]
 pub(crate) struct Sessions {
     address: Address,
     attempts: Arc<Attempts>,
-    /// The servers' `tickTime`; `None`: there is one server, and it stands alone.
+    /// The servers' `tickTime`, or `None` for a standalone server.
     tick: Option<Duration>,
-    /// Carries the sessions. The store was connected in it; who asks for one may be in another,
-    /// which ends earlier.
-    runtime: Handle,
-    /// Whoever finds no session opens one while the others wait for this.
-    opening: Arc<AsyncMutex<()>>,
+    /// Opens sessions on the store's runtime, because a caller's may end sooner.
+    gate: ConnectGate,
     open: Mutex<HashMap<Duration, Arc<Session>>>,
 }
 
 impl Sessions {
     pub(crate) fn new(address: Address, attempts: Arc<Attempts>, tick: Option<Duration>) -> Self {
-        Self {
-            address,
-            attempts,
-            tick,
-            runtime: Handle::current(),
-            opening: Arc::default(),
-            open: Mutex::default(),
-        }
+        let gate = ConnectGate::on(Handle::current());
+        Self { address, attempts, tick, gate, open: Mutex::default() }
     }
 
     pub(crate) const fn address(&self) -> &Address {
@@ -61,90 +48,40 @@ impl Sessions {
         self.tick
     }
 
-    /// A session for locks of this term.
-    ///
-    /// # Errors
-    ///
-    /// Whatever was to be sent in it has not been sent.
+    /// Returns a session for locks with the TTL `term`, and waits up to `limit` for a new one. After
+    /// an error, the caller's request has not been sent.
     pub(crate) async fn of_term(
-        self: &Arc<Self>,
-        term: Duration,
-        patience: Duration,
-    ) -> Result<Arc<Session>, StoreError> {
-        let millis = u64::try_from(term.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
-        let longest = Duration::from_millis(i32::MAX.unsigned_abs().into());
-        let term = Duration::from_millis(millis).clamp(SHORTEST_TERM, longest);
-        if let Some(session) = self.standing(term) {
-            return Ok(session);
-        }
-        // In a box, or every request would be as large as the opening of a session.
-        let opened = timeout(patience, Box::pin(self.opened(term, patience.max(PATIENCE)))).await;
-        opened.map_err(|_| self.silent(patience))?
-    }
-
-    /// Takes in a session that was opened for [`DEFAULT_TERM`].
-    pub(crate) fn adopt(&self, link: Link) {
-        let session = self.with(link);
-        self.open().insert(DEFAULT_TERM, session);
-    }
-
-    async fn opened(
         self: &Arc<Self>,
         term: Duration,
         limit: Duration,
     ) -> Result<Arc<Session>, StoreError> {
-        let turn = Arc::clone(&self.opening).lock_owned().await;
-        if let Some(session) = self.standing(term) {
-            return Ok(session);
-        }
-        // It goes on when it is not waited for any more, and the next finds it open. Broken off, it would leave the
-        // server with a session that nobody can close.
-        let sessions = Arc::clone(self);
-        let opening = self.runtime.spawn(async move {
-            let link = timeout(limit, link(&sessions.address, term, sessions.tick)).await;
-            let session = sessions.with(link.map_err(|_| sessions.silent(limit))??);
-            let mut open = sessions.open();
-            open.retain(|_, other| !other.link().is_over() && Arc::strong_count(other) > 1);
-            open.insert(term, Arc::clone(&session));
-            drop(turn);
-            Ok(session)
-        });
-        opening.await.unwrap_or_else(|_| {
-            let text = "the runtime that the store was connected in has ended";
-            Err(StoreError::not_sent(format!("{}: {text}", self.address)))
-        })
+        let millis = u64::try_from(term.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
+        let longest = Duration::from_millis(i32::MAX.unsigned_abs().into());
+        let term = Duration::from_millis(millis).clamp(SHORTEST_TERM, longest);
+        let existing =
+            || locked(&self.open).get(&term).filter(|it| !it.connection().is_over()).cloned();
+        let opening = || {
+            let sessions = Arc::clone(self);
+            async move {
+                // It continues after the caller's timeout. If it were cancelled, the server would be
+                // left with a session that no client can close.
+                let limit = limit.max(timeouts::DEFAULT);
+                let (client, started) = open(&sessions.address, term, limit).await?;
+                Ok(sessions.insert(term, client, started))
+            }
+        };
+        self.gate.get_or_open(&self.address, limit, existing, opening).await
     }
 
-    fn standing(&self, term: Duration) -> Option<Arc<Session>> {
-        self.open().get(&term).filter(|session| !session.link().is_over()).cloned()
-    }
-
-    fn open(&self) -> MutexGuard<'_, HashMap<Duration, Arc<Session>>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn silent(&self, time: Duration) -> StoreError {
-        StoreError::not_sent(format!("{}: no session within {time:?}", self.address))
-    }
-
-    fn with(&self, link: Link) -> Arc<Session> {
-        let _within = self.runtime.enter();
-        Session::new(link, self.address.layout, Pulse::beat(self.tick), &self.attempts)
-    }
-}
-
-async fn link(
-    address: &Address,
-    term: Duration,
-    tick: Option<Duration>,
-) -> Result<Link, StoreError> {
-    loop {
-        let opened = now();
-        match address.open(term).await {
-            Ok(client) => return Ok(Link::new(client, address, Pulse::new(opened, tick))),
-            // A session's timeout is also the time that its opening has. Nothing was asked yet.
-            Err(Error::Timeout) => {}
-            Err(error) => return Err(not_connected(address, &error)),
-        }
+    /// Adds a session that was requested at `started`, and closes unused ones. Call it on the
+    /// store's runtime.
+    pub(crate) fn insert(&self, term: Duration, client: Client, started: Instant) -> Arc<Session> {
+        let pulse = Pulse::new(started, self.tick);
+        let session = Arc::new(Session::new(Connection::new(client, &self.address, pulse)));
+        upkeep::start(&session, &self.attempts, self.address.layout, Pulse::beat(self.tick));
+        let mut open = locked(&self.open);
+        open.retain(|_, other| !other.connection().is_over() && Arc::strong_count(other) > 1);
+        open.insert(term, Arc::clone(&session));
+        session
     }
 }

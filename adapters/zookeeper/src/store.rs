@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Nonce, RequestKind, Token, Waiting};
+use tenure_core::{Instant, Nonce, RequestKind, Token, Waiting};
 use tenure_dialects::zookeeper::{
     Attempt, LockPath, Pulse, Session as SessionId, Step, first, start,
 };
@@ -8,17 +8,19 @@ use tenure_store::{
     Answer, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders,
     LockName, Profile, Store, StoreError,
 };
+use tenure_support::timeouts;
 use tokio::time::timeout;
 use zookeeper_client::{Client, Error};
 
 use crate::{
     address::Address,
     attempts::Attempts,
-    failure::{failed, not_connected},
-    link::{Link, now},
+    connection::now,
+    failure::failed,
+    open::open,
     self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
     session::Session,
-    sessions::{DEFAULT_TERM, PATIENCE, Sessions},
+    sessions::{DEFAULT_TERM, Sessions},
     survey::Survey,
 };
 
@@ -38,7 +40,8 @@ impl ZooKeeperStore {
     /// Connects, checks the servers' settings, and creates the chroot if it is missing.
     ///
     /// The URL is `zookeeper://user:password@host:2181,host2:2181/chroot`; the login and the chroot
-    /// are optional. `zookeepers://` uses TLS. The sessions run on the calling tokio runtime. The
+    /// are optional. `zookeepers://` uses TLS, and installs ring as the process-wide
+    /// rustls provider if the program has set none. The sessions run on the calling tokio runtime. The
     /// options are:
     ///
     /// - `layout=kazoo` or `layout=latch`: name nodes like kazoo's `Lock` or Curator's
@@ -59,20 +62,21 @@ impl ZooKeeperStore {
     /// taken there, or the URL names several standalone servers.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        let shown = address.to_string();
-        let checked = timeout(PATIENCE, Self::connect_to(address)).await;
+        let opened = open(&address, DEFAULT_TERM, timeouts::DEFAULT).await;
+        let (client, started) = opened.map_err(ConnectError::Unreachable)?;
+        let server = address.to_string();
+        let checked = timeout(timeouts::DEFAULT, Self::check(address, client, started)).await;
         checked.unwrap_or_else(|_| {
-            let error = format!("{shown}: no answer within {PATIENCE:?}");
-            Err(ConnectError::Unreachable(StoreError::not_sent(error)))
+            let text = format!("{server}: no reply within {:?}", timeouts::DEFAULT);
+            Err(ConnectError::Unreachable(StoreError::not_sent(text)))
         })
     }
 
-    async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let opened = now();
-        let client = address
-            .open(DEFAULT_TERM)
-            .await
-            .map_err(|error| ConnectError::Unreachable(not_connected(&address, &error)))?;
+    async fn check(
+        address: Address,
+        client: Client,
+        started: Instant,
+    ) -> Result<Self, ConnectError> {
         check_rights(&client, address.acls).await?;
         let voters = count_voters(&client).await?;
         if voters == Some(0) {
@@ -82,9 +86,8 @@ impl ZooKeeperStore {
         let SetUp { guarantees, tick } = assess(survey(&address).await, address.tick, voters);
 
         let attempts = Arc::<Attempts>::default();
-        let link = Link::new(client, &address, Pulse::new(opened, tick));
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
-        sessions.adopt(link);
+        sessions.insert(DEFAULT_TERM, client, started);
         Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope })))
     }
 
@@ -112,13 +115,12 @@ impl Shared {
     async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let nonce = call.request.nonce();
         let lock = LockPath::of(call.lock.as_bytes());
-        // A little less than the machine gives, so that it hears "not sent" rather than nothing.
-        let patience = call.time_left.unwrap_or(PATIENCE).mul_f32(0.9);
+        let limit = timeouts::before_sending(call.time_left);
         let known = match call.request {
             RequestKind::Enqueue { term, .. } => {
-                let session = self.session(nonce, term, patience).await?;
+                let session = self.session(nonce, term, limit).await?;
                 // No record is begun for what is never sent.
-                session.link().ready(patience).await?;
+                session.connection().ready(limit).await?;
                 let attempt = self.attempts.begin(nonce, &session, lock, call.notices, now());
                 Some((session, attempt))
             }
@@ -135,10 +137,11 @@ impl Shared {
             | _ => self.attempts.known(nonce, now()),
         };
         let Some((session, attempt)) = known else { return self.unknown(lock, call.request) };
-        session.link().ready(patience).await?;
+        session.connection().ready(limit).await?;
         let layout = self.sessions.address().layout;
-        let conversation = start(layout, &lock, session.link().session(), attempt, call.request);
-        let outcome = self.attempts.converse(&session, conversation).await?;
+        let conversation =
+            start(layout, &lock, session.connection().session(), attempt, call.request);
+        let outcome = self.attempts.run(&session, conversation).await?;
         if let Some(watcher) = outcome.watcher {
             self.attempts.watch(nonce, watcher);
         }
@@ -156,17 +159,17 @@ impl Shared {
         &self,
         nonce: Nonce,
         term: Duration,
-        patience: Duration,
+        limit: Duration,
     ) -> Result<Arc<Session>, StoreError> {
-        match self.attempts.session_of(nonce).filter(|session| !session.link().is_over()) {
+        match self.attempts.session_of(nonce).filter(|session| !session.connection().is_over()) {
             Some(session) => Ok(session),
-            None => self.sessions.of_term(term, patience).await,
+            None => self.sessions.of_term(term, limit).await,
         }
     }
 
     async fn any_session(&self) -> Result<Arc<Session>, StoreError> {
-        let session = self.sessions.of_term(DEFAULT_TERM, PATIENCE).await?;
-        session.link().ready(PATIENCE).await?;
+        let session = self.sessions.of_term(DEFAULT_TERM, timeouts::DEFAULT).await?;
+        session.connection().ready(timeouts::DEFAULT).await?;
         Ok(session)
     }
 
@@ -184,7 +187,7 @@ impl Shared {
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let path = LockPath::of(lock.as_bytes());
         let session = self.any_session().await?;
-        let found = self.in_time(Holder::find(session.link().client(), &path)).await?;
+        let found = self.with_timeout(Holder::find(session.connection().client(), &path)).await?;
         Ok(found.map_or(Inspection::Free, |Holder { data, czxid, .. }| Inspection::Held {
             token: u64::try_from(czxid).ok().and_then(Token::new),
             remaining: None,
@@ -192,16 +195,14 @@ impl Shared {
         }))
     }
 
-    /// For requests that no machine waits for.
-    pub(crate) async fn in_time<T>(
+    /// Runs a request that no state machine times.
+    pub(crate) async fn with_timeout<T>(
         &self,
-        asked: impl Future<Output = Result<T, Error>>,
+        request: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, StoreError> {
         let address = self.sessions.address();
-        timeout(PATIENCE, asked)
+        timeouts::reply(address, async { request.await.map_err(|error| failed(address, &error)) })
             .await
-            .map_err(|_| StoreError::unknown(format!("{address}: no answer within {PATIENCE:?}")))?
-            .map_err(|error| failed(address, &error))
     }
 }
 

@@ -27,58 +27,45 @@ impl ErrorCode {
         }
     }
 
+    #[rustfmt::skip]
     const fn rule(self) -> Rule {
         use Meaning::{Later, Never, Unknown};
-        let (meaning, advice) = match self.0 {
-            -5 => (
-                Later,
-                "the server could not read the request: its jute.maxbuffer may be too small",
-            ),
-            -6 => (
-                Never,
-                "the server does not know this operation: it takes ZooKeeper 3.5.3 or later",
-            ),
-            -8 => (Never, "the server takes this for a wrong argument"),
-            -101 => (Later, "a node is not there: does the chroot still exist?"),
-            -102 => (
-                Never,
-                "the access list of a node forbids it: give the user the rights cdr on the chroot",
-            ),
-            -103 => (Later, "a node was changed in between"),
-            -108 => {
-                (Never, "a node on the way to the lock is ephemeral: give the lock another name")
-            }
-            -110 => (Later, "a node is already there"),
-            -111 => (Later, "a node still has children"),
-            -112 => (Later, "the session has expired, and its locks with it"),
-            -114 => (
-                Never,
-                "the server does not take the access list: authenticate, or ask for acl=open",
-            ),
-            -115 => (Never, "authentication failed: check the user, the password and the scheme"),
-            -118 => (Later, "the session has moved to another server"),
-            -119 => (Later, "this server is cut off from its majority and takes no writes"),
-            -124 => {
-                (Never, "the server wants SASL authentication of every client: ask for auth=sasl")
-            }
-            -125 => (Later, "a quota on the way to the lock is used up: raise it"),
-            -127 => (Later, "the server is overloaded and turned the request away"),
-            _ => (Unknown, "the server failed, and may have executed the request"),
+        let (name, meaning, advice) = match self.0 {
+            -5 => ("MarshallingError", Later, "the server could not read the request: its jute.maxbuffer may be too small"),
+            -6 => ("Unimplemented", Never, "the server does not support this operation: use ZooKeeper 3.5.3 or later"),
+            -8 => ("BadArguments", Never, "the server rejected a path or another argument"),
+            -101 => ("NoNode", Later, "a node does not exist: check that the chroot still does"),
+            -102 => ("NoAuth", Never, "a node's ACL forbids the request: give the user the permissions cdr on the chroot"),
+            -103 => ("BadVersion", Later, "another client changed a node first"),
+            -108 => ("NoChildrenForEphemerals", Never, "a parent of the lock's node is ephemeral: use another lock name"),
+            -110 => ("NodeExists", Later, "a node exists already"),
+            -111 => ("NotEmpty", Later, "a node still has children"),
+            -112 => ("SessionExpired", Later, "the session has expired, and its locks with it"),
+            -114 => ("InvalidACL", Never, "the server rejected the ACL: log in, or add acl=open"),
+            -115 => ("AuthFailed", Never, "the login was rejected: check the user, the password and the option auth"),
+            -118 => ("SessionMoved", Later, "the session has moved to another server"),
+            -119 => ("NotReadOnly", Later, "this server has lost its quorum and is read-only"),
+            -124 => ("SessionClosedRequireAuth", Never, "the server requires a SASL login: add a user, a password and auth=sasl"),
+            -125 => ("QuotaExceeded", Later, "a quota on a parent of the lock's node is used up: raise it"),
+            -127 => ("Throttled", Later, "the server is overloaded and rejected the request: try later"),
+            _ => ("unexpected", Unknown, "the server failed, and may have executed the request"),
         };
-        Rule { meaning, advice }
+        Rule { name, meaning, advice }
     }
 }
 
 /// Describes the error and its remedy.
 impl fmt::Display for ErrorCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} (error {})", self.rule().advice, self.0)
+        let Rule { name, advice, .. } = self.rule();
+        write!(f, "{advice} ({name}, error {})", self.0)
     }
 }
 
 impl error::Error for ErrorCode {}
 
 struct Rule {
+    name: &'static str,
     meaning: Meaning,
     advice: &'static str,
 }

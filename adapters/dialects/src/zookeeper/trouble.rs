@@ -40,19 +40,16 @@ impl Trouble {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unsupported => {
-                f.write_str("ZooKeeper keeps a queue in a shared session: take a place and claim it")
-            }
+            Self::Unsupported => f.write_str("ZooKeeper needs a machine with a queue and a TTL"),
             Self::Answered(code) | Self::Halfway(code) => code.fmt(f),
             Self::NumbersUsedUp => f.write_str(
-                "two thousand million places were taken below this lock's node, and the server's \
-                 numbers begin to repeat: delete the node when nobody waits, or give the lock \
-                 another name",
+                "the sequence numbers under this lock's node are exhausted: delete the node while \
+                 the lock is free, or use another lock name",
             ),
             Self::Vanishing => f.write_str(
-                "somebody deletes this lock's node as fast as it is made: end the clean-up that does",
+                "another client keeps deleting this lock's node: stop the clean-up job that does",
             ),
-            Self::Garbled => f.write_str("the server's answer does not fit the question"),
+            Self::Garbled => f.write_str("the response does not match the request"),
         }
     }
 }

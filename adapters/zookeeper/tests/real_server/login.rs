@@ -3,7 +3,7 @@
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tenure_core::Failure;
 use tenure_servers::{Server, zookeeper::ZooKeeper};
-use tenure_store::{ConnectError, StoreError};
+use tenure_store::{ConnectError, ErrorKind, StoreError};
 use tenure_zookeeper::ZooKeeperStore;
 
 use crate::asking::*;
@@ -78,6 +78,7 @@ async fn a_place_that_may_not_be_seen_is_unknown() {
     client.set_acl("/nightly", &mute, None).await.unwrap();
     let error = ask(&store, &lock, enqueue(3)).await.unwrap_err();
     assert!(error.to_string().contains("cdr"), "{error}");
+    assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("-102")));
     assert_eq!(failure(error), REFUSED);
     assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), tenure_core::Reply::Released);
     assert_eq!(client.list_children("/nightly").await.unwrap(), [""; 0]);
@@ -114,6 +115,7 @@ async fn sasl_lets_in_who_knows_the_password() {
     ] {
         let error = ZooKeeperStore::connect(&url).await.unwrap_err();
         assert!(matches!(error, ConnectError::Unreachable(_)), "{error}");
+        assert_eq!(error.kind(), ErrorKind::Authentication, "{error}");
         assert!(!error.to_string().contains("cret") && !error.to_string().contains("wrong-one"));
     }
 }
@@ -179,12 +181,20 @@ async fn tls_takes_only_certificates_of_its_authority() {
     let store = ZooKeeperStore::connect(&url).await.unwrap();
     token(ask(&store, &name("nightly"), enqueue(1)).await.unwrap());
 
-    for refused in [
-        format!("{base}?ca={another}&cert={certificate}&key={key}"),
-        format!("{base}?ca={ours}"),
-        format!("zookeeper://localhost:{}", server.port()),
-    ] {
-        let error = ZooKeeperStore::connect(&refused).await.unwrap_err();
+    let refused = async |url: String, kind: ErrorKind, remedy: &str| {
+        let error = ZooKeeperStore::connect(&url).await.unwrap_err();
         assert!(matches!(error, ConnectError::Unreachable(_)), "{error}");
-    }
+        assert_eq!(error.kind(), kind, "{error}");
+        assert!(error.to_string().contains(remedy), "{error}");
+    };
+    let plain = format!("zookeeper://localhost:{}", server.port());
+    tokio::join!(
+        refused(
+            format!("{base}?ca={another}&cert={certificate}&key={key}"),
+            ErrorKind::Tls,
+            "ca=FILE"
+        ),
+        refused(format!("{base}?ca={ours}"), ErrorKind::Tls, "client certificate"),
+        refused(plain, ErrorKind::Unreachable, "zookeepers://"),
+    );
 }

@@ -1,0 +1,63 @@
+//! The background tasks that connect a session to the attempts that live in it.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use tenure_core::RequestKind;
+use tenure_dialects::zookeeper::{self as dialect, Layout};
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::{
+    attempts::Attempts,
+    connection::{Connection, now},
+    session::Session,
+};
+
+/// Starts the tasks, which end with `session`. `heartbeat` is the interval of heartbeats, if needed.
+pub(crate) fn start(
+    session: &Arc<Session>,
+    attempts: &Arc<Attempts>,
+    layout: Layout,
+    heartbeat: Option<Duration>,
+) {
+    session.spawn(report_end(Arc::clone(session.connection()), Arc::downgrade(attempts)));
+    session.spawn(maintain(Arc::downgrade(session), Arc::downgrade(attempts), layout, heartbeat));
+}
+
+async fn report_end(connection: Arc<Connection>, attempts: Weak<Attempts>) {
+    connection.over().await;
+    if let Some(attempts) = attempts.upgrade() {
+        attempts.end_of(connection.session().id);
+    }
+}
+
+/// Sends heartbeats, and removes the nodes that their machines have abandoned or could not remove.
+/// Those would otherwise last as long as the session.
+async fn maintain(
+    session: Weak<Session>,
+    attempts: Weak<Attempts>,
+    layout: Layout,
+    heartbeat: Option<Duration>,
+) {
+    let Some(id) = session.upgrade().map(|session| session.connection().session()) else { return };
+    let mut ticks = interval(heartbeat.unwrap_or(id.term).max(Duration::from_millis(1)));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        let (Some(session), Some(attempts)) = (session.upgrade(), attempts.upgrade()) else {
+            return;
+        };
+        if heartbeat.is_some() {
+            session.connection().heartbeat().await;
+        }
+        let id = session.connection().session();
+        for (nonce, lock, attempt) in attempts.overdue(id, now()) {
+            let release =
+                dialect::start(layout, &lock, id, attempt, RequestKind::Release { nonce });
+            // After a failure, the next tick tries again.
+            let _ = attempts.run(&session, release).await;
+        }
+    }
+}
