@@ -149,6 +149,8 @@ impl Recipe for ZooKeeper {
     fn command(&self, place: &Place) -> Command {
         let jars = JARS.map(|jar| format!("/usr/share/java/{jar}.jar")).join(":");
         let mut server = Command::new("java");
+        // The optimising compiler costs a short-lived server more than it gains.
+        server.arg("-XX:TieredStopAtLevel=1");
         server.args(["-Xmx256m", "-XX:+UseSerialGC"]).args(&self.options).args(["-cp", &jars]);
         server.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain");
         server.arg(CONFIGURATION).current_dir(&place.folder);
