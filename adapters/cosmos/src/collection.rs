@@ -8,7 +8,7 @@ use tenure_azure::{
     storage::{self, Asked},
 };
 use tenure_dialects::record::{Answer, Exchange, Operation, Service, Trouble};
-use tenure_store::{ConnectError, StoreError};
+use tenure_store::{ConnectError, StoreAddress, StoreError};
 use tenure_support::{
     http::Response,
     record::{Backend, Key, Record, Stored, Value, Version},
@@ -28,7 +28,9 @@ impl Collection {
         url: &str,
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<Self, ConnectError> {
-        if url.trim_start().starts_with("azure-table") {
+        let url = StoreAddress::resolve("cosmos", url)?;
+        let url = url.expose();
+        if url.starts_with("azure-table") {
             let (account, table) = storage::Account::parse(storage::Service::Table, url, identity)?;
             return Ok(Self::Table { account, table });
         }
