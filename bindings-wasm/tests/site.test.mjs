@@ -1,61 +1,74 @@
-// The page, opened as a file: what a reader must see in each preset, and after the change that mends it.
+// The page, opened as a file: what a reader sees in each run, and after the change that fixes it.
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { env } from "node:process";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 import { launch } from "./chromium.mjs";
 
-const patience = { timeout: 60_000 };
+const limit = { timeout: 60_000 };
 let browser;
-before(async () => (browser = await launch()), patience);
+before(async () => (browser = await launch()), limit);
 after(() => browser?.close());
 
-async function see(query) {
+/** Runs in the page. Presses "Next" up to the last step, `rounds` times, and returns the last round. */
+function tour(rounds) {
+  const byId = (id) => document.getElementById(id);
+  const texts = (selector) => [...document.querySelectorAll(selector)].map((element) => element.textContent);
+  let steps;
+  for (let round = 0; round < rounds; round++) {
+    if (round > 0) byId("next").click();
+    steps = [byId("title").textContent];
+    while (!byId("guide").className) {
+      byId("next").click();
+      steps.push(byId("title").textContent);
+    }
+  }
+  const links = [...document.querySelectorAll("header p a, footer a")].map((link) => link.getAttribute("href"));
+  return { steps: steps.join("\n"), labels: texts("svg .label"), damage: texts("svg .damaging"), links };
+}
+
+async function see(query, rounds = 1) {
   const page = await browser.open(`${pathToFileURL(env.TENURE_SITE)}?${query}`);
-  const seen = await page.call(`(() => ({
-    verdict: document.getElementById("verdict").textContent,
-    log: document.getElementById("log").innerText,
-    marks: [...document.querySelectorAll(".mark")].map(({ className }) => className),
-    preset: document.querySelector("[aria-current]").textContent,
-  }))`);
+  const seen = await page.call(`(${tour})`, rounds);
   await page.close();
   return seen;
 }
 
-const refused = /came, and the fence refused/;
-const through = /went through, over a newer holder/;
-for (const [preset, title, verdict, log, change, then] of [
-  ["pause", "The pause", through, /applies a late write of A, with token 1/, "fence=true", refused],
-  [
-    "reply",
-    "The lost reply",
-    /No write came late/,
-    /the answer is lost[^]*Holder A[^]*with token 1/,
-    "fence=true",
-    /No write/,
-  ],
-  [
-    "clock",
-    "The clock that runs fast",
-    through,
-    /Holder B[^]*late write of A[^]*Holder A[^]*is over/,
-    "fence=true",
-    refused,
-  ],
-  ["redlock", "RedLock with a server that forgot", through, /Holder B[^]*with token 1/, "abstains=true", /No write/],
-  ["install", "First contact without install", through, /applies a late write of A/, "install=true", refused],
+const rejected = /rejects the stale write[^]*Nothing is lost$/;
+for (const [preset, story, fixed] of [
+  ["pause", /A freezes[^]*A's lease expires\nB gets the lock, with token 2\nB deposits 100/, rejected],
+  ["clock", /A is cut off[^]*A's lease expires\nB gets the lock, with token 2/, rejected],
+  ["install", /B gets the lock, with token 2\nA stale write is accepted\nA deposit is overwritten/, rejected],
+  ["redlock", /restarts empty[^]*B gets the lock, with token 1/, /restarts empty(?![^]*B gets)[^]*Nothing is lost$/],
 ]) {
-  test(`the page shows: ${title}`, patience, async () => {
-    const seen = await see(`preset=${preset}`);
-    assert.equal(seen.preset, title);
-    assert.match(seen.verdict, verdict);
-    assert.match(seen.log, log);
-    assert.equal(seen.marks.includes("mark late"), verdict === through);
-    assert.match((await see(`preset=${preset}&${change}`)).verdict, then);
+  test(`the run "${preset}" loses a deposit until it is fixed`, limit, async () => {
+    const broken = await see(`preset=${preset}`);
+    assert.match(broken.steps, story);
+    assert.match(broken.steps, /A deposit is overwritten[^]*\d+ is lost$/);
+    assert.match(broken.damage[0], /\d+ lost/);
+    const { steps, damage } = await see(`preset=${preset}`, 2);
+    assert.match(steps, fixed);
+    assert.deepEqual(damage, []);
   });
 }
 
-test("the page shows a run up to the instant in its address", patience, async () => {
-  assert.doesNotMatch((await see("preset=pause&at=10")).log, /late write/);
+test("a lost reply costs nothing", limit, async () => {
+  const { steps } = await see("preset=reply");
+  assert.match(steps, /The reply is lost\nA gets the lock, with token 1[^]*Nothing is lost$/);
+});
+
+test("the page opens on its first step, shows tokens on writes, and its links exist", limit, async () => {
+  const { steps, labels, links } = await see("");
+  assert.match(steps, /^Two clients, one balance\n/);
+  for (const label of ["lock?", "renew", "token 1", "write 10 #1", "write 110 #2"])
+    assert.ok(labels.includes(label), label);
+  assert.ok(links.length > 0);
+  for (const link of links) assert.ok(existsSync(new URL(link, import.meta.url)), link);
+});
+
+test("a link opens the run at a step or an instant", limit, async () => {
+  assert.match((await see("step=2")).steps, /^A gets the lock/);
+  assert.match((await see("at=10")).steps, /^A freezes/);
 });
