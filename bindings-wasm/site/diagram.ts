@@ -53,7 +53,7 @@ export function draw(svg: SVGElement, timeline: Timeline, x: Map<string, number>
   }
   parts.push(shape("text", { class: "balance", x: xOf("Database") + 8, y: yOf(0) + 14 }, "0"));
   for (const write of timeline.writes.filter(({ at }) => at <= now)) parts.push(balance(write, xOf("Database") + 8));
-  if (now < END) parts.push(shape("line", { class: "now", x1: AXIS, x2: width, y1: yOf(now), y2: yOf(now) }));
+  if (now < END) parts.push(shape("line", { class: "now", x1: AXIS, x2: xOf("Database"), y1: yOf(now), y2: yOf(now) }));
   svg.replaceChildren(...parts);
 }
 
