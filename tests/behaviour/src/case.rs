@@ -40,6 +40,8 @@ pub(crate) enum Need {
     Crowd,
     /// A pruner.
     Prune,
+    /// An address that `tenure::connect` opens.
+    Registered,
     /// A store that no other case uses, if the subject starts its own.
     OwnRig,
 }
@@ -58,6 +60,7 @@ impl Need {
             Self::Elections => traits.elections,
             Self::Crowd => traits.crowded,
             Self::Prune => traits.prunes,
+            Self::Registered => traits.registered,
             Self::OwnRig => true,
         }
     }

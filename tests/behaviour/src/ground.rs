@@ -69,12 +69,18 @@ impl Ground {
 
     /// A client of its own, with proxies between it and the servers.
     pub(crate) async fn proxied(&self) -> Result<(Client, Proxies)> {
+        let (address, proxies) = self.proxied_address().await?;
+        Ok((self.subject.connect(&address).await?, proxies))
+    }
+
+    /// Starts proxies before the servers, and returns the store's address through them.
+    pub(crate) async fn proxied_address(&self) -> Result<(String, Proxies)> {
         let mut proxies = Vec::new();
         for port in self.rig.ports() {
             proxies.push(Proxy::before(port).await?);
         }
         let ports: Vec<u16> = proxies.iter().map(Proxy::port).collect();
-        Ok((self.subject.connect(&self.rig.address(&ports)).await?, Proxies(proxies)))
+        Ok((self.rig.address(&ports), Proxies(proxies)))
     }
 
     /// The lock of this case, for a client of its own. Its term outlasts the case on a machine that is busy.

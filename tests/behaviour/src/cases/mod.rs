@@ -1,5 +1,6 @@
 //! The cases, by what they are about.
 
+mod blocking;
 mod cancelling;
 mod elections;
 mod faults;
@@ -27,6 +28,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("fence", fence::CASES),
     ("elections", elections::CASES),
     ("pruning", pruning::CASES),
+    ("blocking", blocking::CASES),
     ("faults", faults::CASES),
     ("restarts", restarts::CASES),
 ];
