@@ -2,6 +2,7 @@
 
 use std::{
     process::Command,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -42,6 +43,30 @@ impl Report {
             }
             Ok(())
         });
+    }
+
+    /// Runs `tests`, which mostly wait, while `builds` uses the idle processors at the lowest
+    /// priority. Nothing in `builds` may depend on timing.
+    pub(crate) fn overlapped(
+        &mut self,
+        tests: impl FnOnce(&mut Self),
+        builds: impl FnOnce(&mut Self) + Send,
+    ) {
+        let built = thread::scope(|scope| {
+            let builder = scope.spawn(|| {
+                // On Linux this applies to the calling thread and to the processes that it starts.
+                let _ = rustix::process::nice(19);
+                let mut report = Self::default();
+                builds(&mut report);
+                report
+            });
+            tests(self);
+            builder.join()
+        });
+        match built {
+            Ok(report) => self.steps.extend(report.steps),
+            Err(_) => self.step("the background steps", || bail!("they panicked")),
+        }
     }
 
     /// Lists the steps; the last line counts what passed and what failed.
@@ -131,6 +156,14 @@ mod tests {
         let mut count = Count::default();
         count.add_summary("test result: something new");
         assert_eq!(count, Count { passed: 0, failed: 1 });
+    }
+
+    #[test]
+    fn a_failed_background_step_fails_the_whole() {
+        let passes = |report: &mut Report| report.step("tests", || Ok(()));
+        assert!(of(|report| report.overlapped(passes, passes)).is_ok());
+        let fails = |report: &mut Report| report.step("lints", || bail!("broken"));
+        assert!(of(|report| report.overlapped(passes, fails)).is_err());
     }
 
     #[test]

@@ -167,14 +167,24 @@ pub(crate) fn soak() -> Result<()> {
 }
 
 fn ci_steps(report: &mut Report, length: Length) {
-    check::lints(report);
-    sim::step(report, length.seeds);
+    report.step("build: the tests", || shell::run(cargo_test(&WORKSPACE).arg("--no-run")));
     let mut workspace = cargo_test(&WORKSPACE);
     workspace.env("TENURE_PYTHON", setup::python_program());
     workspace.envs(length.behaviour_seconds.map(|seconds| ("TENURE_BEHAVIOUR_SECONDS", seconds)));
-    report.tests("tests: every store, the library and the command", &mut workspace);
-    behaviour::on_current_server(report, &setup::MYSQL);
-    embedded(report);
+    let compiler = Compiler::find();
+    report.overlapped(
+        |report| {
+            report.tests("tests: every store, the library and the command", &mut workspace);
+            behaviour::on_current_server(report, &setup::MYSQL);
+        },
+        |report| {
+            check::lints(report);
+            sim::step(report, length.seeds);
+            cross::steps(report, compiler);
+            determinism::step(report, compiler);
+        },
+    );
+    firmware::steps(report, compiler);
     c::steps(report, length.c_calls);
     wasm::steps(report);
 }
