@@ -139,7 +139,7 @@ async fn another_node_is_not_taken_for_a_fence() {
         panic!("it was written")
     };
     assert_eq!(error.failure(), REFUSED);
-    assert!(error.to_string().contains("name another"), "{error}");
+    assert!(error.to_string().contains("not a fence"), "{error}");
 }
 
 /// The fence's node stands below the lock's, and is no place in its queue.
