@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use crate::Gate;
+use crate::gate::Gate;
 
 /// A failure to inject into one request.
 #[derive(Clone, Debug)]

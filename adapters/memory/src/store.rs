@@ -14,7 +14,9 @@ use tenure_store::{
 };
 
 use crate::{
-    Fault, Gate, Kind,
+    fault::Fault,
+    gate::Gate,
+    kind::Kind,
     state::{Ask, Outcome, Refusal, Rules, State, Steps},
 };
 
