@@ -10,13 +10,16 @@ use tenure_store::LockName;
 
 use crate::{
     failure::{Doing, Failure, attempt},
-    file_name::FileName,
+    file_name::{FileName, temporary},
     folder::Folder,
     lock_file::{LastGrant, LockFile},
 };
 
-/// Returns the next fencing token, which is durable (S15) and above `seen`. The caller must hold
-/// the lock.
+/// The file that holds the highest token of any lock that was pruned. No name's file ends like it.
+const FLOOR: &str = "tokens.floor";
+
+/// Returns the next fencing token, which is durable (S15) and above both `seen` and the floor. The
+/// caller must hold the lock.
 pub(crate) fn next(
     folder: &Folder,
     name: &FileName,
@@ -24,32 +27,33 @@ pub(crate) fn next(
     seen: Option<Token>,
 ) -> Result<Token, Failure> {
     let path = folder.path_of(&name.counter());
-    let current = read(folder, name, &path)?;
-    let value = match (current, last) {
+    let floor = floor(folder)?;
+    let value = match (current(folder, name)?, last) {
         (None, LastGrant::Never) => 0,
+        // A pruner was interrupted after it had removed the counter.
+        (None, LastGrant::Known(record)) if Some(record.token) <= floor => 0,
         (None, LastGrant::Unreadable | LastGrant::Known(_)) => {
-            return Err(broken(&path, "is missing", last));
+            return Err(broken(&path, "is missing", "this lock", last));
         }
         (Some(current), LastGrant::Known(record)) if current < record.token => {
-            return Err(broken(&path, &format!("says {current}"), last));
+            return Err(broken(&path, &format!("says {current}"), "this lock", last));
         }
         (Some(current), _) => current.get(),
     };
-    let Some(token) = Token::new(value.max(seen.map_or(0, Token::get)) + 1) else {
+    let Some(token) = Token::new(value.max(seen.max(floor).map_or(0, Token::get)) + 1) else {
         return Err(Failure::needs_repair(format!(
             "{} has reached the highest token there is; use a lock of another name",
             path.display()
         )));
     };
-    write(folder, name, token)?;
+    write(folder, &name.counter(), token)?;
     Ok(token)
 }
 
 /// Raises a missing or lower counter to `token`, unless another holder has the lock.
 pub(crate) fn restore(folder: &Folder, lock: &LockName, token: Token) -> Result<(), Failure> {
     let name = FileName::of(lock);
-    let path = folder.path_of(&name.counter());
-    let is_behind = || read(folder, &name, &path).map(|current| current < Some(token));
+    let is_behind = || current(folder, &name).map(|current| current < Some(token));
     if !is_behind()? {
         return Ok(());
     }
@@ -57,32 +61,49 @@ pub(crate) fn restore(folder: &Folder, lock: &LockName, token: Token) -> Result<
     if !file.try_lock()? {
         return Ok(());
     }
-    let written =
-        is_behind().and_then(|behind| if behind { write(folder, &name, token) } else { Ok(()) });
+    // A pruner may have removed the file before it was locked, and then it excludes no holder.
+    let written = file.is_in_force().and_then(|in_force| {
+        if in_force && is_behind()? { write(folder, &name.counter(), token) } else { Ok(()) }
+    });
     file.unlock().and(written)
 }
 
-fn read(folder: &Folder, name: &FileName, path: &Path) -> Result<Option<Token>, Failure> {
-    let Some(file) = folder.open_existing(&name.counter(), OFlags::RDONLY)? else {
-        return Ok(None);
-    };
+/// Returns the value of the lock's counter, or `None` if it has none.
+pub(crate) fn current(folder: &Folder, name: &FileName) -> Result<Option<Token>, Failure> {
+    read(folder, &name.counter(), "this lock")
+}
+
+/// Returns the floor, or `None` if the folder was never pruned.
+pub(crate) fn floor(folder: &Folder) -> Result<Option<Token>, Failure> {
+    read(folder, FLOOR, "any lock in this folder")
+}
+
+/// Sets the floor durably. The caller must exclude other pruners.
+pub(crate) fn set_floor(folder: &Folder, floor: Token) -> Result<(), Failure> {
+    write(folder, FLOOR, floor)
+}
+
+/// `subject` tells a person whose tokens the file counts.
+fn read(folder: &Folder, file_name: &str, subject: &str) -> Result<Option<Token>, Failure> {
+    let Some(file) = folder.open_existing(file_name, OFlags::RDONLY)? else { return Ok(None) };
+    let path = &folder.path_of(file_name);
     let bytes = read_short(file, path)?;
     match decode(&bytes) {
         Some(token) => Ok(Some(token)),
         None => {
             let found = format!("holds no token but \"{}\"", bytes.escape_ascii());
-            Err(broken(path, &found, &LastGrant::Never))
+            Err(broken(path, &found, subject, &LastGrant::Never))
         }
     }
 }
 
-fn write(folder: &Folder, name: &FileName, token: Token) -> Result<(), Failure> {
-    let new = name.next_counter();
+fn write(folder: &Folder, file_name: &str, token: Token) -> Result<(), Failure> {
+    let new = temporary(file_name);
     let path = folder.path_of(&new);
     let mut file = folder.open_file(&new, OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC)?;
     attempt(Doing::Write, &path, || file.write_all(encode(token).as_bytes()))?;
     attempt(Doing::Sync, &path, || file.sync_all())?;
-    folder.replace(&new, &name.counter())
+    folder.replace(&new, file_name)
 }
 
 /// What a counter's file holds, as far as it can be one.
@@ -109,7 +130,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Token> {
     Token::new(std::str::from_utf8(digits).ok()?.parse().ok()?)
 }
 
-fn broken(path: &Path, found: &str, last: &LastGrant) -> Failure {
+fn broken(path: &Path, found: &str, subject: &str, last: &LastGrant) -> Failure {
     let path = path.display();
     let known = match last {
         LastGrant::Known(record) => format!(" (at least {})", record.token),
@@ -117,7 +138,7 @@ fn broken(path: &Path, found: &str, last: &LastGrant) -> Failure {
     };
     Failure::needs_repair(format!(
         "the token counter {path} {found}, and a token must never be granted twice; find the highest \
-         token that was ever granted for this lock{known} and run: echo TOKEN > {path}"
+         token that was ever granted for {subject}{known} and run: echo TOKEN > {path}"
     ))
 }
 

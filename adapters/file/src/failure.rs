@@ -1,31 +1,47 @@
 use std::{error::Error, fmt, io, path::Path};
 
 use rustix::io::Errno;
-use tenure_store::{FenceError, StoreError};
+use tenure_store::{ErrorKind, FenceError, StoreError};
 
 /// Why the file system kept a lock from being given. Nothing is held when it is told.
 #[derive(Debug)]
 pub(crate) struct Failure {
     text: String,
     permanent: bool,
+    kind: ErrorKind,
+    errno: Option<Errno>,
 }
 
 impl Failure {
     /// A person must act before the lock can be given; `text` says how.
     pub(crate) const fn needs_repair(text: String) -> Self {
-        Self { text, permanent: true }
+        Self { text, permanent: true, kind: ErrorKind::Other, errno: None }
+    }
+
+    /// Another user could take the folder's locks away; `text` says how to prevent that.
+    pub(crate) const fn unsafe_folder(text: String) -> Self {
+        Self { text, permanent: true, kind: ErrorKind::UnsafeSettings, errno: None }
+    }
+
+    pub(crate) const fn is_permanent(&self) -> bool {
+        self.permanent
     }
 
     /// It may go better the next time.
     pub(crate) const fn for_now(text: String) -> Self {
-        Self { text, permanent: false }
+        Self { text, permanent: false, kind: ErrorKind::Other, errno: None }
     }
 
     fn io(doing: Doing, path: &Path, error: &io::Error) -> Self {
         let errno = Errno::from_io_error(error);
         let text =
             format!("cannot {doing} {}: {error}; {}", path.display(), errno.map_or(ELSE, remedy));
-        Self { text, permanent: !errno.is_some_and(may_pass) }
+        Self {
+            text,
+            permanent: !errno.is_some_and(may_pass),
+            kind: errno.map_or(ErrorKind::Other, kind),
+            errno,
+        }
     }
 }
 
@@ -53,6 +69,7 @@ pub(crate) enum Doing {
     Write,
     Sync,
     Replace,
+    Remove,
     SyncFolder,
 }
 
@@ -67,6 +84,7 @@ impl fmt::Display for Doing {
             Self::Write => "write",
             Self::Sync | Self::SyncFolder => "make durable",
             Self::Replace => "replace",
+            Self::Remove => "remove",
         })
     }
 }
@@ -86,6 +104,16 @@ fn may_pass(errno: Errno) -> bool {
     .contains(&errno)
 }
 
+fn kind(errno: Errno) -> ErrorKind {
+    match errno {
+        Errno::ACCESS | Errno::PERM | Errno::ROFS => ErrorKind::Permission,
+        Errno::LOOP | Errno::NOTDIR | Errno::NAMETOOLONG => ErrorKind::InvalidAddress,
+        Errno::IO | Errno::NOENT | Errno::STALE => ErrorKind::Unreachable,
+        _ if may_pass(errno) => ErrorKind::Overloaded,
+        _ => ErrorKind::Other,
+    }
+}
+
 fn remedy(errno: Errno) -> &'static str {
     match errno {
         Errno::NOSPC => "free some space there",
@@ -97,7 +125,7 @@ fn remedy(errno: Errno) -> &'static str {
         Errno::IO => "the disk has failed: check it, or use another folder",
         Errno::LOOP => "symbolic links are not followed: use the real path",
         Errno::NOTDIR => {
-            "it is no folder, or a symbolic link to one: use the real path of a folder"
+            "it is not a folder, or a symbolic link to one: use the real path of a folder"
         }
         Errno::NOENT => "it was removed while in use: open the store again",
         _ => ELSE,
@@ -116,7 +144,13 @@ impl Error for Failure {}
 
 impl From<Failure> for StoreError {
     fn from(failure: Failure) -> Self {
-        if failure.permanent { Self::refused(failure) } else { Self::refused_for_now(failure) }
+        let (kind, errno) = (failure.kind, failure.errno);
+        let error =
+            if failure.permanent { Self::refused(failure) } else { Self::refused_for_now(failure) };
+        match errno {
+            Some(errno) => error.with_kind(kind).with_code(errno.raw_os_error()),
+            None => error.with_kind(kind),
+        }
     }
 }
 
@@ -161,6 +195,23 @@ mod tests {
     use tenure_core::Failure as Class;
 
     use super::*;
+
+    #[test]
+    fn error_has_a_kind_and_the_number_of_the_system() {
+        for (errno, kind) in [
+            (Errno::ACCESS, ErrorKind::Permission),
+            (Errno::NOSPC, ErrorKind::Overloaded),
+            (Errno::NOTDIR, ErrorKind::InvalidAddress),
+            (Errno::IO, ErrorKind::Unreachable),
+        ] {
+            let failure = attempt(Doing::Open, Path::new("x"), || Err::<(), _>(errno)).unwrap_err();
+            let error = StoreError::from(failure);
+            assert_eq!(
+                (error.kind(), error.code()),
+                (kind, Some(&*errno.raw_os_error().to_string()))
+            );
+        }
+    }
 
     #[test]
     fn each_error_says_what_to_do_and_whether_waiting_helps() {

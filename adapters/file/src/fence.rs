@@ -103,7 +103,9 @@ impl FileFence {
         let bar = self.enter(&folder)?;
         bar.raise(token)?;
         // Before it can be seen whether the new version is there, it may be.
-        version.publish().map_err(|failure| StoreError::unknown(failure).into())
+        version.publish().map_err(|failure| {
+            StoreError::from(failure).with_failure(tenure_core::Failure::Unknown).into()
+        })
     }
 
     /// Waits for its turn at the bar.

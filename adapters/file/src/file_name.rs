@@ -33,6 +33,19 @@ impl FileName {
         Self { stem }
     }
 
+    /// Returns the lock whose lock file is `file_name`, or `None` if no lock has such a file.
+    pub(crate) fn of_lock_file(file_name: &str) -> Option<Self> {
+        let stem = file_name.strip_suffix(".lock")?;
+        let (readable, hash) = stem.split_once('~').unzip();
+        let is_hash =
+            |hash: &str| hash.len() == 64 && hash.bytes().all(|it| it.is_ascii_hexdigit());
+        let readable = readable.unwrap_or(stem);
+        let is_valid = (1..=LONGEST_READABLE).contains(&readable.len())
+            && readable.bytes().all(is_plain)
+            && hash.is_none_or(is_hash);
+        is_valid.then(|| Self { stem: stem.to_owned() })
+    }
+
     /// What is locked.
     pub(crate) fn lock(&self) -> String {
         format!("{}.lock", self.stem)
@@ -55,8 +68,13 @@ impl FileName {
 
     /// The counter's next value, before it replaces the counter.
     pub(crate) fn next_counter(&self) -> String {
-        format!("{}.token.new", self.stem)
+        temporary(&self.counter())
     }
+}
+
+/// Returns the name of the file in which the next value of a counter is prepared.
+pub(crate) fn temporary(counter: &str) -> String {
+    format!("{counter}.new")
 }
 
 /// With the hash and the longest suffix far below the 255 bytes that a file name may have.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rustix::{
-    fs::{Mode, OFlags},
+    fs::{AtFlags, Dir, Mode, OFlags},
     process::geteuid,
 };
 
@@ -111,6 +111,27 @@ impl Folder {
             let path = path.display();
             Err(Failure::needs_repair(format!("{path} is not a regular file; move it away")))
         }
+    }
+
+    /// Returns the names in the folder one by one. Bytes that are not UTF-8 are replaced.
+    pub(crate) fn file_names(
+        &self,
+    ) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
+        let entries = attempt(Doing::Read, &self.path, || Dir::read_from(&self.fd))?;
+        Ok(entries.map(|entry| {
+            let entry = attempt(Doing::Read, &self.path, || entry)?;
+            Ok(entry.file_name().to_string_lossy().into_owned())
+        }))
+    }
+
+    /// Removes a file if it exists. The removal need not survive a power cut.
+    pub(crate) fn remove(&self, name: &str) -> Result<(), Failure> {
+        attempt(Doing::Remove, &self.path_of(name), || {
+            match rustix::fs::unlinkat(&self.fd, name, AtFlags::empty()) {
+                Err(rustix::io::Errno::NOENT) => Ok(()),
+                removed => removed,
+            }
+        })
     }
 
     /// Puts one file in the place of another, durably.

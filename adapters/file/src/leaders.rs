@@ -10,12 +10,11 @@ use tenure_store::{
 };
 
 use crate::{
-    FileFence, FileStore,
     failure::{Doing, Failure, attempt},
+    fence::FileFence,
     file_name::FileName,
-    finish::finish,
     holdings::Key,
-    store::Inner,
+    store::{FileStore, Inner},
 };
 
 /// Keeps the leader's value in a file beside the lock file, fenced by the leader's token.
@@ -29,24 +28,23 @@ impl Leaders for FileStore {
         let inner = Arc::clone(&self.inner);
         let key = Key { lock: lock.clone(), nonce: leader.nonce };
         let value = value.to_vec();
-        Box::pin(finish(move || inner.proclaim(&key, leader, &value)))
+        Box::pin(self.workers.run(move || inner.proclaim(&key, leader, &value)))
     }
 
     fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
         let inner = Arc::clone(&self.inner);
         let lock = lock.clone();
-        Box::pin(async move { Ok(finish(move || inner.look(&lock)).await?) })
+        Box::pin(async move { Ok(self.workers.run(move || inner.look(&lock)).await?) })
     }
 }
 
 impl Inner {
     fn proclaim(&self, key: &Key, leader: Leader, value: &[u8]) -> Result<(), StoreError> {
-        let deposed = || StoreError::refused("this leader does not have the lock any more");
-        let holding = self.holdings.get(key).ok_or_else(deposed)?;
+        let holding = self.holdings.get(key).ok_or_else(StoreError::deposed)?;
         // Until it is written, so that an earlier one that hangs is not written after it (S32).
         let mut shown = holding.shown.lock().unwrap_or_else(PoisonError::into_inner);
         if *shown > leader.edition {
-            return Err(StoreError::refused("a later value is shown"));
+            return Err(StoreError::deposed());
         }
         let fence = FileFence::alone(self.folder.clone(), FileName::of(&key.lock).leader());
         let written = fence.write(holding.token, |file| {

@@ -7,16 +7,17 @@ mod counter;
 mod failure;
 mod fence;
 mod file_name;
-mod finish;
 mod folder;
 mod holdings;
 mod leaders;
 mod lock_file;
 mod medium;
 mod monitor;
+mod prune;
 mod record;
 mod seen;
 mod store;
+mod workers;
 
 pub use fence::FileFence;
 pub use store::{FileStore, FileStoreBuilder};

@@ -81,6 +81,11 @@ impl LockFile {
         Ok(false)
     }
 
+    /// Takes a shared lock unless the lock is held. Acquirers wait briefly for it to end.
+    pub(crate) fn try_lock_shared(&self) -> Result<bool, Failure> {
+        attempt(Doing::Lock, &self.path, || granted(self.file.try_lock_shared()))
+    }
+
     /// Whether somebody has the lock. If nobody has, this takes a shared lock for an instant.
     pub(crate) fn is_locked(&self) -> Result<bool, Failure> {
         attempt(Doing::Lock, &self.path, || {

@@ -8,16 +8,16 @@ use std::{
 
 use tenure_core::{Promise, Reply, RequestKind, Token, Waiting};
 use tenure_store::{
-    Admitting, Answer, Call, ConnectError, Executing, Failover, Fairness, Fences, Fencing, Finding,
-    Guarantees, Inspecting, Inspection, Leaders, LockName, Notices, Profile, Store, StoreError,
-    Tenancy,
+    Admitting, Answer, Call, ConnectError, ErrorKind, Executing, Failover, Fairness, Fences,
+    Fencing, Finding, Guarantees, Inspecting, Inspection, Leaders, LockName, Notices, Profile,
+    Pruner, Store, StoreError, Tenancy,
 };
 
 use crate::{
-    FileFence, counter,
+    counter,
     failure::{Doing, Failure, attempt},
+    fence::FileFence,
     file_name::FileName,
-    finish::finish,
     folder::{FileId, Folder, absolute},
     holdings::{Grant, Holding, Holdings, Key, Taking},
     lock_file::{LastGrant, LockFile},
@@ -25,7 +25,11 @@ use crate::{
     monitor::Monitor,
     record::{Holder, Record},
     seen::SeenTokens,
+    workers::Workers,
 };
+
+/// How often one acquire opens a lock file that turns out to have been removed.
+const MAX_REOPENS: usize = 8;
 
 /// A store that keeps its locks as files in one folder. It is cheap to clone, and clones share
 /// their locks.
@@ -38,6 +42,7 @@ use crate::{
 #[derive(Clone)]
 pub struct FileStore {
     pub(crate) inner: Arc<Inner>,
+    pub(crate) workers: Arc<Workers>,
 }
 
 impl FileStore {
@@ -113,7 +118,7 @@ impl FileStoreBuilder {
         let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
         let seen = SeenTokens::default();
         let inner = Inner { folder: path, host, scope, guarantees, holdings, monitor, seen };
-        Ok(FileStore { inner: Arc::new(inner) })
+        Ok(FileStore { inner: Arc::new(inner), workers: Arc::default() })
     }
 
     fn guarantees(self, path: &Path, medium: Medium) -> Result<Guarantees, ConnectError> {
@@ -189,17 +194,24 @@ impl Store for FileStore {
                 RequestKind::Release { .. } | RequestKind::Disconnect { .. }
                     if !inner.holdings.undo(&key) =>
                 {
-                    Err(StoreError::refused_for_now("the lock's file system has not answered yet"))
+                    Err(StoreError::refused_for_now("the lock's file system has not answered yet")
+                        .with_kind(ErrorKind::Unreachable))
                 }
                 RequestKind::Acquire { .. } => {
                     // Known from the first poll on, so that a release that overtakes it waits for it.
                     let taking = inner.holdings.begin(&key);
                     let notices = call.notices.clone();
-                    finish(move || inner.acquire(&key, taking, notices)).await
+                    self.workers.run(move || inner.acquire(&key, taking, notices)).await
                 }
-                RequestKind::Renew { term, .. } => finish(move || inner.renew(&key, term)).await,
-                RequestKind::Release { .. } => finish(move || Ok(inner.release(&key))).await,
-                RequestKind::Disconnect { .. } => finish(move || Ok(inner.disconnect(&key))).await,
+                RequestKind::Renew { term, .. } => {
+                    self.workers.run(move || inner.renew(&key, term)).await
+                }
+                RequestKind::Release { .. } => {
+                    self.workers.run(move || Ok(inner.release(&key))).await
+                }
+                RequestKind::Disconnect { .. } => {
+                    self.workers.run(move || Ok(inner.disconnect(&key))).await
+                }
                 RequestKind::Enqueue { .. }
                 | RequestKind::Claim { .. }
                 | RequestKind::Watch { .. }
@@ -221,10 +233,14 @@ impl Store for FileStore {
         Some(self)
     }
 
+    fn pruner(&self) -> Option<&dyn Pruner> {
+        Some(self)
+    }
+
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         let inner = Arc::clone(&self.inner);
         let lock = lock.clone();
-        Box::pin(async move { Ok(finish(move || inner.inspect(&lock)).await?) })
+        Box::pin(async move { Ok(self.workers.run(move || inner.inspect(&lock)).await?) })
     }
 }
 
@@ -236,12 +252,13 @@ impl Fences for FileStore {
         let resource = LockName::new(resource);
         Box::pin(async move {
             let resource = resource.map_err(StoreError::refused)?;
-            finish(move || {
-                inner.open_folder()?;
-                FileFence::alone(inner.folder.clone(), FileName::of(&resource).resource())
-                    .install(token)
-            })
-            .await
+            self.workers
+                .run(move || {
+                    inner.open_folder()?;
+                    FileFence::alone(inner.folder.clone(), FileName::of(&resource).resource())
+                        .install(token)
+                })
+                .await
         })
     }
 }
@@ -361,27 +378,37 @@ impl Inner {
     fn take(&self, lock: &LockName) -> Result<Taken, Failure> {
         let folder = self.open_folder()?;
         let name = FileName::of(lock);
-        let file = LockFile::open(&folder, &name)?;
-        if file.try_lock()? {
-            self.grant(lock, &folder, &name, file).map(Taken::Granted)
-        } else {
-            Ok(Taken::Busy { last: file.last_grant_of_another() })
+        // A pruner may remove the file between the open and the lock. Each removal follows another
+        // client's grant, so a lock whose file keeps vanishing is in use.
+        for _ in 0..MAX_REOPENS {
+            let file = LockFile::open(&folder, &name)?;
+            if !file.try_lock()? {
+                if file.id()?.is_at_its_path()? {
+                    return Ok(Taken::Busy { last: file.last_grant_of_another() });
+                }
+            } else if let Some(holding) = self.grant(lock, &folder, &name, file)? {
+                return Ok(Taken::Granted(holding));
+            }
         }
+        Ok(Taken::Busy { last: LastGrant::Never })
     }
 
-    /// Gives a token to whoever has the lock. Where that fails, the lock is let go of.
+    /// Issues a token for `file`, which the caller has locked. Returns `None` if the file has been
+    /// removed or replaced. Unless it returns a holding, it unlocks the file.
     fn grant(
         &self,
         lock: &LockName,
         folder: &Folder,
         name: &FileName,
         file: LockFile,
-    ) -> Result<Holding, Failure> {
-        let token = self.record_grant(lock, folder, name, &file).inspect_err(|_| {
-            // Closing is not enough: a process that another thread is starting has every descriptor for a moment.
+    ) -> Result<Option<Holding>, Failure> {
+        let token = self.record_grant(lock, folder, name, &file);
+        if !matches!(token, Ok(Some(_))) {
+            // Closing is not enough: a process that another thread is starting has every descriptor
+            // for a moment.
             let _ = file.unlock();
-        })?;
-        Ok(Holding { file, token, shown: Mutex::default() })
+        }
+        Ok(token?.map(|token| Holding { file, token, shown: Mutex::default() }))
     }
 
     fn record_grant(
@@ -390,24 +417,20 @@ impl Inner {
         folder: &Folder,
         name: &FileName,
         file: &LockFile,
-    ) -> Result<Token, Failure> {
+    ) -> Result<Option<Token>, Failure> {
         if !file.is_in_force()? {
-            let path = folder.path_of(&name.lock());
-            return Err(Failure::for_now(format!(
-                "{} was replaced while it was being locked; leave lock files where they are",
-                path.display()
-            )));
+            return Ok(None);
         }
         let token = counter::next(folder, name, &file.last_grant()?, self.seen.get(lock))?;
         let holder = Holder { pid: std::process::id(), host: self.host.clone() };
         file.write(&Record { token, holder: Some(holder) }, lock)?;
-        Ok(token)
+        Ok(Some(token))
     }
 
     pub(crate) fn open_folder(&self) -> Result<Folder, Failure> {
         let folder = Folder::open(&self.folder)?;
         match folder.unfit()? {
-            Some(why) => Err(Failure::needs_repair(why)),
+            Some(why) => Err(Failure::unsafe_folder(why)),
             None => Ok(folder),
         }
     }
@@ -424,7 +447,10 @@ const fn granted(key: &Key, holding: &Holding) -> Reply {
 
 /// A check that fails says nothing about the lock, so it must not pass for a refusal.
 fn in_force(holding: &Holding) -> Result<bool, StoreError> {
-    holding.file.is_in_force().map_err(StoreError::unknown)
+    holding
+        .file
+        .is_in_force()
+        .map_err(|failure| StoreError::from(failure).with_failure(tenure_core::Failure::Unknown))
 }
 
 #[cfg(test)]
@@ -515,8 +541,7 @@ mod tests {
         let old = LockFile::open(&folder, &name).unwrap();
         std::fs::remove_file(folder.path_of(&name.lock())).unwrap();
         assert!(old.try_lock().unwrap());
-        let failure = store.inner.grant(&lock, &folder, &name, old).unwrap_err();
-        assert!(failure.to_string().contains("was replaced"), "{failure}");
+        assert!(store.inner.grant(&lock, &folder, &name, old).unwrap().is_none());
         assert_eq!(grant(&store, &lock), 1);
     }
 

@@ -1,0 +1,159 @@
+//! Removes the files of free locks.
+//!
+//! The floor is raised durably to the highest token of any free lock before a file is removed, and
+//! every grant is above the floor. A lock's files are removed under a *shared* lock on its lock file.
+//! That excludes holders, but an acquirer waits for it instead of reporting the lock as busy. The
+//! lock file goes last, so no new holder can exist while the other files are being removed.
+
+use std::{fs::File, sync::Arc};
+
+use rustix::fs::OFlags;
+use tenure_core::Token;
+use tenure_store::{Pruner, Pruning};
+
+use crate::{
+    counter,
+    failure::{Doing, Failure, attempt},
+    file_name::FileName,
+    folder::Folder,
+    lock_file::{LastGrant, LockFile},
+    store::FileStore,
+};
+
+/// Locked by the running pruner, so that two of them cannot lower each other's floor.
+const GUARD: &str = "tokens.floor.guard";
+
+/// A lock with a higher token is kept: as the floor, it would use up the tokens of every name.
+const MAX_FLOOR: u64 = Token::MAX.get() / 2;
+
+impl Pruner for FileStore {
+    fn prune(&self) -> Pruning<'_> {
+        let inner = Arc::clone(&self.inner);
+        Box::pin(async move { Ok(self.workers.run(move || prune(&inner.open_folder()?)).await?) })
+    }
+}
+
+/// Reads the folder twice and remembers no names, so its memory does not grow with the folder.
+fn prune(folder: &Folder) -> Result<u64, Failure> {
+    let guard = Unlocking(folder.open_file(GUARD, OFlags::RDWR | OFlags::CREATE)?);
+    attempt(Doing::Lock, &folder.path_of(GUARD), || guard.0.lock())?;
+
+    let old_floor = counter::floor(folder)?;
+    let mut floor = old_floor;
+    for_each_free_lock(folder, old_floor, |_, token| {
+        floor = floor.max(Some(token));
+        Ok(())
+    })?;
+    let Some(floor) = floor else { return Ok(0) };
+    // Also if it is unchanged: an earlier pruner may have failed before its floor was durable.
+    counter::set_floor(folder, floor)?;
+
+    let mut removed = 0;
+    for_each_free_lock(folder, old_floor, |name, token| {
+        // A higher token was granted since the first pass.
+        if token <= floor && remove(folder, name)? {
+            removed += 1;
+        }
+        Ok(())
+    })?;
+    Ok(removed)
+}
+
+/// Calls `visit` with each free lock and its last token, while no client can acquire that lock.
+fn for_each_free_lock(
+    folder: &Folder,
+    floor: Option<Token>,
+    mut visit: impl FnMut(&FileName, Token) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    for file_name in folder.file_names()? {
+        let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
+        let Some(file) = unless_damaged(LockFile::look(folder, &name))? else { continue };
+        if !file.try_lock_shared()? {
+            continue;
+        }
+        let visited = unless_damaged(last_token(folder, &name, &file, floor))
+            .and_then(|token| token.map_or(Ok(()), |token| visit(&name, token)));
+        visited.and(file.unlock())?;
+    }
+    Ok(())
+}
+
+/// Returns the lock's last token, or `None` if its files must stay: they are another program's, or
+/// they contradict each other and are the evidence for a repair.
+fn last_token(
+    folder: &Folder,
+    name: &FileName,
+    file: &LockFile,
+    floor: Option<Token>,
+) -> Result<Option<Token>, Failure> {
+    if !file.is_in_force()? {
+        return Ok(None);
+    }
+    let token = match (counter::current(folder, name)?, file.last_grant()?) {
+        (Some(counter), LastGrant::Never) => Some(counter),
+        (Some(counter), LastGrant::Known(last)) => (last.token <= counter).then_some(counter),
+        // An earlier pruner was interrupted between the two files.
+        (None, LastGrant::Known(last)) => (Some(last.token) <= floor).then_some(last.token),
+        (None, LastGrant::Never) | (_, LastGrant::Unreadable) => None,
+    };
+    Ok(token.filter(|token| token.get() <= MAX_FLOOR))
+}
+
+/// Skips a lock whose files need a person's attention, so that it does not stop the whole run.
+fn unless_damaged<T>(result: Result<Option<T>, Failure>) -> Result<Option<T>, Failure> {
+    result.or_else(|failure| if failure.is_permanent() { Ok(None) } else { Err(failure) })
+}
+
+/// Removes a free lock's files, unless a deposed leader is still writing its value.
+fn remove(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
+    let leader = name.leader();
+    let leader_guard = format!("{leader}.fence.guard");
+    if let Some(guard) = folder.open_existing(&leader_guard, OFlags::RDWR)?.map(Unlocking) {
+        if guard.0.try_lock().is_err() {
+            return Ok(false);
+        }
+        for file in [format!("{leader}.fence"), leader, leader_guard] {
+            folder.remove(&file)?;
+        }
+    }
+    for file in [name.next_counter(), name.counter(), name.lock()] {
+        folder.remove(&file)?;
+    }
+    Ok(true)
+}
+
+/// Unlocks a file when dropped. Closing is not enough if the process has forked meanwhile.
+struct Unlocking(File);
+
+impl Drop for Unlocking {
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use rustix::io::Errno;
+
+    use super::*;
+    use crate::failure::fault;
+
+    #[test]
+    fn nothing_is_removed_before_the_floor_is_durable() {
+        let temp = tempfile::tempdir().unwrap();
+        fs::write(temp.path().join("a.lock"), "").unwrap();
+        fs::write(temp.path().join("a.token"), "7\n").unwrap();
+        let folder = Folder::open(temp.path()).unwrap();
+        // The last step fails twice: after the first time, the floor is visible but not durable.
+        for step in
+            [Doing::Write, Doing::Sync, Doing::Replace, Doing::SyncFolder, Doing::SyncFolder]
+        {
+            fault::inject(step, Errno::IO);
+            prune(&folder).unwrap_err();
+            assert!(temp.path().join("a.token").exists(), "{step:?}");
+        }
+        assert_eq!(prune(&folder).unwrap(), 1);
+    }
+}
