@@ -42,6 +42,13 @@ impl<C: Connector> Reconnecting<C> {
         Self { shared, gate: ConnectGate::default() }
     }
 
+    /// Creates the slot with a connection that is already open.
+    pub fn with_connection(connector: C, connection: C::Connection) -> Self {
+        let this = Self::new(connector);
+        *locked(&this.shared.connection) = Some(Arc::new(connection));
+        this
+    }
+
     /// Returns the connector.
     #[must_use]
     pub fn connector(&self) -> &C {

@@ -1,13 +1,25 @@
 //! The generic SQL stores. An adapter supplies a backend, and wraps the store in a newtype with
 //! [`delegate_sql_store!`](crate::delegate_sql_store).
+//!
+//! [`Session`] and [`SessionPool`] are for client libraries that execute one statement at a time.
 
+mod channel;
 mod connect;
 mod delegate;
 mod error;
 mod lease;
+mod lock_task;
+mod session;
+mod session_lock;
+mod session_pool;
 mod tables;
 
-pub use connect::connect_in_time;
-pub use error::unknown_state;
+pub use channel::{Channel, Datum, Response, run};
+pub use connect::{connect_in_time, reconnect_error};
+pub use error::{ServerError, connection_lost, unknown_state};
 pub use lease::{LeaseBackend, LeaseStore};
+pub use lock_task::LockSession;
+pub use session::{Client, PING_INTERVAL, Session};
+pub use session_lock::{SessionLockBackend, SessionLockStore};
+pub use session_pool::{SessionConnector, SessionPool};
 pub use tables::{PrunedBatch, TableService, Tables};

@@ -1,6 +1,6 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Leader, StaleToken, Token};
+use tenure_core::{Failure, Leader, StaleToken, Token};
 use tenure_dialects::sql::Key;
 use tenure_store::{
     Admitting, Fences, Leaders, LockName, Looking, Proclaiming, Pruner, Pruning, Shown, StoreError,
@@ -9,6 +9,10 @@ use tenure_store::{
 use tokio::time::sleep;
 
 use crate::timeouts;
+
+/// How often a batch is tried while the server refuses it temporarily, as after a deadlock.
+const PRUNE_ATTEMPTS: u32 = 5;
+const PRUNE_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The statements of an SQL store that no state machine sends: fences, leaders and pruning. It
 /// displays as the server's address, without secrets.
@@ -98,12 +102,29 @@ impl<B: Tables> Leaders for TableService<B> {
     }
 }
 
+impl<B: Tables> TableService<B> {
+    async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
+        let attempt = || timeouts::reply(&*self.0, self.0.prune_batch(after));
+        for _ in 1..PRUNE_ATTEMPTS {
+            match attempt().await {
+                Err(error)
+                    if matches!(error.failure(), Failure::Refused { permanent: false, .. }) =>
+                {
+                    sleep(PRUNE_RETRY_DELAY).await;
+                }
+                result => return result,
+            }
+        }
+        attempt().await
+    }
+}
+
 impl<B: Tables> Pruner for TableService<B> {
     fn prune(&self) -> Pruning<'_> {
         Box::pin(async move {
             let (mut removed, mut after) = (0, None);
             loop {
-                let batch = timeouts::reply(&*self.0, self.0.prune_batch(after)).await?;
+                let batch = self.prune_batch(after).await?;
                 removed += batch.removed;
                 if batch.next.is_none() {
                     return Ok(removed);

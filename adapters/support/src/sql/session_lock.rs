@@ -1,0 +1,147 @@
+use std::{fmt, sync::Arc, time::Duration};
+
+use tenure_core::{Reply, RequestKind, Waiting};
+use tenure_store::{
+    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName,
+    Profile, Pruner, Store, StoreError,
+};
+use tokio::time::timeout;
+
+use super::{
+    connect::reconnect_error,
+    lock_task::{LockSession, LockTask},
+    tables::{TableService, Tables},
+};
+use crate::{
+    reconnect::{Connector, Reconnecting},
+    timeouts,
+};
+
+/// A database whose own locks belong to a session.
+pub trait SessionLockBackend: Tables {
+    /// The session that holds the locks.
+    type Session: LockSession;
+
+    /// Whether these locks support elections.
+    const ELECTIONS: bool;
+
+    /// Opens and checks a session for locks.
+    fn open(&self) -> impl Future<Output = Result<Self::Session, ConnectError>> + Send;
+
+    /// Reads the state of a lock, in another session. The store limits the call to
+    /// [`timeouts::DEFAULT`].
+    fn inspect(
+        &self,
+        lock: &LockName,
+    ) -> impl Future<Output = Result<Inspection, StoreError>> + Send;
+}
+
+/// A store that holds all its locks in one session. Clones are cheap, and share that session.
+pub struct SessionLockStore<B: SessionLockBackend>(Arc<Shared<B>>);
+
+struct Shared<B: SessionLockBackend> {
+    locks: Reconnecting<LockConnector<B>>,
+    tables: TableService<B>,
+    guarantees: Guarantees,
+    scope: String,
+}
+
+struct LockConnector<B>(Arc<B>);
+
+impl<B: SessionLockBackend> SessionLockStore<B> {
+    /// Creates the store from its first session and the result of the self-check.
+    pub fn new(backend: B, first: B::Session, guarantees: Guarantees, scope: String) -> Self {
+        let backend = Arc::new(backend);
+        let connector = LockConnector(Arc::clone(&backend));
+        let locks = Reconnecting::with_connection(connector, LockTask::start(first));
+        Self(Arc::new(Shared { locks, tables: TableService::new(backend), guarantees, scope }))
+    }
+
+    async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let Shared { locks, tables, .. } = &*self.0;
+        if let RequestKind::Acquire { .. } = call.request {
+            return locks.get(call.time_left).await?.execute(tables.backend(), &call).await;
+        }
+        let disconnects = matches!(call.request, RequestKind::Disconnect { .. });
+        let Some(task) = locks.current() else {
+            return Ok(if disconnects { Reply::Released } else { Reply::Gone });
+        };
+        let executing = task.execute(tables.backend(), &call);
+        if !disconnects {
+            return executing.await;
+        }
+        if !matches!(timeout(timeouts::before_sending(call.time_left), executing).await, Ok(Ok(_)))
+        {
+            task.close();
+        }
+        Ok(Reply::Released)
+    }
+}
+
+impl<B: SessionLockBackend> Store for SessionLockStore<B> {
+    fn profile(&self) -> Profile {
+        Profile::new(Waiting::Poll, Duration::from_millis(1))
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move { self.run(call).await.map(Into::into) })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        let backend = self.0.tables.backend();
+        Box::pin(timeouts::reply(backend, backend.inspect(lock)))
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        Some(&self.0.tables)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        B::ELECTIONS.then_some(&self.0.tables)
+    }
+
+    fn pruner(&self) -> Option<&dyn Pruner> {
+        Some(&self.0.tables)
+    }
+}
+
+impl<B: SessionLockBackend> Connector for LockConnector<B> {
+    type Connection = LockTask;
+
+    async fn connect(&self) -> Result<LockTask, StoreError> {
+        self.0.open().await.map(LockTask::start).map_err(|error| reconnect_error(self, error))
+    }
+
+    fn is_healthy(task: &LockTask) -> bool {
+        task.is_running()
+    }
+}
+
+impl<B: fmt::Display> fmt::Display for LockConnector<B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl<B: SessionLockBackend> Clone for SessionLockStore<B> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<B: SessionLockBackend> fmt::Debug for SessionLockStore<B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SessionLockStore")
+            .field("address", &format_args!("{}", self.0.tables.backend()))
+            .field("guarantees", &self.0.guarantees)
+            .finish_non_exhaustive()
+    }
+}
