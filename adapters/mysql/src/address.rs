@@ -4,8 +4,8 @@ use std::{env, fmt, path::PathBuf, time::Duration};
 
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
-use rustls::crypto::{CryptoProvider, ring};
 use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
+use tenure_support::tls::install_default_provider;
 
 const PORT: u16 = 3306;
 const ACCESS_DENIED: u16 = 1045;
@@ -77,9 +77,9 @@ impl Address {
                     .into(),
             ));
         }
-        if tls.is_some() && CryptoProvider::get_default().is_none() {
+        if tls.is_some() {
             // The client library would panic if this process has several and has chosen none.
-            let _ = ring::default_provider().install_default();
+            install_default_provider();
         }
         let (user, password) = login(&url, env);
         let own_user = url.user().map(str::to_owned);
@@ -127,8 +127,8 @@ impl Address {
         }
     }
 
-    pub(crate) fn opts(&self) -> Opts {
-        self.opts.clone()
+    pub(crate) fn password(&self) -> Option<&str> {
+        self.opts.pass()
     }
 
     fn tls_fallback(&self, error: &Error) -> Option<Opts> {

@@ -3,17 +3,10 @@
 //! A `GET_LOCK` name is server-wide, but its counter is a row in one database. Clients that count
 //! one name in two databases exclude each other, and still get tokens that go back.
 
-use std::fmt::Display;
-
-use mysql_async::Value;
 use tenure_core::Failure;
-use tenure_dialects::{
-    mysql,
-    sql::{ErrorCode, Key},
-};
+use tenure_dialects::sql::Key;
 use tenure_store::StoreError;
-
-use crate::converse::{Channel, Said};
+use tenure_support::sql::{Channel, Datum, Response, ServerError};
 
 const LIST: &str = "\
 SELECT TABLE_SCHEMA, CAST(TABLE_SCHEMA AS BINARY) = CAST(DATABASE() AS BINARY)
@@ -33,23 +26,22 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    pub(crate) async fn list(
-        at: &(impl Display + Sync),
-        channel: &mut impl Channel,
-    ) -> Result<Self, StoreError> {
+    pub(crate) async fn list(channel: &mut impl Channel) -> Result<Self, StoreError> {
         let rows = match channel.query(LIST.into(), Vec::new()).await? {
-            Said::Rows(rows) => rows,
-            Said::Done { .. } => Vec::new(),
-            Said::Error(code) => return Err(failed(at, code)),
+            Response::Rows(rows) => rows,
+            Response::Done { .. } => Vec::new(),
+            Response::Error(error) => return Err(error.of_statement(channel)),
         };
         let mut counters = Self { own: false, others: Vec::new() };
         for row in rows {
             match &row[..] {
-                [_, Value::Int(1)] => counters.own = true,
-                [Value::Bytes(name), _] => {
+                [_, Datum::Integer(1)] => counters.own = true,
+                [Datum::Bytes(name), _] => {
                     counters.others.push(String::from_utf8_lossy(name).into_owned());
                 }
-                _ => return Err(StoreError::unknown(format!("{at}: malformed list of tables"))),
+                _ => {
+                    return Err(StoreError::unknown(format!("{channel}: malformed list of tables")));
+                }
             }
         }
         Ok(counters)
@@ -59,26 +51,25 @@ impl Counters {
     /// is `None`. Skips the tables that this user may not read.
     pub(crate) async fn find(
         &self,
-        at: &(impl Display + Sync),
         channel: &mut impl Channel,
         lock: Option<Key>,
     ) -> Result<Option<String>, StoreError> {
         let mut batches: Vec<_> = self.others.chunks(BATCH).collect();
         while let Some(batch) = batches.pop() {
-            let values = lock.map(|key| vec![Value::from(key.as_bytes()); batch.len()]);
+            let values = lock.map(|key| vec![Datum::Bytes(key.as_bytes().to_vec()); batch.len()]);
             let text = search(batch, lock.is_some());
             match channel.query(text.into(), values.unwrap_or_default()).await? {
-                Said::Rows(rows) => {
-                    let index = rows.concat().pop().map(mysql_async::from_value_opt::<usize>);
-                    let database = index.and_then(|index| batch.get(index.ok()?));
+                Response::Rows(rows) => {
+                    let index = rows.concat().pop().and_then(|index| index.cell().integer());
+                    let database = index.and_then(|index| batch.get(usize::try_from(index).ok()?));
                     return Ok(Some(database.map_or_else(|| "?".into(), |name| quoted(name))));
                 }
-                Said::Done { .. } => {}
+                Response::Done { .. } => {}
                 // A missing privilege, or a table that was dropped meanwhile.
-                Said::Error(code) if is_permanent(code) => {
+                Response::Error(error) if is_permanent(&error) => {
                     batches.extend(batch.chunks(1).filter(|_| batch.len() > 1));
                 }
-                Said::Error(code) => return Err(failed(at, code)),
+                Response::Error(error) => return Err(error.of_statement(channel)),
             }
         }
         Ok(None)
@@ -100,11 +91,6 @@ fn search(databases: &[String], by_key: bool) -> String {
     databases.iter().enumerate().map(select).collect::<Vec<_>>().join(" UNION ALL ")
 }
 
-fn is_permanent(code: ErrorCode) -> bool {
-    matches!(mysql::error(code).failure(), Failure::Refused { permanent: true, .. })
-}
-
-fn failed(at: &impl Display, code: ErrorCode) -> StoreError {
-    let reply = mysql::error(code);
-    StoreError::new(reply.failure(), format!("{at}: {reply}"))
+fn is_permanent(error: &ServerError) -> bool {
+    matches!(error.reply.failure(), Failure::Refused { permanent: true, .. })
 }

@@ -4,13 +4,16 @@
 //! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit.
 //!
+//! Tokens of different locks are not comparable, so name a fence after its lock, not after a table.
+//! [`install_for`] and [`admit_for`] do that.
+//!
 //! ```no_run
 //! # use mysql_async::{TxOpts, prelude::Queryable as _};
 //! # use tenure_mysql::mysql_async;
 //! # async fn example(connection: &mut mysql_async::Conn, token: tenure_core::Token)
 //! # -> Result<(), Box<dyn std::error::Error>> {
 //! let mut tx = connection.start_transaction(TxOpts::default()).await?;
-//! tenure_mysql::fence::admit(&mut tx, b"orders", token).await?;
+//! tenure_mysql::fence::admit(&mut tx, b"billing", token).await?;
 //! tx.query_drop("UPDATE orders SET paid = true WHERE id = 7").await?;
 //! tx.commit().await?;
 //! # Ok(())
@@ -20,15 +23,18 @@
 //! Both functions change the connection's `LAST_INSERT_ID()`. For plain SQL, see
 //! [the dialect](tenure_dialects::mysql::fence).
 
+use std::{borrow::Cow, fmt};
+
 use mysql_async::Transaction;
 use tenure_core::Token;
 use tenure_dialects::{
     mysql::fence::{self as dialect, Offer, Verdict},
     sql::Step,
 };
-use tenure_store::FenceError;
+use tenure_store::{FenceError, Holder, StoreError};
+use tenure_support::sql::{Channel, Datum, Response, run};
 
-use crate::converse::converse;
+use crate::client::query;
 
 /// Raises the fence of `resource` to `token`. Once `tx` commits, lower tokens are rejected.
 ///
@@ -60,9 +66,45 @@ pub async fn admit(
     offer(tx, dialect::admit(resource, token)).await
 }
 
+/// Calls [`install`] for the fence that is named after the lock of `holder`, such as a guard.
+///
+/// # Errors
+///
+/// The same as [`install`].
+pub async fn install_for(tx: &mut Transaction<'_>, holder: &impl Holder) -> Result<(), FenceError> {
+    install(tx, holder.lock_name().as_bytes(), holder.token()).await
+}
+
+/// Calls [`admit`] for the fence that is named after the lock of `holder`, such as a guard.
+///
+/// # Errors
+///
+/// The same as [`install`].
+pub async fn admit_for(tx: &mut Transaction<'_>, holder: &impl Holder) -> Result<(), FenceError> {
+    admit(tx, holder.lock_name().as_bytes(), holder.token()).await
+}
+
 async fn offer(
     tx: &mut Transaction<'_>,
-    asked: (Offer, Step<'_, Verdict>),
+    operation: (Offer, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {
-    Ok(converse(&"the fence", tx, asked).await??)
+    Ok(run(&mut CallersTransaction(tx), operation).await??)
+}
+
+struct CallersTransaction<'a, 'c>(&'a mut Transaction<'c>);
+
+impl Channel for CallersTransaction<'_, '_> {
+    async fn query(
+        &mut self,
+        text: Cow<'static, str>,
+        values: Vec<Datum>,
+    ) -> Result<Response, StoreError> {
+        query(self.0, "the fence", None, &text, values).await
+    }
+}
+
+impl fmt::Display for CallersTransaction<'_, '_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the fence")
+    }
 }

@@ -1,29 +1,34 @@
-use std::{
-    fmt,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashSet, time::Duration};
 
-use tenure_core::{Reply, RequestKind, Waiting};
-use tenure_dialects::mysql::{
-    get_lock::{self, Sight},
-    leader::Kind,
+use tenure_core::{Nonce, Reply, RequestKind};
+use tenure_dialects::{
+    mysql::{
+        UserLock,
+        get_lock::{self, Sight},
+        leader::Kind,
+    },
+    sql::Key,
 };
 use tenure_store::{
-    Call, ConnectError, Executing, Fences, Finding, Guarantees, Inspecting, Inspection, Leaders,
-    LockName, Profile, Store, StoreError,
+    ConnectError, ErrorKind, Finding, Guarantees, Inspection, LockName, StoreError, Tenancy,
 };
-use tokio::{spawn, sync::Mutex as AsyncMutex, time::timeout};
+use tenure_support::{
+    delegate_sql_store,
+    sql::{
+        Channel as _, LockSession, Session, SessionLockBackend, SessionLockStore, connect_in_time,
+        run, unknown_state,
+    },
+};
+use tokio::time::Instant;
 
 use crate::{
     address::Address,
     counters::{Counters, quoted},
-    failure::{not_reconnected, unknown_state},
-    holder::Holder,
-    lease::within_patience,
-    link::{Link, locked},
-    session::{PATIENCE, Session, opened_within},
+    database::{Database, open_checked},
 };
+
+/// How many checked locks a connection remembers.
+const CHECKED_MAX: usize = 4096;
 
 /// `GET_LOCK` locks with fencing tokens. Clones are cheap.
 ///
@@ -33,20 +38,10 @@ use crate::{
 ///
 /// Names are server-wide, but tokens are counted in the URL's database. An acquire is refused if
 /// another database is seen to count the same name.
-#[derive(Clone)]
-pub struct MySqlGetLockStore(Arc<Shared>);
+#[derive(Clone, Debug)]
+pub struct MySqlGetLockStore(SessionLockStore<Database>);
 
-struct Shared {
-    address: Address,
-    guarantees: Guarantees,
-    scope: String,
-    /// The last one; it may be over.
-    holder: Arc<Mutex<Arc<Holder>>>,
-    /// Only one is opened at a time.
-    opening: Arc<AsyncMutex<()>>,
-    /// For what is about no lock of ours.
-    link: Link,
-}
+delegate_sql_store!(MySqlGetLockStore);
 
 impl MySqlGetLockStore {
     /// Connects and checks the server's settings.
@@ -61,30 +56,26 @@ impl MySqlGetLockStore {
     /// for a cluster member or a proxy.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        within_patience(&address, Self::connect_to(address.clone())).await
-    }
-
-    async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let (holder, (guarantees, scope)) = {
-            let (session, ended) = Holder::connect(&address).await?;
-            let described =
-                describe(&address, &session).await.map_err(ConnectError::Unreachable)?;
-            (Holder::start(&address, session, ended), described)
+        let connecting = async {
+            let (locks, guarantees) = UserLocks::open(&address).await?;
+            let described = describe(&address, &locks.session, guarantees).await;
+            Ok((locks, described.map_err(ConnectError::Unreachable)?))
         };
-        let (holder, opening) = (Arc::new(Mutex::new(Arc::new(holder))), Arc::default());
-        let link = Link::new(address.clone(), Kind::GetLock, &[]);
-        Ok(Self(Arc::new(Shared { address, guarantees, scope, holder, opening, link })))
+        let (locks, (guarantees, scope)) = connect_in_time(&address, connecting).await?;
+        let database = Database::new(address, Kind::GetLock, None);
+        Ok(Self(SessionLockStore::new(database, locks, guarantees, scope)))
     }
 }
 
 /// Returns the guarantees and the scope, both with the other counters on the server.
 async fn describe(
     address: &Address,
-    mut session: &Session,
+    session: &Session,
+    mut guarantees: Guarantees,
 ) -> Result<(Guarantees, String), StoreError> {
-    let mut guarantees = session.guarantees.clone();
-    let counters = Counters::list(address, &mut session).await?;
-    if let Some(other) = counters.find(address, &mut session, None).await? {
+    let channel = &mut session.channel(None);
+    let counters = Counters::list(channel).await?;
+    if let Some(other) = counters.find(channel, None).await? {
         guarantees.findings.push(Finding::new(format!(
             "database {other} also counts GET_LOCK tokens, and GET_LOCK names are server-wide: a \
              name that was used there is refused here; give all clients the same database"
@@ -101,63 +92,17 @@ async fn describe(
     Ok((guarantees, scope))
 }
 
-impl Shared {
-    async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        if let RequestKind::Acquire { .. } = call.request {
-            return self.standing_holder(call.time_left).await?.execute(&call).await;
-        }
-        let holder = self.holder();
-        if let RequestKind::Disconnect { .. } = call.request {
-            // Less than the machine waits, so that it hears of it.
-            let patience = call.time_left.unwrap_or(PATIENCE).mul_f32(0.9);
-            if !matches!(timeout(patience, holder.execute(&call)).await, Ok(Ok(_))) {
-                holder.close();
-            }
-            return Ok(Reply::Released);
-        }
-        if holder.is_over() { Ok(Reply::Gone) } else { holder.execute(&call).await }
-    }
+impl SessionLockBackend for Database {
+    type Session = UserLocks;
 
-    fn holder(&self) -> Arc<Holder> {
-        Arc::clone(&locked(&self.holder))
-    }
+    const ELECTIONS: bool = true;
 
-    async fn standing_holder(
-        &self,
-        time_left: Option<Duration>,
-    ) -> Result<Arc<Holder>, StoreError> {
-        let holder = self.holder();
-        if !holder.is_over() {
-            return Ok(holder);
-        }
-        opened_within(&self.address, time_left, self.opened()).await
-    }
-
-    async fn opened(&self) -> Result<Arc<Holder>, StoreError> {
-        let opening = Arc::clone(&self.opening).lock_owned().await;
-        let holder = self.holder();
-        if !holder.is_over() {
-            return Ok(holder);
-        }
-        // Whoever asks may have less patience than it takes. The next finds it open.
-        let (address, last) = (self.address.clone(), Arc::clone(&self.holder));
-        let opened = spawn(async move {
-            let opened = async {
-                let connected = Holder::connect(&address).await;
-                let (session, ended) =
-                    connected.map_err(|error| not_reconnected(&address, error))?;
-                Ok(Holder::start(&address, session, ended))
-            };
-            let holder = Arc::new(opened_within(&address, None, opened).await?);
-            *locked(&last) = Arc::clone(&holder);
-            drop(opening);
-            Ok(holder)
-        });
-        opened.await.unwrap_or_else(|_| Err(StoreError::not_sent("the runtime ends")))
+    async fn open(&self) -> Result<UserLocks, ConnectError> {
+        Ok(UserLocks::open(&self.pool.connector().address).await?.0)
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        match self.link.patiently(get_lock::inspect(lock.as_bytes())).await? {
+        match self.pool.run(get_lock::inspect(lock.as_bytes()), None).await? {
             Sight::Held { token, connection, .. } => Ok(Inspection::Held {
                 token,
                 remaining: None,
@@ -169,41 +114,99 @@ impl Shared {
     }
 }
 
-impl Store for MySqlGetLockStore {
-    fn profile(&self) -> Profile {
-        Profile::new(Waiting::Poll, Duration::from_millis(1))
+/// The connection that holds the locks.
+pub(crate) struct UserLocks {
+    session: Session,
+    /// The connection ID from the handshake.
+    id: u32,
+    /// Locks that were found to have no counter in another database.
+    checked: HashSet<UserLock>,
+    /// The server's counter tables, and when the query for them was sent.
+    counters: Option<(Instant, Counters)>,
+}
+
+impl UserLocks {
+    async fn open(address: &Address) -> Result<(Self, Guarantees), ConnectError> {
+        let (mut connection, guarantees) =
+            open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
+        // The markers only help other clients, so a server that refuses them is still usable.
+        let announced = connection.query(get_lock::ANNOUNCE.into(), Vec::new()).await;
+        announced.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))?;
+        let (id, session) = (connection.conn.id(), Session::start(connection));
+        Ok((Self { session, id, checked: HashSet::new(), counters: None }, guarantees))
     }
 
-    fn guarantees(&self) -> &Guarantees {
-        &self.0.guarantees
-    }
-
-    fn scope(&self) -> Option<&str> {
-        Some(&self.0.scope)
-    }
-
-    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move { self.0.execute(call).await.map(Into::into) })
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        Box::pin(self.0.inspect(lock))
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        Some(&self.0.link)
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        Some(&self.0.link)
+    /// Refuses a lock that another database has counted. The connection holds the lock meanwhile,
+    /// so no other client can start a counter for it.
+    async fn check_counters(&mut self, lock: &[u8], queued: Instant) -> Result<(), StoreError> {
+        if self.checked.contains(&UserLock::of(lock)) {
+            return Ok(());
+        }
+        let channel = &mut self.session.channel(None);
+        // Listing is slow, so acquires that were already waiting share one list.
+        let listed = match self.counters.take().filter(|(listed, _)| *listed > queued) {
+            Some(listed) => listed,
+            None => (Instant::now(), Counters::list(channel).await?),
+        };
+        let (_, counters) = self.counters.insert(listed);
+        if let Some(other) = counters.find(channel, Some(Key::of(lock))).await? {
+            let error = StoreError::refused(format!(
+                "{channel}: this lock has a token counter in database {other}, and GET_LOCK names \
+                 are server-wide, so a second counter would make its tokens go back: give all \
+                 clients of the lock the same database (keep only the tenure_v1_counter row with \
+                 the highest token), or use another lock name or the lease table (mysql://)"
+            ));
+            return Err(error.with_kind(ErrorKind::UnsafeSettings));
+        }
+        if self.checked.len() >= CHECKED_MAX {
+            self.checked.clear();
+        }
+        self.checked.insert(UserLock::of(lock));
+        Ok(())
     }
 }
 
-impl fmt::Debug for MySqlGetLockStore {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MySqlGetLockStore")
-            .field("address", &self.0.address)
-            .field("guarantees", &self.0.guarantees)
-            .finish_non_exhaustive()
+impl LockSession for UserLocks {
+    /// `GET_LOCK` grants a lock again to the connection that holds it.
+    const DETECTS_REENTRY: bool = false;
+
+    fn session(&self) -> &Session {
+        &self.session
+    }
+
+    async fn acquire(
+        &mut self,
+        lock: &LockName,
+        request: RequestKind,
+        queued: Instant,
+    ) -> Result<Reply, StoreError> {
+        let (name, nonce) = (lock.as_bytes(), request.nonce());
+        let busy = run(&mut self.session.channel(None), get_lock::try_lock(name, self.id)).await?;
+        if let Some(busy) = busy {
+            return Ok(busy.reply(nonce));
+        }
+        if let Err(error) = self.check_counters(name, queued).await {
+            if self.release(lock, nonce).await.is_err() {
+                self.session.close();
+            }
+            return Err(error);
+        }
+        let locked = run(&mut self.session.channel(None), get_lock::count(name, self.id)).await?;
+        Ok(locked.reply(nonce))
+    }
+
+    async fn probe(
+        &mut self,
+        lock: &LockName,
+        _: Nonce,
+        term: Duration,
+    ) -> Result<Reply, StoreError> {
+        let probe = get_lock::probe(UserLock::of(lock.as_bytes()), self.id.into(), term);
+        run(&mut self.session.channel(None), probe).await
+    }
+
+    async fn release(&mut self, lock: &LockName, _: Nonce) -> Result<Reply, StoreError> {
+        let release = get_lock::release(UserLock::of(lock.as_bytes()));
+        run(&mut self.session.channel(None), release).await
     }
 }

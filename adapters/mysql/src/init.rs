@@ -1,11 +1,15 @@
-use mysql_async::{Conn, prelude::Queryable as _};
 use tenure_dialects::mysql::SCHEMA;
 use tenure_store::ConnectError;
+use tenure_support::sql::connect_in_time;
 
-use crate::{
-    address::Address, counters::Counters, failure::not_connected, lease::within_patience,
-    session::open,
-};
+use crate::{address::Address, client::Connection, counters::Counters};
+
+/// Returns the SQL that [`init`] runs, for a migration tool or the `mysql` client. It has several
+/// statements, and is safe to run again.
+#[must_use]
+pub fn schema_sql() -> String {
+    SCHEMA.to_owned()
+}
 
 /// Creates Tenure's tables in the database that `url` names. Existing tables are left unchanged,
 /// so it is safe to call repeatedly and concurrently.
@@ -18,26 +22,22 @@ use crate::{
 /// database on the server has one in use.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
-    let refused = |error| ConnectError::Unreachable(not_connected(&address, &error));
-    within_patience(&address, async {
-        let mut connection = open(&address).await.map_err(refused)?;
+    connect_in_time(&address, async {
+        let mut connection = Connection::open(&address).await?;
         if address.is_get_lock() {
-            refuse_second_counter(&address, &mut connection).await?;
+            refuse_second_counter(&mut connection).await?;
         }
-        connection.query_drop(SCHEMA).await.map_err(refused)
+        connection.run_script(SCHEMA).await
     })
     .await
 }
 
-async fn refuse_second_counter(
-    address: &Address,
-    connection: &mut Conn,
-) -> Result<(), ConnectError> {
-    let counters = Counters::list(address, connection).await.map_err(ConnectError::Unreachable)?;
+async fn refuse_second_counter(connection: &mut Connection) -> Result<(), ConnectError> {
+    let counters = Counters::list(connection).await.map_err(ConnectError::Unreachable)?;
     if counters.own {
         return Ok(());
     }
-    match counters.find(address, connection, None).await.map_err(ConnectError::Unreachable)? {
+    match counters.find(connection, None).await.map_err(ConnectError::Unreachable)? {
         None => Ok(()),
         Some(other) => Err(ConnectError::Unsafe(format!(
             "database {other} already counts GET_LOCK tokens on this server, and GET_LOCK names \

@@ -1,29 +1,27 @@
-use std::{fmt, sync::Arc, time::Duration};
+use std::time::Duration;
 
 use tenure_core::{Reply, Waiting};
 use tenure_dialects::mysql::{
     leader::Kind,
     lease::{self, Sight},
 };
-use tenure_store::{
-    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName,
-    Profile, Store, StoreError,
+use tenure_store::{Call, ConnectError, LockName, Profile, StoreError, Tenancy};
+use tenure_support::{
+    delegate_sql_store,
+    sql::{LeaseBackend, LeaseStore, Session, connect_in_time},
 };
-use tokio::time::timeout;
 
 use crate::{
-    address::Address, counters::quoted, failure::unknown_state, link::Link, session::PATIENCE,
+    address::Address,
+    counters::quoted,
+    database::{Database, open_checked},
 };
 
 /// Leases in a MySQL or MariaDB table. Clones are cheap, and share up to four connections.
-#[derive(Clone)]
-pub struct MySqlStore(Arc<Shared>);
+#[derive(Clone, Debug)]
+pub struct MySqlStore(LeaseStore<Database>);
 
-struct Shared {
-    link: Link,
-    guarantees: Guarantees,
-    scope: String,
-}
+delegate_sql_store!(MySqlStore);
 
 impl MySqlStore {
     /// Connects and checks the server's settings.
@@ -33,6 +31,9 @@ impl MySqlStore {
     /// and `socket`. Create the tables first with [`init`](crate::init()). The connections run on
     /// the caller's tokio runtime.
     ///
+    /// The client library accepts no TLS provider. If the URL uses TLS and the process has no
+    /// default rustls provider, ring is installed as the default.
+    ///
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server
@@ -41,83 +42,24 @@ impl MySqlStore {
     /// 10.3 or MySQL 5.7.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        within_patience(&address, Self::connect_to(address.clone())).await
-    }
-
-    async fn connect_to(address: Address) -> Result<Self, ConnectError> {
+        let opening = open_checked(&address, Tenancy::Term, &lease::STATEMENTS);
+        let (connection, guarantees) = connect_in_time(&address, opening).await?;
         let scope = format!("database {} on {address}", quoted(address.database()));
-        let link = Link::new(address, Kind::Lease, &lease::STATEMENTS);
-        let guarantees = link.connect().await?;
-        Ok(Self(Arc::new(Shared { link, guarantees, scope })))
+        let database = Database::new(address, Kind::Lease, Some(Session::start(connection)));
+        Ok(Self(LeaseStore::new(database, guarantees, scope)))
     }
 }
 
-/// The outcome of connecting, or an error when it takes too long.
-pub(crate) async fn within_patience<T>(
-    address: &Address,
-    connecting: impl Future<Output = Result<T, ConnectError>>,
-) -> Result<T, ConnectError> {
-    timeout(PATIENCE, connecting).await.unwrap_or_else(|_| {
-        let error = format!("{address}: no answer within {PATIENCE:?}");
-        Err(ConnectError::Unreachable(StoreError::not_sent(error)))
-    })
-}
-
-impl Shared {
-    async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        let asked = lease::start(call.lock.as_bytes(), call.request);
-        self.link.converse(asked, call.time_left).await
-    }
-
-    async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        match self.link.patiently(lease::inspect(lock.as_bytes())).await? {
-            Sight::Held { token, remaining, .. } => Ok(Inspection::Held {
-                token: Some(token),
-                remaining: Some(remaining),
-                holder: None,
-            }),
-            Sight::Free => Ok(Inspection::Free),
-            _ => Err(unknown_state()),
-        }
-    }
-}
-
-impl Store for MySqlStore {
+impl LeaseBackend for Database {
     fn profile(&self) -> Profile {
         Profile::new(Waiting::Poll, Duration::from_micros(1))
     }
 
-    fn guarantees(&self) -> &Guarantees {
-        &self.0.guarantees
+    async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        self.pool.run(lease::start(call.lock.as_bytes(), call.request), call.time_left).await
     }
 
-    fn scope(&self) -> Option<&str> {
-        Some(&self.0.scope)
-    }
-
-    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move { self.0.execute(call).await.map(Into::into) })
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        Box::pin(self.0.inspect(lock))
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        Some(&self.0.link)
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        Some(&self.0.link)
-    }
-}
-
-impl fmt::Debug for MySqlStore {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { link, guarantees, .. } = &*self.0;
-        f.debug_struct("MySqlStore")
-            .field("link", link)
-            .field("guarantees", guarantees)
-            .finish_non_exhaustive()
+    async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {
+        self.pool.run(lease::inspect(lock.as_bytes()), None).await
     }
 }

@@ -1,20 +1,18 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
-mod converse;
+mod client;
 mod counters;
-mod failure;
+mod database;
+mod error;
 pub mod fence;
 mod get_lock;
-mod holder;
 mod init;
 mod lease;
-mod link;
 mod self_check;
-mod session;
 
 pub use get_lock::MySqlGetLockStore;
-pub use init::init;
+pub use init::{init, schema_sql};
 pub use lease::MySqlStore;
 /// The client library, whose types appear in this crate's API.
 pub use mysql_async;

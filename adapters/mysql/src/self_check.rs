@@ -1,12 +1,10 @@
 use mysql_async::{Conn, Error, Row, prelude::Queryable as _};
 use tenure_core::Failure;
-use tenure_dialects::mysql::{
-    self,
-    settings::{Query, Settings},
-};
+use tenure_dialects::mysql::settings::{Query, Settings};
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
+use tenure_support::sql::Datum;
 
-use crate::{converse::cell, failure::code};
+use crate::{client::cells, error::server_error};
 
 /// Asks the server for its settings.
 pub(crate) async fn gather(connection: &mut Conn) -> Result<Settings, Error> {
@@ -19,12 +17,12 @@ pub(crate) async fn gather(connection: &mut Conn) -> Result<Settings, Error> {
         match connection.query::<Row, _>(query.text()).await {
             Ok(rows) => {
                 for row in rows {
-                    let values: Vec<_> = row.unwrap_raw().into_iter().flatten().collect();
-                    settings.row(query, &values.iter().map(cell).collect::<Vec<_>>());
+                    settings.row(query, &cells(row).iter().map(Datum::cell).collect::<Vec<_>>());
                 }
                 settings.finish(query);
             }
-            Err(Error::Server(error)) if hides(query, mysql::error(code(&error)).failure()) => {}
+            Err(Error::Server(error))
+                if hides(query, server_error(&error, None).reply.failure()) => {}
             Err(error) => return Err(error),
         }
     }

@@ -5,8 +5,7 @@ use mssql_tds::{
     core::{EncryptionOptions, EncryptionSetting},
 };
 use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, UrlOptions};
-
-use crate::session::PATIENCE;
+use tenure_support::timeouts;
 
 /// Where SQL Server listens, unless it is told otherwise.
 const PORT: u16 = 1433;
@@ -51,6 +50,10 @@ impl Address {
         Ok(Self { host, port, user, password, database, encryption })
     }
 
+    pub(crate) fn password(&self) -> &str {
+        self.password.expose()
+    }
+
     /// Describes the scope of both the locks and their counters.
     pub(crate) fn scope(&self) -> String {
         format!("database `{}` on {self}", self.database.escape_debug())
@@ -70,7 +73,7 @@ impl Address {
         context.application_name = concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned();
         // A session that was made anew behind our back has none of our locks.
         context.connect_retry_count = 0;
-        context.connect_timeout = u32::try_from(PATIENCE.as_secs()).unwrap_or(u32::MAX);
+        context.connect_timeout = u32::try_from(timeouts::DEFAULT.as_secs()).unwrap_or(u32::MAX);
         // We then hear of a server that is gone.
         context.keep_alive_in_ms = 15_000;
         context

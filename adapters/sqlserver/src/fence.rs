@@ -4,6 +4,9 @@
 //! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit.
 //!
+//! Tokens of different locks are not comparable, so name a fence after its lock, not after a table.
+//! [`install_for`] and [`admit_for`] do that.
+//!
 //! ```no_run
 //! # use tenure_sqlserver::mssql_tds::{
 //! #     connection::tds_client::TdsClient, message::transaction_management::TransactionIsolationLevel,
@@ -11,7 +14,7 @@
 //! # async fn example(client: &mut TdsClient, token: tenure_core::Token)
 //! # -> Result<(), Box<dyn std::error::Error>> {
 //! client.begin_transaction(TransactionIsolationLevel::ReadCommitted, None).await?;
-//! tenure_sqlserver::fence::admit(client, b"orders", token).await?;
+//! tenure_sqlserver::fence::admit(client, b"billing", token).await?;
 //! client.execute("UPDATE orders SET paid = 1 WHERE id = 7".to_owned(), ()).await?;
 //! client.close_query().await?;
 //! client.commit_transaction(None, None).await?;
@@ -19,7 +22,7 @@
 //! # }
 //! ```
 //!
-//! In plain SQL, `EXEC dbo.tenure_admit N'orders', 34` checks the same fence. It throws error 50017
+//! In plain SQL, `EXEC dbo.tenure_admit N'billing', 34` checks the same fence. It throws error 50017
 //! for a stale token.
 
 use mssql_tds::connection::tds_client::TdsClient;
@@ -28,9 +31,10 @@ use tenure_dialects::{
     sql::Step,
     sqlserver::fence::{self as dialect, Offer, Verdict},
 };
-use tenure_store::FenceError;
+use tenure_store::{FenceError, Holder};
+use tenure_support::sql::run;
 
-use crate::{converse::converse, transaction::expect_transaction};
+use crate::client::CallersTransaction;
 
 /// Raises the fence of `resource` to `token`. Once the transaction commits, lower tokens are
 /// rejected. Later reads see all previously admitted writes.
@@ -60,10 +64,27 @@ pub async fn admit(
     offer(client, dialect::admit(resource, token)).await
 }
 
+/// Calls [`install`] for the fence that is named after the lock of `holder`, such as a guard.
+///
+/// # Errors
+///
+/// The same as [`install`].
+pub async fn install_for(client: &mut TdsClient, holder: &impl Holder) -> Result<(), FenceError> {
+    install(client, holder.lock_name().as_bytes(), holder.token()).await
+}
+
+/// Calls [`admit`] for the fence that is named after the lock of `holder`, such as a guard.
+///
+/// # Errors
+///
+/// The same as [`install`].
+pub async fn admit_for(client: &mut TdsClient, holder: &impl Holder) -> Result<(), FenceError> {
+    admit(client, holder.lock_name().as_bytes(), holder.token()).await
+}
+
 async fn offer(
     client: &mut TdsClient,
-    asked: (Offer, Step<'_, Verdict>),
+    operation: (Offer, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {
-    expect_transaction(client)?;
-    Ok(converse(&"the fence", client, asked).await??)
+    Ok(run(&mut CallersTransaction::of(client)?, operation).await??)
 }

@@ -1,12 +1,15 @@
-use tenure_dialects::sqlserver::SCHEMA;
+use tenure_dialects::sqlserver::{SCHEMA, SCHEMA_END};
 use tenure_store::ConnectError;
+use tenure_support::sql::connect_in_time;
 
-use crate::{
-    address::Address,
-    failure::not_connected,
-    lease::within_patience,
-    session::{batch, open},
-};
+use crate::{address::Address, client::Connection};
+
+/// Returns the SQL that [`init`] runs, for a migration tool or `sqlcmd`. Lines of `GO` separate its
+/// batches, which must run in one session. It is safe to run again.
+#[must_use]
+pub fn schema_sql() -> String {
+    batches().flat_map(|batch| [batch, "GO\n"]).collect()
+}
 
 /// Creates Tenure's tables in the schema `dbo`, and creates or replaces its procedures. Existing
 /// tables are left unchanged, so it is safe to call repeatedly and concurrently.
@@ -17,13 +20,16 @@ use crate::{
 /// not answer within 5 s or refuses, for example because the user may not create tables.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
-    let created = async {
-        let mut client = open(&address).await?;
-        for text in SCHEMA {
-            batch(&mut client, text).await?;
+    connect_in_time(&address, async {
+        let mut connection = Connection::open(&address).await?;
+        for batch in batches() {
+            connection.run_batch(batch).await?;
         }
-        client.close_connection().await
-    };
-    let refused = |error| ConnectError::Unreachable(not_connected(&address, &error));
-    within_patience(&address, async { created.await.map_err(refused) }).await
+        Ok(())
+    })
+    .await
+}
+
+fn batches() -> impl Iterator<Item = &'static str> {
+    SCHEMA.into_iter().chain([SCHEMA_END])
 }

@@ -2,18 +2,17 @@
 
 mod address;
 mod applock;
-mod converse;
-mod failure;
+mod client;
+mod database;
+mod error;
 pub mod fence;
 mod init;
 mod lease;
-mod link;
 mod self_check;
-mod session;
 mod transaction;
 
 pub use applock::SqlServerAppLockStore;
-pub use init::init;
+pub use init::{init, schema_sql};
 pub use lease::SqlServerStore;
 /// The client library, whose types appear in this crate's API.
 pub use mssql_tds;

@@ -3,22 +3,24 @@ use tenure_dialects::{
     sqlserver::{Facts, error, facts, mirroring},
 };
 use tenure_store::{
-    ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
-
-use crate::link::Link;
+use tenure_support::sql::{Channel, run};
 
 /// "Invalid object name."
 const NO_TABLE: ErrorCode = ErrorCode::number(208);
 
 /// Asks the server what the database is set up for.
-pub(crate) async fn self_check(link: &Link, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
-    let facts = link.converse(facts(), None).await.map_err(ConnectError::Unreachable)?;
+pub(crate) async fn self_check(
+    channel: &mut impl Channel,
+    tenancy: Tenancy,
+) -> Result<Guarantees, ConnectError> {
+    let facts = run(channel, facts()).await.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(&facts, tenancy)?;
     if guarantees.failover != Failover::Impossible {
         return Ok(guarantees);
     }
-    let finding = match link.converse(mirroring(), None).await.map_err(ConnectError::Unreachable)? {
+    let finding = match run(channel, mirroring()).await.map_err(ConnectError::Unreachable)? {
         Some(false) => return Ok(guarantees),
         Some(true) => {
             "this database is mirrored: asynchronous mirroring or forced service loses the last \
@@ -60,7 +62,8 @@ fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
     }
     let prepared = if tenancy == Tenancy::Term { facts.leases } else { facts.counters };
     if !prepared {
-        return Err(ConnectError::Unreachable(StoreError::refused(error(NO_TABLE))));
+        let error = StoreError::refused(error(NO_TABLE)).with_kind(ErrorKind::NotInitialised);
+        return Err(ConnectError::Unreachable(error));
     }
     Ok(())
 }

@@ -1,25 +1,20 @@
 use mssql_tds::{
-    connection::tds_client::TdsClient, datatypes::column_values::ColumnValues,
+    connection::tds_client::TdsClient, datatypes::column_values::ColumnValues, error::Error,
     message::parameters::rpc_parameters::RpcParameter,
 };
 use tenure_core::Token;
-use tenure_dialects::{
-    sql::ErrorCode,
-    sqlserver::{applock, error},
-};
+use tenure_dialects::sqlserver::applock;
 use tenure_store::{LockName, StoreError};
+use tenure_support::sql::{connection_lost, run};
 
 use crate::{
-    SqlServerStore,
-    converse::{Said, converse},
-    failure::cut_off,
+    client::{CallersTransaction, first_row},
+    error::server_error,
+    lease::SqlServerStore,
 };
 
-/// What errors say where they come from.
-const AT: &str = "the transaction";
-
 /// "Lock request time out period exceeded."
-const LOCKED: ErrorCode = ErrorCode::number(1222);
+const LOCKED: u32 = 1222;
 
 /// An application lock that is held until the caller's transaction ends. Work that stays inside
 /// that transaction needs no token.
@@ -36,9 +31,8 @@ impl SqlServerXactLock {
         client: &mut TdsClient,
         lock: &LockName,
     ) -> Result<Option<Self>, StoreError> {
-        expect_transaction(client)?;
-        let asked = applock::try_in_transaction(lock.as_bytes());
-        let transaction = converse(&AT, client, asked).await?;
+        let operation = applock::try_in_transaction(lock.as_bytes());
+        let transaction = run(&mut CallersTransaction::of(client)?, operation).await?;
         Ok(transaction.map(|transaction| Self(Held { transaction, lock: lock.clone() })))
     }
 
@@ -82,7 +76,7 @@ impl SqlServerRowLock {
         select: &'static str,
         params: Vec<RpcParameter>,
     ) -> Result<Option<(Self, Vec<ColumnValues>)>, StoreError> {
-        expect_transaction(client)?;
+        let mut channel = CallersTransaction::of(client)?;
         let words = select.to_ascii_uppercase();
         if !words.contains("UPDLOCK") || !(words.contains("NOWAIT") || words.contains("READPAST")) {
             return Err(StoreError::refused(
@@ -90,20 +84,20 @@ impl SqlServerRowLock {
                  NOWAIT)",
             ));
         }
-        let said = Said::hear(client, select, params).await;
-        let row = match said.map_err(|error| cut_off(&AT, &error))? {
-            Said::Row(row) => row,
-            Said::Done => return Ok(None),
-            Said::Error(LOCKED) => {
-                expect_transaction(client)?;
-                return Ok(None);
+        let row = match first_row(channel.0, select, params).await {
+            Ok(Some(row)) => row,
+            Ok(None) => return Ok(None),
+            Err(Error::SqlServerError { diagnostics }) => {
+                let error = server_error(&diagnostics, None);
+                if error.number != LOCKED {
+                    return Err(error.of_statement(&channel));
+                }
+                // With `XACT_ABORT`, the error has ended the transaction.
+                return CallersTransaction::of(channel.0).map(|_| None);
             }
-            Said::Error(code) => {
-                let reply = error(code);
-                return Err(StoreError::new(reply.failure(), format!("{AT}: {reply}")));
-            }
+            Err(error) => return Err(connection_lost(&channel, &error)),
         };
-        let transaction = converse(&AT, client, applock::transaction()).await?;
+        let transaction = run(&mut channel, applock::transaction()).await?;
         Ok(Some((Self(Held { transaction, lock: lock.clone() }), row)))
     }
 
@@ -121,14 +115,6 @@ impl SqlServerRowLock {
     }
 }
 
-/// Outside of a transaction, a lock would end with the statement.
-pub(crate) fn expect_transaction(client: &TdsClient) -> Result<(), StoreError> {
-    if client.has_active_transaction() {
-        return Ok(());
-    }
-    Err(StoreError::refused("the connection has no transaction: begin one first"))
-}
-
 /// What a transaction holds.
 #[derive(Clone, Debug)]
 struct Held {
@@ -142,14 +128,15 @@ impl Held {
         client: &mut TdsClient,
         store: &SqlServerStore,
     ) -> Result<Token, StoreError> {
-        if converse(&AT, client, applock::place()).await? != store.place().await? {
+        let channel = &mut CallersTransaction(client);
+        if run(channel, applock::place()).await? != store.place().await? {
             return Err(StoreError::refused(
                 "a lock and its token counter must be in the same database: connect the store to \
                  the transaction's database",
             ));
         }
         let token = store.count(&self.lock).await?;
-        if converse(&AT, client, applock::transaction()).await? == self.transaction {
+        if run(channel, applock::transaction()).await? == self.transaction {
             return Ok(token);
         }
         Err(StoreError::refused("the transaction that had the lock is over"))

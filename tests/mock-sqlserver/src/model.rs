@@ -7,7 +7,10 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use tenure_dialects::sqlserver::{FACTS, MIRRORING, applock, fence, leader, lease};
+use tenure_dialects::{
+    sql::Key,
+    sqlserver::{FACTS, MIRRORING, applock, fence, leader, lease, prune},
+};
 use tenure_store::{Clock as _, SystemClock};
 
 use crate::wire::Value;
@@ -27,6 +30,8 @@ struct State {
     name: String,
     leases: HashMap<Vec<u8>, Lease>,
     counters: HashMap<Vec<u8>, Counter>,
+    /// The names of the counters, by key.
+    names: HashMap<Vec<u8>, Vec<u8>>,
     fences: HashMap<Vec<u8>, i64>,
     leaders: HashMap<Vec<u8>, Leader>,
     /// Who has which application lock: a session, and whether by its transaction.
@@ -165,7 +170,13 @@ impl Session {
         let [acquire, renew, release, inspect] = lease::STATEMENTS;
         let [proclaim, look] = leader::STATEMENTS;
         let [lock, probe, unlock, test, lock_in_transaction, count] = applock::STATEMENTS;
+        let [prune_leases, next_counter, prune_counter] = prune::STATEMENTS;
         match values {
+            [Value::Bytes(after)] if text == prune_leases => Ok(Some(state.prune_leases(after))),
+            [Value::Bytes(after)] if text == next_counter => Ok(state.next_counter(after)),
+            [Value::Text(name), Value::Bytes(key)] if text == prune_counter => {
+                one(state.prune_counter(name, key).into())
+            }
             [Value::Bytes(key), Value::Bytes(_), Value::Bytes(nonce), Value::Integer(term)]
                 if text == acquire =>
             {
@@ -194,9 +205,10 @@ impl Session {
                 if state.proclaim(key, leader) { one(1) } else { Ok(None) }
             }
             [Value::Bytes(key)] if text == look => Ok(state.look(key)),
-            [Value::Text(name), Value::Bytes(key), Value::Bytes(_), Value::Bytes(nonce)]
+            [Value::Text(name), Value::Bytes(key), Value::Bytes(bytes), Value::Bytes(nonce)]
                 if text == lock =>
             {
+                state.name(key, bytes);
                 Ok(Some(state.lock(self.number, name, key, nonce)))
             }
             [] if text == MIRRORING => match state.mirroring {
@@ -212,10 +224,11 @@ impl Session {
             [
                 Value::Text(name),
                 Value::Bytes(key),
-                Value::Bytes(_),
+                Value::Bytes(bytes),
                 Value::Bytes(nonce),
                 Value::Integer(id),
             ] if text == applock::PINNED_ACQUIRE => {
+                state.name(key, bytes);
                 if state.locks.get(&marker(*id)) != Some(&(self.number, false)) {
                     return NOT_PINNED;
                 }
@@ -241,7 +254,8 @@ impl Session {
                 row([if granted { 0 } else { -1 }, self.transaction(&mut state)])
             }
             [] if text == applock::TRANSACTION => one(self.transaction(&mut state)),
-            [Value::Bytes(key), Value::Bytes(_)] if text == count => {
+            [Value::Bytes(key), Value::Bytes(bytes)] if text == count => {
+                state.name(key, bytes);
                 let nonce = state.counters.get(key).map(|counter| counter.nonce.clone());
                 one(state.count(key, &nonce.unwrap_or_default()))
             }
@@ -260,6 +274,8 @@ impl Drop for Session {
         self.model.state().locks.retain(|_, (session, _)| *session != self.number);
     }
 }
+
+const FLOOR: &[u8] = Key::FLOOR.as_bytes();
 
 const NOT_PINNED: Outcome = Err(Some(50_019));
 
@@ -289,7 +305,7 @@ impl State {
                 return [ours, lease.token, lease.expires_at - now].map(Value::Integer).to_vec();
             }
             Some(lease) => lease.token + 1,
-            None => 1,
+            None => self.lease_floor(),
         };
         self.set_lease(key, token, nonce, now + term);
         vec![Value::Integer(1), Value::Integer(token), Value::Null]
@@ -378,9 +394,54 @@ impl State {
     }
 
     fn count(&mut self, key: &[u8], nonce: &[u8]) -> i64 {
-        let token = self.counters.get(key).map_or(0, |counter| counter.token) + 1;
+        let token =
+            self.counters.get(key).map_or(self.counter_floor(), |counter| counter.token + 1);
         self.keep(format_args!("counter {} {token} {}", Hex(key), Hex(nonce)));
         token
+    }
+
+    fn name(&mut self, key: &[u8], name: &[u8]) {
+        if !self.names.contains_key(key) {
+            self.keep(format_args!("name {} {}", Hex(key), Hex(name)));
+        }
+    }
+
+    fn lease_floor(&self) -> i64 {
+        self.leases.get(FLOOR).map_or(1, |floor| floor.token)
+    }
+
+    fn counter_floor(&self) -> i64 {
+        self.counters.get(FLOOR).map_or(1, |floor| floor.token)
+    }
+
+    fn prune_leases(&mut self, after: &[u8]) -> Vec<Value> {
+        let rows = self.leases.iter().filter(|(key, _)| key.as_slice() > after);
+        let mut rows: Vec<_> =
+            rows.map(|(key, row)| (key.clone(), row.token, row.expires_at)).collect();
+        rows.sort();
+        rows.truncate(500);
+        let (last, mut removed) = (rows.last().map(|(key, ..)| key.clone()), 0);
+        for (key, token, _) in rows.into_iter().filter(|(.., expires_at)| *expires_at <= now()) {
+            self.set_lease(FLOOR, self.lease_floor().max(token + 1), &[], 0);
+            self.keep(format_args!("prune lease {}", Hex(&key)));
+            removed += 1;
+        }
+        vec![Value::Integer(removed), last.map_or(Value::Null, Value::Bytes)]
+    }
+
+    fn next_counter(&self, after: &[u8]) -> Option<Vec<Value>> {
+        let key = self.counters.keys().filter(|key| key.as_slice() > after).min()?;
+        let name = self.names.get(key).cloned().unwrap_or_default();
+        Some(vec![Value::Bytes(key.clone()), Value::Bytes(name)])
+    }
+
+    fn prune_counter(&mut self, name: &str, key: &[u8]) -> bool {
+        let free = self.counters.get(key).filter(|_| !self.locks.contains_key(name));
+        let Some(counter) = free else { return false };
+        let floor = self.counter_floor().max(counter.token + 1);
+        self.keep(format_args!("counter {} {floor} ", Hex(FLOOR)));
+        self.keep(format_args!("prune counter {}", Hex(key)));
+        true
     }
 
     /// Every change of a table is a line of its file.
@@ -404,6 +465,12 @@ impl State {
                 let counter = Counter { token: number(token), nonce: bytes(nonce) };
                 self.counters.insert(bytes(key), counter);
             }
+            ["name", key, name] => drop(self.names.insert(bytes(key), bytes(name))),
+            ["prune", "lease", key] => {
+                self.leases.remove(&bytes(key));
+                self.leaders.remove(&bytes(key));
+            }
+            ["prune", "counter", key] => drop(self.counters.remove(&bytes(key))),
             ["fence", key, highest] => drop(self.fences.insert(bytes(key), number(highest))),
             // The last one, of which a killed process wrote a part.
             _ => {}

@@ -8,7 +8,7 @@ use mssql_mock_tds::{
         build_transaction_manager_response, parse_sql_batch, parse_transaction_manager_request,
     },
 };
-use tenure_dialects::sqlserver::{SCHEMA, SESSION};
+use tenure_dialects::sqlserver::{SCHEMA, SCHEMA_END, SESSION};
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpListener, TcpStream},
@@ -48,10 +48,13 @@ async fn converse(mut stream: TcpStream, session: &Session) -> io::Result<()> {
         let answer = match PacketType::try_from(kind).map_err(io::Error::other)? {
             PacketType::PreLogin => build_prelogin_response().to_vec(),
             PacketType::Login7 => {
-                known = login(&body) == Some(("tenure".into(), "pass@word".into()));
+                let (user, password) = login(&body).unwrap_or_default();
+                known = user == "tenure" && password == "pass@word";
                 let mut tokens = build_login_ack();
                 tokens.extend_from_slice(&build_done_token(0));
-                if known { packet(&tokens) } else { error(LOGIN_FAILED) }
+                // A real server does not repeat the password, but a proxy might.
+                let text = format!("Login failed for user '{user}' with '{password}'.");
+                if known { packet(&tokens) } else { error_with_text(LOGIN_FAILED, &text) }
             }
             _ if !known => error(LOGIN_FAILED),
             PacketType::SqlBatch => {
@@ -79,7 +82,7 @@ fn batch(text: &str, session: &Session) -> Vec<u8> {
     // `parse_sql_batch` has taken off the white space at its ends.
     if SCHEMA.iter().any(|batch| batch.trim() == text) {
         session.prepare();
-    } else if text != SESSION.trim() {
+    } else if text != SESSION.trim() && text != SCHEMA_END.trim() {
         return error(NOT_TAUGHT);
     }
     packet(&build_done_token(0))
@@ -110,7 +113,11 @@ fn column(cell: Value) -> (ColumnDefinition, ColumnValue) {
 }
 
 fn error(number: u32) -> Vec<u8> {
-    let error = TerminalError::new(number, 16, "the server's words, with secrets perhaps");
+    error_with_text(number, "The stand-in's own text.")
+}
+
+fn error_with_text(number: u32, text: &str) -> Vec<u8> {
+    let error = TerminalError::new(number, 16, text);
     build_query_result(&QueryResponse::error_only(error)).to_vec()
 }
 

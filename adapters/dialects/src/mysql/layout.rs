@@ -4,8 +4,11 @@ pub const SCHEMA: &str = include_str!("schema.sql");
 /// The statements to send first on each connection.
 ///
 /// They turn on autocommit and strict mode, limit lock waits to 1 s, remove statement timeouts,
-/// choose an isolation level that a statement log accepts, and make writes fail on a demoted
-/// server. The server closes the connection after [`SILENCE`], so the driver must ping it.
+/// and make writes fail on a demoted server. The server closes the connection after [`SILENCE`], so
+/// the driver must ping it.
+///
+/// They choose `READ COMMITTED`, unless a statement log forbids it. `REPEATABLE READ` is as safe,
+/// but an acquire that finds no [floor](super::prune) then locks a gap, which can delay new names.
 pub const SESSION: &str = include_str!("session.sql");
 
 /// The idle time after which the server closes a connection that ran [`SESSION`].

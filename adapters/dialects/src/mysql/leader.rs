@@ -31,7 +31,7 @@ SELECT ?, '",
             "', ?, IF(@tenure_server = @@global.server_id AND CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF'),
     NULL, LAST_INSERT_ID(held.token)), ?, ?, ? FROM (\n",
             include_str!($seen),
-            ") AS held WHERE held.token = ?
+            "LOCK IN SHARE MODE) AS held WHERE held.token = ?
 ON DUPLICATE KEY UPDATE
     value = IF(LAST_INSERT_ID(IF(tenure_v1_leader.token = VALUES(token) AND edition > VALUES(edition),
         0, VALUES(token))) = 0, value, VALUES(value)),

@@ -3,7 +3,7 @@
 //! [`SCHEMA`] creates four tables, keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)):
 //! `tenure_v1_lease` for [`lease`], `tenure_v1_counter` for the tokens of [`get_lock`],
 //! `tenure_v1_fence` for [`fence`], and `tenure_v1_leader` for [`leader`]. [`settings`] judges
-//! whether a server is safe.
+//! whether a server is safe, and [`prune`] removes the rows of free locks.
 //!
 //! # Design
 //!
@@ -49,6 +49,7 @@ mod layout;
 pub mod leader;
 pub mod lease;
 mod lock_name;
+pub mod prune;
 pub mod settings;
 
 pub use layout::{SCHEMA, SESSION, SILENCE};

@@ -1,7 +1,7 @@
 -- What Tenure keeps in a database of MariaDB or MySQL. Safe to run again, and by many at once.
 -- The number in a table's name is the version of its layout; two versions can stand side by side.
 
--- The lease table; times are UTC. A row is never deleted, since it keeps the token.
+-- The lease table; times are UTC. A row keeps the token, so delete it only with `tenure store prune`.
 CREATE TABLE IF NOT EXISTS tenure_v1_lease (
     key_hash BINARY(32) NOT NULL PRIMARY KEY,
     name VARBINARY(4096) NOT NULL,

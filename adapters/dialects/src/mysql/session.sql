@@ -1,5 +1,9 @@
 SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES',
     innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, wait_timeout = 30
     /*M!, max_statement_time = 0 */ /*!50708, max_execution_time = 0 */;
-SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
+SET @tenure_isolation = CONCAT('SET SESSION TRANSACTION ISOLATION LEVEL ',
+    IF(@@log_bin AND @@binlog_format = 'STATEMENT', 'REPEATABLE READ', 'READ COMMITTED'));
+PREPARE tenure_isolation FROM @tenure_isolation;
+EXECUTE tenure_isolation;
+DEALLOCATE PREPARE tenure_isolation;
 SET @tenure_server = @@global.server_id

@@ -71,4 +71,4 @@ pub(crate) enum Meaning {
 }
 
 const UNKNOWN: Rule =
-    rule("", Meaning::Unknown, "the server answered with an error that Tenure does not know");
+    rule("", Meaning::Unknown, "the server returned an error, and may have executed the request");

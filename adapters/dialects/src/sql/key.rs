@@ -13,6 +13,13 @@ pub const NAME_MAX: usize = 4096;
 pub struct Key([u8; 32]);
 
 impl Key {
+    /// The key of a table's floor: the row that holds the first token of a name without a row.
+    pub const FLOOR: Self = Self([0; 32]);
+
+    pub(crate) const fn from_bytes(bytes: [u8; 32]) -> Self {
+        Self(bytes)
+    }
+
     /// Returns the key of the lock `name`.
     #[must_use]
     pub fn of(name: &[u8]) -> Self {

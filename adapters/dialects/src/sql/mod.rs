@@ -18,6 +18,7 @@ mod error_reply;
 mod key;
 pub(crate) mod leader;
 pub(crate) mod lease;
+pub(crate) mod prune;
 mod short_text;
 mod statement;
 mod term;

@@ -6,10 +6,16 @@ SET token = token + 1, @token = token + 1, nonce = @nonce, expires_at = @until
 WHERE key_hash = @key AND expires_at <= @now;
 IF @@ROWCOUNT = 0
 BEGIN
-    INSERT INTO dbo.tenure_v1_lease (key_hash, name, token, nonce, expires_at)
-    SELECT @key, @p2, 1, @nonce, @until
-    WHERE NOT EXISTS (SELECT 1 FROM dbo.tenure_v1_lease WITH (UPDLOCK, HOLDLOCK) WHERE key_hash = @key);
-    IF @@ROWCOUNT = 1 SET @token = 1;
+    BEGIN TRANSACTION;
+    IF NOT EXISTS (SELECT 1 FROM dbo.tenure_v1_lease WITH (UPDLOCK, HOLDLOCK) WHERE key_hash = @key)
+    BEGIN
+        DECLARE @floor binary(32) = 0x00;
+        DECLARE @first bigint = ISNULL((SELECT token FROM dbo.tenure_v1_lease WHERE key_hash = @floor), 1);
+        INSERT INTO dbo.tenure_v1_lease (key_hash, name, token, nonce, expires_at)
+        VALUES (@key, @p2, @first, @nonce, @until);
+        IF @@ROWCOUNT = 1 SET @token = @first;
+    END;
+    COMMIT TRANSACTION;
 END;
 IF @token IS NOT NULL
     SELECT 1, @token, NULL;

@@ -12,8 +12,9 @@ BEGIN
             WHERE key_hash = @key;
             IF @@ROWCOUNT = 0
             BEGIN
-                INSERT INTO dbo.tenure_v1_counter (key_hash, name, token, nonce) VALUES (@key, @p3, 1, @nonce);
-                SET @token = 1;
+                DECLARE @floor binary(32) = 0x00;
+                SET @token = ISNULL((SELECT token FROM dbo.tenure_v1_counter WHERE key_hash = @floor), 1);
+                INSERT INTO dbo.tenure_v1_counter (key_hash, name, token, nonce) VALUES (@key, @p3, @token, @nonce);
             END;
         END TRY
         BEGIN CATCH

@@ -3,6 +3,12 @@
 pub const SCHEMA: [&str; 3] =
     [include_str!("schema.sql"), include_str!("install.sql"), include_str!("admit.sql")];
 
+/// The batch to send after [`SCHEMA`] if the session stays open. It lets others create the schema.
+pub const SCHEMA_END: &str = "\
+IF APPLOCK_MODE(N'public', N'tenure:schema', N'Session') <> N'NoLock'
+    EXEC sys.sp_releaseapplock @Resource = N'tenure:schema', @LockOwner = 'Session';
+";
+
 /// The batch to send first in each session. Do not use `sp_executesql`, which would undo it.
 ///
 /// It turns on autocommit, makes an error end its batch, and limits lock waits to 1 s.

@@ -7,8 +7,9 @@
 //! # Design
 //!
 //! Each request is one batch for `sp_executesql`, with parameters `@p1`, `@p2` and so on. No batch
-//! opens a transaction, and the write that grants something is the last step that can fail. With
-//! the settings of [`SESSION`] an error ends the batch, so it means that nothing was granted.
+//! leaves a transaction open, and the write that grants something is the last step that can fail.
+//! With the settings of [`SESSION`] an error ends the batch and rolls it back, so it means that
+//! nothing was granted.
 //!
 //! Expiry uses `SYSUTCDATETIME()`, read when the batch begins. That is after the client sent it and
 //! before any wait for a row, so a lease never expires earlier than its holder expects. On Windows
@@ -44,9 +45,10 @@ mod layout;
 pub mod leader;
 pub mod lease;
 mod lock_name;
+pub mod prune;
 
 pub use facts::{Asked, FACTS, Facts, MIRRORING, Mirroring, facts, mirroring};
-pub use layout::{SCHEMA, SESSION, STALE, TICK};
+pub use layout::{SCHEMA, SCHEMA_END, SESSION, STALE, TICK};
 pub use lock_name::AppLock;
 
 use crate::sql::{ErrorCode, ErrorReply};
@@ -81,11 +83,17 @@ mod tests {
     /// Users with two default schemas meet at one table.
     #[test]
     fn every_table_and_procedure_is_that_of_dbo() {
-        let [leases, leaders, applocks] =
-            [&lease::STATEMENTS[..], &leader::STATEMENTS, &applock::STATEMENTS];
-        for text in
-            [&SCHEMA, leases, leaders, applocks, &[FACTS, fence::RAISE, applock::PINNED_ACQUIRE]]
-                .concat()
+        let [leases, leaders, applocks, prunes] =
+            [&lease::STATEMENTS[..], &leader::STATEMENTS, &applock::STATEMENTS, &prune::STATEMENTS];
+        for text in [
+            &SCHEMA,
+            leases,
+            leaders,
+            applocks,
+            prunes,
+            &[FACTS, fence::RAISE, applock::PINNED_ACQUIRE],
+        ]
+        .concat()
         {
             for (place, _) in text.match_indices("tenure_") {
                 assert!(text[..place].ends_with("dbo."), "{text}");

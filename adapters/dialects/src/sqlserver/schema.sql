@@ -7,7 +7,7 @@ EXEC @result = sys.sp_getapplock @Resource = N'tenure:schema', @LockMode = 'Excl
     @LockOwner = 'Session', @LockTimeout = 3000;
 IF @result < 0 THROW 50018, N'Somebody else creates the tables of Tenure right now. Try again.', 1;
 
--- The lease table; times are UTC. A row is never deleted, since it keeps the token.
+-- The lease table; times are UTC. A row keeps the token, so delete it only with `tenure store prune`.
 IF OBJECT_ID(N'dbo.tenure_v1_lease', N'U') IS NULL
     CREATE TABLE dbo.tenure_v1_lease (
         key_hash binary(32) NOT NULL PRIMARY KEY, -- the SHA-256 of the name

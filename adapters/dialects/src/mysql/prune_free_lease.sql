@@ -1,0 +1,1 @@
+expires_at <= UTC_TIMESTAMP(6)

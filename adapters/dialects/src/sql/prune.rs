@@ -1,0 +1,23 @@
+//! What pruning has in common on all servers.
+
+use super::{Cell, Key};
+
+/// The result of pruning one batch of rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Batch {
+    /// The number of locks that were removed.
+    pub removed: u64,
+    /// The key after which the next batch starts, or `None` at the end of the table.
+    pub next: Option<Key>,
+}
+
+/// Reads a key that may be null.
+#[expect(clippy::option_option, reason = "the outer one is for a malformed cell")]
+pub(crate) fn optional_key(cell: Cell<'_>) -> Option<Option<Key>> {
+    match cell {
+        Cell::Null => Some(None),
+        Cell::Text(bytes) => Some(Some(Key::from_bytes(bytes.try_into().ok()?))),
+        Cell::Integer(_) => None,
+    }
+}

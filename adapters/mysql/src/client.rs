@@ -1,0 +1,174 @@
+//! Executes statements with the client library.
+
+use std::{borrow::Cow, fmt, io, net::IpAddr, time::Duration};
+
+use mysql_async::{Conn, Error, Opts, OptsBuilder, Params, Row, Value, prelude::Queryable};
+use tenure_dialects::mysql::{SESSION, SILENCE};
+use tenure_store::{ConnectError, StoreError};
+use tenure_support::{
+    race_connect,
+    sql::{Channel, Client, Datum, PING_INTERVAL, Response, connection_lost},
+    timeouts, tls,
+};
+use tokio::net::lookup_host;
+
+use crate::{
+    address::Address,
+    error::{connect_error, describe, server_error},
+};
+
+const _: () = assert!(PING_INTERVAL.as_secs() + timeouts::DEFAULT.as_secs() < SILENCE.as_secs());
+
+/// How long one of a host's IP addresses may be silent before the next is tried as well.
+const CONNECT_STAGGER: Duration = Duration::from_secs(1);
+
+/// One of Tenure's own connections.
+pub(crate) struct Connection {
+    pub(crate) conn: Conn,
+    address: Address,
+}
+
+impl Connection {
+    /// Logs in and applies Tenure's session settings.
+    pub(crate) async fn open(address: &Address) -> Result<Self, ConnectError> {
+        let opening = async {
+            let mut conn = address.log_in(connect).await?;
+            conn.query_drop(SESSION).await?;
+            Ok(conn)
+        };
+        // Boxed, because the future of a login is large.
+        let conn = Box::pin(opening).await.map_err(|error| connect_error(address, &error))?;
+        Ok(Self { conn, address: address.clone() })
+    }
+
+    /// Executes statements that return no rows.
+    pub(crate) async fn run_script(&mut self, script: &str) -> Result<(), ConnectError> {
+        self.conn.query_drop(script).await.map_err(|error| connect_error(&self.address, &error))
+    }
+}
+
+impl Channel for Connection {
+    async fn query(
+        &mut self,
+        text: Cow<'static, str>,
+        values: Vec<Datum>,
+    ) -> Result<Response, StoreError> {
+        query(&mut self.conn, &self.address, self.address.password(), &text, values).await
+    }
+}
+
+impl Client for Connection {
+    /// A read-only server's errors; see the dialect for 1048.
+    const NOT_PRIMARY: &[u32] = &[1290, 1836, 1048];
+
+    async fn ping(&mut self) -> bool {
+        self.conn.ping().await.is_ok()
+    }
+}
+
+impl fmt::Display for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.address.fmt(f)
+    }
+}
+
+/// Executes one statement. `server` starts an error's message, from which `password` is removed.
+pub(crate) async fn query(
+    connection: &mut impl Queryable,
+    server: &(impl fmt::Display + Sync + ?Sized),
+    password: Option<&str>,
+    text: &str,
+    values: Vec<Datum>,
+) -> Result<Response, StoreError> {
+    let values: Vec<_> = values.into_iter().map(parameter).collect();
+    let params = if values.is_empty() { Params::Empty } else { Params::Positional(values) };
+    let executing = async {
+        let result = connection.exec_iter(text, params).await?;
+        let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
+        let rows: Vec<Row> = result.collect_and_drop().await?;
+        Ok(if rows.is_empty() {
+            Response::Done { changed, last_id }
+        } else {
+            Response::Rows(rows.into_iter().map(cells).collect())
+        })
+    };
+    match executing.await {
+        Ok(response) => Ok(response),
+        Err(Error::Server(error)) => Ok(Response::Error(server_error(&error, password))),
+        Err(error) => Err(connection_lost(server, &describe(&error, password))),
+    }
+}
+
+fn parameter(datum: Datum) -> Value {
+    match datum {
+        Datum::Null => Value::NULL,
+        Datum::Integer(number) => Value::Int(number),
+        Datum::Bytes(bytes) => Value::Bytes(bytes),
+        Datum::Text(text) => Value::Bytes(text.into_bytes()),
+    }
+}
+
+pub(crate) fn cells(row: Row) -> Vec<Datum> {
+    let cell = |value| match value {
+        Value::Int(number) => Datum::Integer(number),
+        Value::UInt(number) => i64::try_from(number).map_or(Datum::Null, Datum::Integer),
+        Value::Bytes(bytes) => Datum::Bytes(bytes),
+        Value::NULL | Value::Float(_) | Value::Double(_) | Value::Date(..) | Value::Time(..) => {
+            Datum::Null
+        }
+    };
+    row.unwrap_raw().into_iter().flatten().map(cell).collect()
+}
+
+async fn connect(opts: Opts) -> Result<Conn, Error> {
+    if opts.socket().is_some() {
+        return Conn::new(opts).await;
+    }
+    let found = lookup_host((opts.ip_or_hostname(), opts.tcp_port())).await?;
+    let ips: Vec<_> = found.map(|address| address.ip()).collect();
+    connect_to_any(&opts, ips).await
+}
+
+/// Returns the first answer, even a refusal. The client library would try the addresses one by one,
+/// and wait for a silent one.
+async fn connect_to_any(opts: &Opts, ips: Vec<IpAddr>) -> Result<Conn, Error> {
+    let mut attempts = Vec::new();
+    for ip in ips {
+        attempts.push(attempt(OptsBuilder::from_opts(opts.clone()).resolved_ips(Some([ip]))));
+    }
+    race_connect(attempts, CONNECT_STAGGER).await.unwrap_or_else(|errors| {
+        let most_telling = errors.into_iter().max_by_key(|error| tls::find_error(error).is_some());
+        Err(most_telling.unwrap_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable).into()))
+    })
+}
+
+/// Fails only if the server did not answer.
+async fn attempt(opts: OptsBuilder) -> Result<Result<Conn, Error>, Error> {
+    match Conn::new(opts).await {
+        Err(error @ Error::Io(_)) => Err(error),
+        answer => Ok(answer),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use tenure_asking::soon;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_that_says_nothing_keeps_nobody_from_the_next() {
+        let [first, next] = [1, 2].map(|host| Ipv4Addr::new(127, 0, 0, host));
+        let silent = TcpListener::bind((first, 0)).await.unwrap();
+        let port = silent.local_addr().unwrap().port();
+        let second = TcpListener::bind((next, port)).await.unwrap();
+        let opts = OptsBuilder::default().tcp_port(port).into();
+        tokio::select! {
+            _ = connect_to_any(&opts, vec![first.into(), next.into()]) => panic!("neither answers"),
+            reached = soon(second.accept()) => drop(reached.unwrap()),
+        }
+    }
+}

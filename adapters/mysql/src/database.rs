@@ -1,0 +1,124 @@
+//! The connections and statements that both stores share.
+
+use std::fmt;
+
+use mysql_async::prelude::Queryable as _;
+use tenure_core::{Leader, Token};
+use tenure_dialects::{
+    mysql::{
+        fence::{self, Verdict},
+        leader::{self, Kind},
+        lease, prune,
+    },
+    sql::Key,
+};
+use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
+use tenure_support::sql::{
+    PrunedBatch, Session, SessionConnector, SessionPool, Tables, reconnect_error,
+};
+
+use crate::{
+    address::Address,
+    client::Connection,
+    error::connect_error,
+    self_check::{assess, gather},
+};
+
+/// The maximum size of a leader's value. A longer statement would exceed the client library's
+/// packet limit of 1 MiB, which closes the connection.
+const VALUE_MAX: usize = 1_000_000;
+
+/// Opens a connection, checks its server, and prepares `statements`.
+///
+/// Every connection is checked, because a host name may lead to a different server each time.
+pub(crate) async fn open_checked(
+    address: &Address,
+    tenancy: Tenancy,
+    statements: &[&'static str],
+) -> Result<(Connection, Guarantees), ConnectError> {
+    let failed = |error| connect_error(address, &error);
+    let mut connection = Connection::open(address).await?;
+    let settings = Box::pin(gather(&mut connection.conn)).await.map_err(failed)?;
+    let guarantees = assess(&settings, tenancy)?;
+    for statement in statements {
+        connection.conn.prep(*statement).await.map_err(failed)?;
+    }
+    Ok((connection, guarantees))
+}
+
+/// A pool of connections to the tables of one kind of lock.
+pub(crate) struct Database {
+    pub(crate) pool: SessionPool<Target>,
+}
+
+pub(crate) struct Target {
+    pub(crate) address: Address,
+    kind: Kind,
+}
+
+impl Database {
+    pub(crate) fn new(address: Address, kind: Kind, first: Option<Session>) -> Self {
+        Self { pool: SessionPool::new(Target { address, kind }, first) }
+    }
+
+    async fn create_floor(&self) -> Result<(), ConnectError> {
+        let Target { address, kind } = self.pool.connector();
+        let (mut connection, _) = open_checked(address, Tenancy::Term, &[]).await?;
+        connection.run_script(prune::create_floor(*kind)).await
+    }
+}
+
+impl SessionConnector for Target {
+    async fn open(&self) -> Result<Session, ConnectError> {
+        let statements: &[_] = if self.kind == Kind::Lease { &lease::STATEMENTS } else { &[] };
+        let (connection, _) = open_checked(&self.address, Tenancy::Term, statements).await?;
+        Ok(Session::start(connection))
+    }
+}
+
+impl Tables for Database {
+    async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::install(resource, token), None).await
+    }
+
+    async fn proclaim(
+        &self,
+        lock: &LockName,
+        leader: Leader,
+        value: &[u8],
+    ) -> Result<bool, StoreError> {
+        if value.len() > VALUE_MAX {
+            let text = format!("{self}: a leader's value has at most {VALUE_MAX} bytes");
+            return Err(StoreError::refused(text));
+        }
+        let kind = self.pool.connector().kind;
+        self.pool.run(leader::proclaim(kind, lock.as_bytes(), leader, value), None).await
+    }
+
+    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
+        let kind = self.pool.connector().kind;
+        self.pool.run(leader::look(kind, lock.as_bytes(), Shown::new), None).await
+    }
+
+    async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
+        let kind = self.pool.connector().kind;
+        loop {
+            if let Some(batch) = self.pool.run(prune::start(kind, after), None).await? {
+                return Ok(PrunedBatch { removed: batch.removed, next: batch.next });
+            }
+            self.create_floor().await.map_err(|error| reconnect_error(self, error))?;
+        }
+    }
+}
+
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.address.fmt(f)
+    }
+}
+
+impl fmt::Display for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.pool.connector().fmt(f)
+    }
+}

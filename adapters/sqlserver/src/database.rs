@@ -1,0 +1,87 @@
+//! The connections and statements that both stores share.
+
+use std::fmt;
+
+use tenure_core::{Leader, Token};
+use tenure_dialects::{
+    sql::Key,
+    sqlserver::{
+        fence::{self, Verdict},
+        leader, prune,
+    },
+};
+use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
+use tenure_support::sql::{PrunedBatch, Session, SessionConnector, SessionPool, Tables};
+
+use crate::{address::Address, client::Connection, self_check::self_check};
+
+/// A pool of connections to the tables of one kind of lock.
+pub(crate) struct Database {
+    pub(crate) pool: SessionPool<Address>,
+    tenancy: Tenancy,
+}
+
+impl Database {
+    /// Opens the first connection, and checks the database's settings.
+    pub(crate) async fn connect(
+        address: &Address,
+        tenancy: Tenancy,
+    ) -> Result<(Self, Guarantees), ConnectError> {
+        let mut connection = Connection::open(address).await?;
+        let guarantees = self_check(&mut connection, tenancy).await?;
+        let pool = SessionPool::new(address.clone(), Some(Session::start(connection)));
+        Ok((Self { pool, tenancy }, guarantees))
+    }
+
+    async fn prune_counter(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
+        let next = prune::next_counter(after, owned);
+        let Some((key, name)) = self.pool.run(next, None).await? else {
+            return Ok(PrunedBatch { removed: 0, next: None });
+        };
+        let removed = self.pool.run(prune::counter(&name), None).await?;
+        Ok(PrunedBatch { removed: u64::from(removed > 0), next: Some(key) })
+    }
+}
+
+fn owned(key: Key, name: &[u8]) -> (Key, Vec<u8>) {
+    (key, name.to_vec())
+}
+
+impl SessionConnector for Address {
+    async fn open(&self) -> Result<Session, ConnectError> {
+        Connection::open(self).await.map(Session::start)
+    }
+}
+
+impl Tables for Database {
+    async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::install(resource, token), None).await
+    }
+
+    async fn proclaim(
+        &self,
+        lock: &LockName,
+        leader: Leader,
+        value: &[u8],
+    ) -> Result<bool, StoreError> {
+        self.pool.run(leader::proclaim(lock.as_bytes(), leader, value), None).await
+    }
+
+    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
+        self.pool.run(leader::look(lock.as_bytes(), Shown::new), None).await
+    }
+
+    async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
+        if self.tenancy == Tenancy::Session {
+            return self.prune_counter(after).await;
+        }
+        let batch = self.pool.run(prune::leases(after), None).await?;
+        Ok(PrunedBatch { removed: batch.removed, next: batch.next })
+    }
+}
+
+impl fmt::Display for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.pool.connector().fmt(f)
+    }
+}
