@@ -5,8 +5,9 @@ WITH limits AS MATERIALIZED (
     WHERE key = $1::bytea AND expires_at > clock_timestamp()
 ), taken AS (
     INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
-    SELECT $1, encode($2::bytea, 'escape'), 1, $3::bytea,
-        clock_timestamp() + $4::bigint * interval '1 microsecond'
+    SELECT $1, encode($2::bytea, 'escape'),
+        coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
+        $3::bytea, clock_timestamp() + $4::bigint * interval '1 microsecond'
     FROM limits WHERE NOT EXISTS (SELECT FROM seen)
     ON CONFLICT (key) DO UPDATE SET
         token = lease.token + CASE
@@ -17,8 +18,15 @@ WITH limits AS MATERIALIZED (
             THEN lease.expires_at ELSE excluded.expires_at END
     WHERE lease.expires_at <= clock_timestamp() OR lease.nonce = excluded.nonce
     RETURNING token
+), floor_check AS (
+    -- Above read committed, the snapshot is taken before the table is locked, so pruning may not
+    -- have waited for it. This insert then fails with 40001 if the floor has changed since.
+    INSERT INTO tenure_v1_lease (key, name, token, expires_at)
+    SELECT decode(repeat('00', 32), 'hex'), 'tenure:floor', 1, '-infinity'
+    WHERE current_setting('transaction_isolation') <> 'read committed'
+    ON CONFLICT DO NOTHING
 )
-SELECT 1::bigint, token, NULL::bigint FROM taken
+SELECT 1::bigint AS granted, token, NULL::bigint AS remaining FROM taken
 UNION ALL
 SELECT (nonce = $3)::integer, token,
     ceil(extract(epoch FROM expires_at - clock_timestamp()) * 1000000)::bigint

@@ -1,41 +1,41 @@
 use crate::sql::{ErrorCode, ErrorReply, Meaning, Rule, rule};
 
-/// What an error means that the server answered a statement of ours with.
+/// Classifies an error that the server returned.
 pub(super) fn read(code: ErrorCode) -> ErrorReply {
     ErrorReply::read(RULES, code)
 }
 
-/// A server that waited longer than it was allowed to.
+/// A lock wait exceeded `lock_timeout`.
 pub(super) const LOCK_NOT_AVAILABLE: ErrorCode = ErrorCode::state(b"55P03");
 
-/// That an error means "not executed" rests on this: a statement outside of a transaction is one, and
-/// an error undoes it whole. It does not hold where the session itself ends (57P01 and its like),
-/// since the server may have committed before. See
-/// <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
+/// A statement outside a transaction is rolled back by an error, so most errors mean "not executed".
+/// That does not hold if the session itself ends (57P01 and similar), because the server may have
+/// committed first. See <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
-    rule("55P03", Meaning::Later, "another session has the lock's row and does not finish: see pg_stat_activity for who waits, and synchronous_standby_names for what they may wait for"),
-    rule("57014", Meaning::Later, "the server cancelled the statement: see statement_timeout"),
-    rule("25006", Meaning::Later, "this server is a standby, or takes no writes: connect to the primary, or wait for the failover to end"),
-    rule("40001", Meaning::Later, "the transaction met another one"),
-    rule("40P01", Meaning::Later, "the transaction was in a deadlock"),
-    rule("0A000", Meaning::Later, "a table of Tenure was changed while statements were prepared for it"),
-    rule("53100", Meaning::Later, "the server's disk is full"),
-    rule("53200", Meaning::Later, "the server has no memory left for another lock: see max_locks_per_transaction"),
-    rule("53300", Meaning::Later, "the server has too many connections: see max_connections"),
+    rule("55P03", Meaning::Later, "another session is blocking the request: find it in pg_stat_activity, and check whether it waits for a synchronous standby"),
+    rule("57014", Meaning::Later, "the server cancelled the statement: check statement_timeout"),
+    rule("25006", Meaning::Later, "the server is a standby or read-only: connect to the primary, or wait for the failover to end"),
+    rule("40001", Meaning::Later, "the transaction conflicted with another: try again"),
+    rule("40P01", Meaning::Later, "the transaction was in a deadlock: try again"),
+    rule("0A000", Meaning::Later, "one of Tenure's tables changed while statements were prepared for it: try again"),
+    rule("53100", Meaning::Later, "the server's disk is full: free some space"),
+    rule("53200", Meaning::Later, "the server is out of memory: if many advisory locks are held, raise max_locks_per_transaction"),
+    rule("53300", Meaning::Later, "no connection is available: close idle connections, or raise max_connections or the CONNECTION LIMIT of the role or database"),
     rule("53", Meaning::Later, "the server lacks a resource: see its log"),
-    rule("57P03", Meaning::Later, "the server is starting up or shutting down"),
+    rule("57P03", Meaning::Later, "the server is starting up, recovering or shutting down: try again later"),
 
-    rule("28", Meaning::Never, "the server does not accept this user and password, or this way to log in: see pg_hba.conf"),
-    rule("3D000", Meaning::Never, "the server has no database of this name"),
-    rule("42501", Meaning::Never, "this user lacks a right: it needs SELECT, INSERT and UPDATE on the tables tenure_v1_lease, tenure_v1_reserve, tenure_v1_intact, tenure_v1_fence and tenure_v1_leader, SELECT and UPDATE on the sequence tenure_v1_token, and USAGE on their schema"),
-    rule("42P01", Meaning::Never, "a table of Tenure is not there, or not in the search path: create the tables once, with `tenure store init URL`"),
-    rule("3F000", Meaning::Never, "there is no schema to create tables in: see search_path"),
-    rule("42883", Meaning::Never, "the server lacks a function: PostgreSQL 12 or later is needed"),
-    rule("42", Meaning::Never, "the server does not understand a statement: PostgreSQL 12 or later is needed, with the tables as `tenure store init URL` makes them"),
-    rule("26000", Meaning::Never, "a pooler is in between that hands out another session for each transaction: connect to the server itself"),
-    rule("22003", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("23514", Meaning::Never, "a token is no number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("28P01", Meaning::Never, "the server does not accept this user and password: check both, and write % as %25 in a URL"),
+    rule("28", Meaning::Never, "the server does not accept this login: check the user name and pg_hba.conf"),
+    rule("3D000", Meaning::Never, "the database does not exist: correct its name, or create it"),
+    rule("42501", Meaning::Never, "this user lacks a privilege: it needs SELECT, INSERT and UPDATE on the tables tenure_v1_lease, tenure_v1_reserve, tenure_v1_intact, tenure_v1_fence and tenure_v1_leader, SELECT and UPDATE on the sequence tenure_v1_token, and USAGE on their schema; pruning also needs DELETE on tenure_v1_lease and tenure_v1_leader"),
+    rule("42P01", Meaning::Never, "Tenure's tables were not found: create them once with `tenure store init URL`, or check the search path and the USAGE privilege on their schema"),
+    rule("3F000", Meaning::Never, "the search path has no schema to create the tables in: create the schema, or grant USAGE on it"),
+    rule("42883", Meaning::Never, "a function is missing: run `tenure store init URL`; PostgreSQL 12 or later is required"),
+    rule("42", Meaning::Never, "the server rejected a statement: PostgreSQL 12 or later is required, with the tables that `tenure store init URL` creates"),
+    rule("26000", Meaning::Never, "a pooler uses another session for each transaction: connect to the server directly"),
+    rule("22003", Meaning::Never, "a token has reached 9223372036854775807: find out what changed it"),
+    rule("23514", Meaning::Never, "a token is outside 1 to 9223372036854775807: find out what changed it, and set it above every token ever granted"),
 ];
 
 #[cfg(test)]

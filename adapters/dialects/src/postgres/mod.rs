@@ -11,6 +11,9 @@
 //! | `tenure_v1_fence` | fenced resource: the highest token seen |
 //! | `tenure_v1_leader` | election: the leader's value |
 //!
+//! The row of `tenure_v1_lease` whose key is 32 zero bytes is the floor that [`prune`] keeps: its
+//! token is the first token of a name that has no row.
+//!
 //! Advisory locks draw their tokens from the sequence `tenure_v1_token`. The single-row tables
 //! `tenure_v1_reserve` and `tenure_v1_intact` keep these tokens from repeating after a crash. The
 //! `1` is the version of the layout, so that two versions can coexist.
@@ -59,11 +62,13 @@
 //! ```
 
 pub mod advisory;
+pub mod batches;
 mod error_codes;
 pub mod fence;
 mod layout;
 pub mod leader;
 pub mod lease;
+pub mod prune;
 pub mod renewals;
 pub mod settings;
 

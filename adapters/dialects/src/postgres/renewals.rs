@@ -10,6 +10,8 @@ use tenure_core::{Nonce, Reply};
 use super::error_codes::read;
 use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
 
+pub(super) const RENEW_MANY: &str = include_str!("renew_many.sql");
+
 /// An encoded renewal: the lock's key, the nonce, and the TTL in microseconds.
 pub type Renewal = [u8; 56];
 
@@ -27,14 +29,13 @@ pub fn renewal(lock: &[u8], nonce: Nonce, term: Duration) -> Result<Renewal, Tro
 }
 
 /// Starts renewing all `renewals`. `tell` receives each result in order. `None` means that the
-/// lease was not renewed; send it alone with [`start`](super::lease::start) to learn why.
+/// lease's row was locked; send its renewal alone with [`start`](super::lease::start).
 #[must_use]
 pub fn renew_many<K>(renewals: &[Renewal], tell: K) -> (RenewMany<'_, K>, Step<'_, ()>)
 where
     K: FnMut(Option<Reply>),
 {
-    let statement =
-        Statement::new(include_str!("renew_many.sql"), [renewals.as_flattened().into()]);
+    let statement = Statement::new(RENEW_MANY, [renewals.as_flattened().into()]);
     (RenewMany { renewals, tell }, Step::Send(statement))
 }
 
@@ -49,19 +50,33 @@ impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for RenewMany<'_, K> {
     type Reply = ();
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
-        let digits = match answer {
-            Answer::Error(code) => return Step::Done(Err(Trouble::Answered(read(code)))),
-            Answer::Row(&[Cell::Text(digits)]) => digits,
-            Answer::Row(_) | Answer::Done { .. } => &[],
-        };
-        if digits.len() != self.renewals.len() || !digits.iter().all(|digit| b"01".contains(digit))
+        Step::Done(digits(answer, self.renewals.len()).map(|digits| {
+            for (renewal, digit) in self.renewals.iter().zip(digits) {
+                (self.tell)(outcome(*digit, Reply::Renewed { term: term(renewal) }));
+            }
+        }))
+    }
+}
+
+/// Returns the digit of each of `count` requests.
+pub(super) fn digits(answer: Answer<'_>, count: usize) -> Result<&[u8], Trouble> {
+    match answer {
+        Answer::Error(code) => Err(Trouble::Answered(read(code))),
+        Answer::Row(&[Cell::Text(digits)])
+            if digits.len() == count && digits.iter().all(|digit| b"012".contains(digit)) =>
         {
-            return Step::Done(Err(Trouble::Garbled));
+            Ok(digits)
         }
-        for (renewal, digit) in self.renewals.iter().zip(digits) {
-            (self.tell)((*digit == b'1').then(|| Reply::Renewed { term: term(renewal) }));
-        }
-        Step::Done(Ok(()))
+        Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+    }
+}
+
+/// Reads a digit: 0 for a row that was skipped, 1 for `success`, and 2 for a lease that is gone.
+pub(super) const fn outcome(digit: u8, success: Reply) -> Option<Reply> {
+    match digit {
+        b'1' => Some(success),
+        b'2' => Some(Reply::Gone),
+        _ => None,
     }
 }
 
@@ -101,6 +116,7 @@ mod tests {
     fn each_lease_has_its_own_answer() {
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
         assert_eq!(told(Answer::Row(&[Cell::Text(b"10")])), Ok([Some(renewed), None].into()));
+        assert_eq!(told(Answer::Row(&[Cell::Text(b"02")])), Ok([None, Some(Reply::Gone)].into()));
         for garbled in [&b""[..], b"1", b"1?", b"111"] {
             assert_eq!(told(Answer::Row(&[Cell::Text(garbled)])), Err(Trouble::Garbled));
         }

@@ -1,12 +1,14 @@
--- What Tenure keeps in a Postgres database. Safe to run again, and by many at once.
+-- Tenure's tables and functions for PostgreSQL. Run this script in one transaction. It can be run
+-- repeatedly and concurrently.
 -- The number in a table's name is the version of its layout; two versions can stand side by side.
 
 -- CREATE ... IF NOT EXISTS is not safe against itself: one at a time. The number is that of the name
 -- "tenure_v1".
 SELECT pg_advisory_xact_lock(-2792908902885590554);
 
--- The lease table. A row is never deleted, since it keeps the token. Half of a page is left free, so
--- that a change finds room beside the old version and touches no index.
+-- The lease table. A row keeps its name's last token, so remove rows only with `tenure store prune`.
+-- That records a floor for tokens in the row whose key is all zeros. Half of each page is left free,
+-- so that an update touches no index.
 CREATE TABLE IF NOT EXISTS tenure_v1_lease (
     key bytea PRIMARY KEY CHECK (octet_length(key) = 32),
     name text NOT NULL,

@@ -1,13 +1,14 @@
-SELECT pg_is_in_recovery(), current_setting('server_version_num')::integer,
-    current_setting('fsync') = 'on', current_setting('full_page_writes') = 'on',
-    current_setting('synchronous_commit'), current_setting('synchronous_standby_names') <> '',
+SELECT pg_is_in_recovery() AS standby, current_setting('server_version_num')::integer AS version,
+    current_setting('fsync') = 'on' AS fsync, current_setting('full_page_writes') = 'on' AS full_page_writes,
+    current_setting('synchronous_commit') AS synchronous_commit,
+    current_setting('synchronous_standby_names') <> '' AS synchronous_standbys,
     (SELECT count(*) FROM pg_stat_replication)
-        + (SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'physical'),
-    current_setting('default_transaction_isolation'),
+        + (SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'physical') AS standbys,
+    current_setting('default_transaction_isolation') AS isolation,
     EXISTS (SELECT FROM pg_class WHERE relpersistence <> 'p' AND oid IN (
-        to_regclass('tenure_v1_lease'), to_regclass('tenure_v1_reserve'), to_regclass('tenure_v1_fence'))),
-    EXISTS (SELECT FROM pg_class WHERE relpersistence = 'p' AND oid = to_regclass('tenure_v1_intact')),
+        to_regclass('tenure_v1_lease'), to_regclass('tenure_v1_reserve'), to_regclass('tenure_v1_fence'))) AS unlogged,
+    EXISTS (SELECT FROM pg_class WHERE relpersistence = 'p' AND oid = to_regclass('tenure_v1_intact')) AS hides_crashes,
     -- The catalog also lists the schemas on which this user has no rights.
-    (SELECT count(*) FROM pg_class WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't'),
+    (SELECT count(*) FROM pg_class WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't') AS counters,
     EXISTS (SELECT FROM pg_class AS counter JOIN pg_class AS reserve USING (relnamespace)
-        WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve'))
+        WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve')) AS own_counter

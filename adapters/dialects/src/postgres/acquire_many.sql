@@ -1,0 +1,45 @@
+WITH limits AS MATERIALIZED (
+    SELECT set_config('lock_timeout', $3::bigint::text, true)
+), asked AS MATERIALIZED (
+    SELECT place, substr($1::bytea, 64 * place + 1, 32) AS key, substr($1, 64 * place + 33, 16) AS nonce,
+        ('x' || encode(substr($1, 64 * place + 49, 8), 'hex'))::bit(64)::bigint AS term,
+        ('x' || encode(substr($1, 64 * place + 57, 8), 'hex'))::bit(64)::bigint AS name
+    FROM generate_series(0, length($1::bytea) / 64 - 1) AS place
+), seen AS MATERIALIZED (
+    SELECT asked.*, held.* FROM asked LEFT JOIN LATERAL (
+        SELECT nonce AS holder, token, expires_at FROM tenure_v1_lease
+        WHERE key = asked.key AND expires_at > clock_timestamp() LIMIT 1
+    ) AS held ON true
+), taken AS (
+    -- Rows are locked in the order of their keys, so two batches cannot deadlock.
+    INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
+    SELECT DISTINCT ON (key) key, encode(substr($2::bytea, (name >> 32)::integer + 1, (name & 65535)::integer), 'escape'),
+        coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
+        nonce, clock_timestamp() + term * interval '1 microsecond'
+    FROM limits, seen WHERE seen.token IS NULL ORDER BY key, place
+    ON CONFLICT (key) DO UPDATE SET
+        token = lease.token + CASE
+            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN 0 ELSE 1 END,
+        nonce = excluded.nonce,
+        expires_at = CASE
+            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp()
+            THEN lease.expires_at ELSE excluded.expires_at END
+    WHERE lease.expires_at <= clock_timestamp() OR lease.nonce = excluded.nonce
+    RETURNING key, nonce, token, expires_at
+), floor_check AS (
+    -- Above read committed, the snapshot is taken before the table is locked, so pruning may not
+    -- have waited for it. This insert then fails with 40001 if the floor has changed since.
+    INSERT INTO tenure_v1_lease (key, name, token, expires_at)
+    SELECT decode(repeat('00', 32), 'hex'), 'tenure:floor', 1, '-infinity'
+    WHERE current_setting('transaction_isolation') <> 'read committed'
+    ON CONFLICT DO NOTHING
+)
+SELECT string_agg(
+    boolsend(coalesce(taken.nonce, seen.holder, '') = seen.nonce)
+    || int8send(coalesce(taken.token, seen.token, 0))
+    || int8send(coalesce(ceil(
+        date_part('epoch', coalesce(taken.expires_at, seen.expires_at) - clock_timestamp()) * 1000000
+    )::bigint, 0)),
+    '' ORDER BY place)
+-- A full join is never planned as a nested loop.
+FROM seen FULL JOIN taken USING (key)

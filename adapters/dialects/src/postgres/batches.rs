@@ -1,0 +1,209 @@
+//! Acquires or releases many leases with one statement and one commit.
+//!
+//! A name may occur several times in a batch. Acquires lock their rows in the order of their keys,
+//! and releases skip locked rows, so batches cannot deadlock. See also
+//! [`renewals`](super::renewals).
+
+use core::time::Duration;
+
+use tenure_core::{Nonce, Promise, Reply, Token};
+
+use super::{
+    error_codes::read,
+    lease::millis,
+    renewals::{RENEW_MANY, digits, outcome},
+};
+use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
+
+/// The statements for batches, renewals included, for a driver that prepares them in advance.
+pub const STATEMENTS: &[&str] = &[ACQUIRE_MANY, RENEW_MANY, RELEASE_MANY];
+
+const ACQUIRE_MANY: &str = include_str!("acquire_many.sql");
+const RELEASE_MANY: &str = include_str!("release_many.sql");
+
+/// An encoded acquire: the lock's key, the nonce, the TTL in microseconds, and the offset and length
+/// of the name.
+pub type Acquire = [u8; 64];
+
+/// An encoded release: the lock's key and the nonce.
+pub type Release = [u8; 48];
+
+/// The server's result for one acquire: whether its nonce holds the lease, the holder's token or 0,
+/// and the remaining microseconds.
+type Acquired = [u8; 17];
+
+/// Encodes an acquire of `lock`, whose name starts at `offset` in the batch's names.
+///
+/// # Errors
+///
+/// [`Trouble::NameTooLong`] and [`Trouble::TermOutOfRange`].
+pub fn acquire(
+    lock: &[u8],
+    nonce: Nonce,
+    term: Duration,
+    offset: usize,
+) -> Result<Acquire, Trouble> {
+    let (key, term) = (Key::checked(lock)?, micros(term)?.to_be_bytes());
+    let int = |number| i32::try_from(number).map(i32::to_be_bytes).or(Err(Trouble::NameTooLong));
+    Ok(pack(&[key.as_bytes(), &nonce.to_bytes(), &term, &int(offset)?, &int(lock.len())?]))
+}
+
+/// Encodes a release of `lock`.
+///
+/// # Errors
+///
+/// [`Trouble::NameTooLong`].
+pub fn release(lock: &[u8], nonce: Nonce) -> Result<Release, Trouble> {
+    Ok(pack(&[Key::checked(lock)?.as_bytes(), &nonce.to_bytes()]))
+}
+
+/// Starts all `acquires`, whose concatenated lock names are `names`. `tell` receives each reply in
+/// order. Of several acquires of one free lock, the first is granted.
+///
+/// The whole batch fails if a row stays locked for longer than `row_timeout` (at least 1 ms).
+#[must_use]
+pub fn acquire_many<'a, K: FnMut(Reply)>(
+    acquires: &'a [Acquire],
+    names: &'a [u8],
+    row_timeout: Duration,
+    tell: K,
+) -> (AcquireMany<'a, K>, Step<'a, ()>) {
+    let values = [acquires.as_flattened().into(), names.into(), millis(row_timeout).into()];
+    (AcquireMany { acquires, tell }, Step::Send(Statement::new(ACQUIRE_MANY, values)))
+}
+
+/// Starts all `releases`. `tell` receives each result in order. `None` means that the lease's row
+/// was locked; send its release alone with [`start`](super::lease::start).
+#[must_use]
+pub fn release_many<K>(releases: &[Release], tell: K) -> (ReleaseMany<K>, Step<'_, ()>)
+where
+    K: FnMut(Option<Reply>),
+{
+    let statement = Statement::new(RELEASE_MANY, [releases.as_flattened().into()]);
+    (ReleaseMany { count: releases.len(), tell }, Step::Send(statement))
+}
+
+/// The operation started by [`acquire_many`].
+#[derive(Clone, Copy, Debug)]
+pub struct AcquireMany<'r, K> {
+    acquires: &'r [Acquire],
+    tell: K,
+}
+
+impl<'a, K: FnMut(Reply)> Conversation<'a> for AcquireMany<'_, K> {
+    type Reply = ();
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
+        let (results, rest): (&[Acquired], _) = match answer {
+            Answer::Error(code) => return Step::Done(Err(Trouble::Answered(read(code)))),
+            Answer::Row(&[Cell::Text(results)]) => results.as_chunks(),
+            Answer::Row(_) | Answer::Done { .. } => return Step::Done(Err(Trouble::Garbled)),
+        };
+        let replies = || self.acquires.iter().zip(results).map(|(sent, got)| reply(sent, got));
+        if results.len() != self.acquires.len()
+            || !rest.is_empty()
+            || replies().any(|reply| reply.is_none())
+        {
+            return Step::Done(Err(Trouble::Garbled));
+        }
+        replies().flatten().for_each(&mut self.tell);
+        Step::Done(Ok(()))
+    }
+}
+
+/// The operation started by [`release_many`].
+#[derive(Clone, Copy, Debug)]
+pub struct ReleaseMany<K> {
+    count: usize,
+    tell: K,
+}
+
+impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for ReleaseMany<K> {
+    type Reply = ();
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
+        Step::Done(digits(answer, self.count).map(|digits| {
+            digits.iter().for_each(|digit| (self.tell)(outcome(*digit, Reply::Released)));
+        }))
+    }
+}
+
+fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
+    let number = |bytes: &[u8], at| Some(i64::from_be_bytes(*bytes.get(at..)?.first_chunk()?));
+    let duration = |micros: i64| Duration::from_micros(micros.max(0).unsigned_abs());
+    let token = u64::try_from(number(result, 1)?).ok()?;
+    match result.first()? {
+        1 => Some(Reply::Granted {
+            nonce: Nonce::from_bytes(*acquire.get(32..)?.first_chunk()?),
+            token: Token::new(token)?,
+            promise: Promise::Term(duration(number(acquire, 48)?)),
+        }),
+        // Without a token, another session took the lease after the statement had begun.
+        0 => Some(Reply::Busy {
+            retry_after: (token != 0).then_some(duration(number(result, 9)?)),
+            holder: Token::new(token),
+        }),
+        _ => None,
+    }
+}
+
+fn pack<const N: usize>(fields: &[&[u8]]) -> [u8; N] {
+    let mut packed = [0; N];
+    let bytes = fields.iter().copied().flatten();
+    packed.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
+    packed
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+
+    const NONCE: Nonce = Nonce::from_bytes([7; 16]);
+    const TERM: Duration = Duration::from_secs(30);
+
+    fn replies(results: &[u8]) -> (Result<(), Trouble>, Vec<Reply>) {
+        let acquires = [acquire(b"a", NONCE, TERM, 0).unwrap(); 2];
+        let mut replies = Vec::new();
+        let (mut conversation, _) = acquire_many(&acquires, b"a", TERM, |one| replies.push(one));
+        let Step::Done(result) = conversation.next(Answer::Row(&[Cell::Text(results)])) else {
+            panic!("more to send")
+        };
+        (result, replies)
+    }
+
+    fn result(granted: u8, token: i64, left: i64) -> Acquired {
+        pack(&[&[granted], &token.to_be_bytes(), &left.to_be_bytes()])
+    }
+
+    #[test]
+    fn each_acquire_has_its_own_reply() {
+        let token = Token::new(34).unwrap();
+        let granted = Reply::Granted { nonce: NONCE, token, promise: Promise::Term(TERM) };
+        let busy = |retry_after, holder| Reply::Busy { retry_after, holder };
+        for (second, expected) in [
+            (result(0, 34, 1_500), busy(Some(Duration::from_micros(1_500)), Some(token))),
+            (result(0, 34, -2), busy(Some(Duration::ZERO), Some(token))),
+            (result(0, 0, 0), busy(None, None)),
+        ] {
+            let results = [result(1, 34, 5), second].concat();
+            assert_eq!(replies(&results), (Ok(()), [granted, expected].into()));
+        }
+    }
+
+    #[test]
+    fn a_malformed_answer_grants_nothing() {
+        let good = result(1, 34, 5);
+        for rest in [
+            &[][..],
+            &result(1, 0, 5),
+            &result(1, -1, 5),
+            &result(2, 34, 5),
+            &[&good[..], &[0]].concat(),
+            &[good, good].concat(),
+        ] {
+            assert_eq!(replies(&[&good, rest].concat()), (Err(Trouble::Garbled), Vec::new()));
+        }
+    }
+}
