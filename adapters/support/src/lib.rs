@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+pub mod admission;
 mod attempts;
 mod connect_gate;
 #[cfg(feature = "http")]
