@@ -1,17 +1,15 @@
-use std::fmt::Display;
-
-use tenure_dialects::sql::{Answer, Conversation, ErrorCode, Statement, Step};
-use tenure_store::StoreError;
+use tenure_dialects::sql::{Answer, Conversation, Statement, Step, Trouble};
+use tenure_store::{ErrorKind, StoreError};
 use tokio_postgres::{Client, Error, Row};
 
 use crate::{
-    failure::{code, cut_off},
+    errors::{Origin, code_of, rejected, statement_failed},
     parameter::{Parameter, cells},
 };
 
-/// Where statements go.
+/// A connection or transaction that executes statements.
 pub(crate) trait Channel: Sync {
-    /// Sends a statement, and waits for all that comes back.
+    /// Sends a statement, and waits for all of its rows.
     fn ask(
         &self,
         statement: &Statement<'_>,
@@ -27,52 +25,40 @@ impl Channel for Client {
     }
 }
 
-/// Has a whole conversation. Errors name where by `at`.
+/// Runs one of the dialect's operations to its end.
 pub(crate) async fn converse<'a, C: Conversation<'a>>(
-    at: &(impl Display + Sync),
+    at: &impl Origin,
     channel: &impl Channel,
     (mut conversation, mut step): (C, Step<'a, C::Reply>),
 ) -> Result<C::Reply, StoreError> {
+    let mut last_error = None;
     loop {
-        match step {
-            Step::Send(statement) => {
-                let answered = channel.ask(&statement).await;
-                let said = Said::read(answered).map_err(|error| cut_off(at, &error))?;
-                step = said.tell(|answer| conversation.next(answer));
-            }
+        step = match step {
             Step::Done(result) => {
-                return result.map_err(|trouble| {
-                    StoreError::new(trouble.failure(), format!("{at}: {trouble}"))
-                });
+                return result.map_err(|trouble| explain(at, trouble, last_error.as_ref()));
             }
-        }
-    }
-}
-
-/// What the server said.
-enum Said {
-    Rows(Vec<Row>),
-    Error(ErrorCode),
-}
-
-impl Said {
-    /// # Errors
-    ///
-    /// The server said nothing.
-    fn read(result: Result<Vec<Row>, Error>) -> Result<Self, Error> {
-        match result {
-            Ok(rows) => Ok(Self::Rows(rows)),
-            Err(error) => code(&error).map(Self::Error).ok_or(error),
-        }
-    }
-
-    fn tell<T>(&self, hear: impl FnOnce(Answer<'_>) -> T) -> T {
-        match self {
-            Self::Error(code) => hear(Answer::Error(*code)),
-            Self::Rows(rows) => match rows.first() {
-                Some(row) => hear(Answer::Row(&cells(row))),
-                None => hear(Answer::done(0, 0)),
+            Step::Send(statement) => match channel.ask(&statement).await {
+                Ok(rows) => match rows.first() {
+                    Some(row) => conversation.next(Answer::Row(&cells(row))),
+                    None => conversation.next(Answer::done(0, 0)),
+                },
+                Err(error) => {
+                    let reply = error.as_db_error().ok_or_else(|| statement_failed(at, &error))?;
+                    let answer = Answer::Error(code_of(reply));
+                    last_error = Some(error);
+                    conversation.next(answer)
+                }
             },
+        };
+    }
+}
+
+fn explain(at: &impl Origin, trouble: Trouble, last_error: Option<&Error>) -> StoreError {
+    match (trouble, last_error.and_then(Error::as_db_error)) {
+        (Trouble::Answered(_) | Trouble::Halfway(_), Some(reply)) => {
+            rejected(at, reply, trouble.failure())
         }
+        _ => StoreError::new(trouble.failure(), format!("{at}: {trouble}"))
+            .with_kind(ErrorKind::Other),
     }
 }

@@ -1,21 +1,24 @@
 //! Fencing for data stored in PostgreSQL, within the caller's transaction.
 //!
-//! A new holder calls [`install`] before its first read, and [`admit`] in each transaction that
-//! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
+//! A new holder calls [`install_for`] before its first read, and [`admit_for`] in each transaction
+//! that writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit (S17).
 //!
+//! Tokens of different locks are not comparable, so a fence is named after its lock, never after a
+//! table.
+//!
 //! ```no_run
-//! # async fn example(client: &mut tokio_postgres::Client, token: tenure_core::Token)
+//! # async fn example(client: &mut tokio_postgres::Client, guard: &impl tenure_store::Holder)
 //! # -> Result<(), Box<dyn std::error::Error>> {
 //! let tx = client.transaction().await?;
-//! tenure_postgres::fence::admit(&tx, b"orders", token).await?;
+//! tenure_postgres::fence::admit_for(&tx, guard).await?;
 //! tx.execute("UPDATE orders SET paid = true WHERE id = 7", &[]).await?;
 //! tx.commit().await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! In SQL, `SELECT tenure_admit('orders', 34)` checks the same fence, and raises the SQLSTATE
+//! In SQL, `SELECT tenure_admit('order-7', 34)` checks the fence of that lock, and raises the SQLSTATE
 //! `TN001` for a stale token.
 
 use tenure_core::Token;
@@ -23,7 +26,7 @@ use tenure_dialects::{
     postgres::fence::{self as dialect, Offer, Verdict},
     sql::Step,
 };
-use tenure_store::FenceError;
+use tenure_store::{FenceError, Holder};
 use tokio_postgres::Transaction;
 
 use crate::converse::converse;
@@ -53,6 +56,24 @@ pub async fn install(
 /// The same as for [`install`].
 pub async fn admit(tx: &Transaction<'_>, resource: &[u8], token: Token) -> Result<(), FenceError> {
     offer(tx, dialect::admit(resource, token, None)).await
+}
+
+/// Like [`install`], for the fence that is named after `holder`'s lock.
+///
+/// # Errors
+///
+/// The same as for [`install`].
+pub async fn install_for(tx: &Transaction<'_>, holder: &impl Holder) -> Result<(), FenceError> {
+    install(tx, holder.lock_name().as_bytes(), holder.token()).await
+}
+
+/// Like [`admit`], for the fence that is named after `holder`'s lock.
+///
+/// # Errors
+///
+/// The same as for [`install`].
+pub async fn admit_for(tx: &Transaction<'_>, holder: &impl Holder) -> Result<(), FenceError> {
+    admit(tx, holder.lock_name().as_bytes(), holder.token()).await
 }
 
 async fn offer(tx: &Transaction<'_>, asked: (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {

@@ -11,7 +11,7 @@ use tenure_store::StoreError;
 use tokio::time::timeout;
 use tokio_postgres::Error;
 
-use crate::{announced_pid::announced_pid, failure::not_connected, session::Session};
+use crate::{announced_pid::announced_pid, errors::not_connected, session::Session};
 
 /// The channel is named after the backend, so a shared backend is left with at most one. The `DO`
 /// block hides the command from poolers that emulate `LISTEN`.

@@ -2,7 +2,7 @@
 
 use tenure_store::StoreError;
 
-use crate::{address::Address, failure::not_connected, session::Session};
+use crate::{address::Address, errors::not_connected, session::Session};
 
 const QUERY: &str = "\
 SELECT current_database()::text, current_schema()::text,

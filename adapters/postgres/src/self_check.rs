@@ -1,17 +1,11 @@
-use tenure_dialects::{
-    postgres::{
-        self,
-        settings::{Concern, QUERY, Settings},
-    },
-    sql::ErrorCode,
-};
+use tenure_dialects::postgres::settings::{Concern, QUERY, Settings};
 use tenure_store::{
-    ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
 
 use crate::{
     address::Address,
-    failure::not_connected,
+    errors::{not_connected, not_initialised},
     parameter::cells,
     pinning::{is_pinned, is_soon_pinned},
     scope::Scope,
@@ -24,8 +18,35 @@ pub(crate) struct Checked {
     pub(crate) guarantees: Guarantees,
     /// The connection is not proven to keep its backend.
     pub(crate) pooled: bool,
-    pub(crate) settings: Settings,
+    pub(crate) counter: TokenCounter,
     pub(crate) scope: Scope,
+}
+
+/// The sequence from which advisory and transaction locks draw their tokens.
+#[derive(Debug)]
+pub(crate) struct TokenCounter {
+    database: String,
+    /// Why this schema cannot issue tokens for advisory locks, if it cannot.
+    pub(crate) concern: Option<Concern>,
+}
+
+impl TokenCounter {
+    /// Refuses unless this is the only counter of `database`.
+    pub(crate) fn check_only_one_of(&self, database: &str) -> Result<(), StoreError> {
+        if database != self.database {
+            return Err(StoreError::refused(
+                "the store and the transaction use different databases, so the token would come \
+                 from another counter: connect the store to the transaction's database",
+            ));
+        }
+        self.concern.map_or(Ok(()), |concern| Err(unsafe_settings(concern.text().into())))
+    }
+
+    /// Refuses if this schema has no counter.
+    pub(crate) fn check_exists(&self) -> Result<(), StoreError> {
+        let elsewhere = self.concern.filter(|concern| *concern == Concern::CounterElsewhere);
+        elsewhere.map_or(Ok(()), |concern| Err(unsafe_settings(concern.text().into())))
+    }
 }
 
 /// Reads the server's settings, and refuses it if they are unsafe.
@@ -53,12 +74,11 @@ pub(crate) async fn self_check(
     let guarantees = assess(settings, pooled, tenancy)?;
     if tenancy == Tenancy::Term && scope.schema.is_none() {
         // Behind a pooler no statement is prepared, so nothing else would notice.
-        let missing = postgres::error(ErrorCode::state(b"42P01"));
-        return Err(ConnectError::Unreachable(StoreError::refused(format!(
-            "{address}: {missing}"
-        ))));
+        return Err(ConnectError::Unreachable(not_initialised(address)));
     }
-    Ok(Checked { guarantees, pooled, settings, scope })
+    let counter =
+        TokenCounter { database: scope.database.clone(), concern: counter_concern(settings) };
+    Ok(Checked { guarantees, pooled, counter, scope })
 }
 
 /// Repeats the checks for advisory locks on a new session, which may have reached another server
@@ -68,12 +88,16 @@ pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), Stor
     let refused =
         settings.concerns().find(|concern| concern.is_unsafe() && *concern != Concern::Standby);
     refused.map_or(Ok(()), |concern| {
-        Err(StoreError::refused(format!("{}: {}", session.address(), concern.text())))
+        Err(unsafe_settings(format!("{}: {}", session.address(), concern.text())))
     })
 }
 
+fn unsafe_settings(text: String) -> StoreError {
+    StoreError::refused(text).with_kind(ErrorKind::UnsafeSettings)
+}
+
 /// Returns why this schema cannot issue tokens for advisory locks, if it cannot.
-pub(crate) fn counter_concern(settings: Settings) -> Option<Concern> {
+fn counter_concern(settings: Settings) -> Option<Concern> {
     let mut concerns = settings.advisory(true).concerns();
     concerns.find(|concern| matches!(concern, Concern::SeveralCounters | Concern::CounterElsewhere))
 }

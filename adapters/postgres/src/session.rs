@@ -1,8 +1,6 @@
 use std::{
-    error::Error as _,
     fmt,
     future::poll_fn,
-    io,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -10,11 +8,11 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{
-    StreamExt as _, TryStreamExt as _, future::try_join_all, stream::FuturesUnordered,
-};
+use futures_util::{TryStreamExt as _, future::try_join_all};
+use tenure_core::Failure;
 use tenure_dialects::sql::{Conversation, Statement, Step};
-use tenure_store::StoreError;
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::{race_connect, timeouts};
 use tokio::{
     sync::{Mutex, watch},
     task::AbortHandle,
@@ -28,82 +26,76 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::{
     address::Address,
     converse::{Channel, converse},
-    failure::not_connected,
+    errors::{is_read_only_host, not_connected},
     parameter::Parameter,
 };
 
-/// How long a request takes at most whose machine sets no limit.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
 
-/// How long the server waits at most for a row in a session that others share, and that answers nobody
-/// else meanwhile. A row is locked for as long as a commit takes.
-pub(crate) const ROW_PATIENCE: Duration = Duration::from_millis(500);
+/// A table has changed, and the prepared statements no longer fit it.
+const STALE_PLAN: SqlState = SqlState::FEATURE_NOT_SUPPORTED;
 
-/// How long a host may say nothing before the next one is tried as well.
-const TURN: Duration = Duration::from_secs(1);
+/// How long a host may be silent before the next one is tried as well.
+const CONNECT_STAGGER: Duration = Duration::from_secs(1);
 
-/// A server that takes no writes: the name may lead to the primary by now, so a session in which it says so
-/// is left. But no oftener than this, or who waits would connect all the time.
-const NEWS: Duration = Duration::from_secs(1);
+/// How long a read-only server is kept. Its name may lead to the primary by then, and reconnecting
+/// sooner would make every retry open a connection.
+const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One connection. Statements go out as they come and are answered in turn, whether the answer is still
-/// waited for or not. Dropped, it is closed at once, whatever is under way.
+/// One connection. Statements are pipelined, and run even if their caller has gone. Dropping the
+/// session closes it at once.
 pub(crate) struct Session {
     address: Address,
     client: Client,
     prepared: Vec<(&'static str, tokio_postgres::Statement)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
-    carrier: AbortHandle,
+    io_task: AbortHandle,
     notifications: watch::Receiver<String>,
     /// Present if statements are sent one at a time. `true`: a reply may still be outstanding.
     in_flight: Option<Mutex<bool>>,
 }
 
-/// What a session tells unasked.
-pub(crate) trait Ears: Send + Sync + 'static {
-    /// A notification came.
-    fn told(&self, _payload: &str) {}
+/// Receives a session's events.
+pub(crate) trait SessionListener: Send + Sync + 'static {
+    /// A notification has arrived.
+    fn notified(&self, _payload: &str) {}
 
     /// The session has ended.
     fn ended(&self) {}
 }
 
-/// Nobody listens.
-impl Ears for () {}
+impl SessionListener for () {}
 
 impl Session {
-    /// Connects and logs in.
-    ///
-    /// # Errors
-    ///
-    /// Whatever was to be sent in it has not been sent.
-    pub(crate) async fn open(address: &Address, ears: impl Ears) -> Result<Self, StoreError> {
-        let (client, mut connection) = dial(address).await?;
-        let (opened, broken) = (Instant::now(), Arc::new(AtomicBool::new(false)));
-        let (heard, notifications) = watch::channel(String::new());
-        let carrier = tokio::spawn({
+    /// Connects and logs in. The caller sets the timeout.
+    pub(crate) async fn open(
+        address: &Address,
+        listener: impl SessionListener,
+    ) -> Result<Self, StoreError> {
+        let (client, mut connection) = connect(address).await?;
+        let broken = Arc::new(AtomicBool::new(false));
+        let (latest, notifications) = watch::channel(String::new());
+        let io_task = tokio::spawn({
             let broken = Arc::clone(&broken);
             async move {
                 while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
-                    if let AsyncMessage::Notification(told) = message {
-                        ears.told(told.payload());
-                        heard.send_modify(|last| told.payload().clone_into(last));
+                    if let AsyncMessage::Notification(notification) = message {
+                        listener.notified(notification.payload());
+                        latest.send_modify(|last| notification.payload().clone_into(last));
                     }
                 }
                 broken.store(true, Ordering::Relaxed);
-                ears.ended();
+                listener.ended();
             }
-        })
-        .abort_handle();
-        let (address, prepared) = (address.clone(), Vec::new());
+        });
         Ok(Self {
-            address,
+            address: address.clone(),
             client,
-            prepared,
-            opened,
+            prepared: Vec::new(),
+            opened: Instant::now(),
             broken,
-            carrier,
+            io_task: io_task.abort_handle(),
             notifications,
             in_flight: None,
         })
@@ -126,6 +118,76 @@ impl Session {
         self.in_flight = Some(Mutex::new(true));
     }
 
+    /// Runs one of the dialect's operations. If a statement gets no reply, the session is broken.
+    pub(crate) async fn converse<'a, C: Conversation<'a>>(
+        &self,
+        operation: (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
+        converse(&self.address, self, operation).await
+    }
+
+    /// Returns a receiver of the latest notification's payload.
+    pub(crate) fn notifications(&self) -> watch::Receiver<String> {
+        self.notifications.clone()
+    }
+
+    pub(crate) const fn address(&self) -> &Address {
+        &self.address
+    }
+
+    /// Returns the client, for statements that are not the dialect's.
+    pub(crate) const fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Closes the session now. The server may continue a waiting statement; see
+    /// [`cancel`](Self::cancel).
+    pub(crate) fn close(&self) {
+        self.discard();
+        self.io_task.abort();
+    }
+
+    /// Asks the server, over another connection, to cancel this session's statement.
+    pub(crate) fn cancel(&self) -> impl Future<Output = ()> + Send + 'static {
+        let token = self.client.cancel_token();
+        let tls = self.address.tls.connector();
+        async move {
+            // If this fails, the statement ends when the server notices the closed connection.
+            let _ = timeout(timeouts::DEFAULT, token.cancel_query(tls)).await;
+        }
+    }
+
+    /// Marks the session as broken, so that it gets no new requests.
+    pub(crate) fn discard(&self) {
+        self.broken.store(true, Ordering::Relaxed);
+    }
+
+    /// Discards the session of a read-only server after [`MIN_RECONNECT_INTERVAL`].
+    pub(crate) fn discard_soon(&self) {
+        let broken = Arc::clone(&self.broken);
+        tokio::spawn(async move {
+            sleep(MIN_RECONNECT_INTERVAL).await;
+            broken.store(true, Ordering::Relaxed);
+        });
+    }
+
+    pub(crate) fn is_broken(&self) -> bool {
+        self.broken.load(Ordering::Relaxed) || self.client.is_closed()
+    }
+
+    /// Reads the whole reply, because the commit may still fail after a row has arrived.
+    async fn rows(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
+        if let Some(in_flight) = &self.in_flight {
+            return Box::pin(self.rows_alone(in_flight, statement)).await;
+        }
+        let known = self.prepared.iter().find(|(text, _)| *text == statement.text());
+        let Some((_, prepared)) = known else {
+            return self.client.ask(statement).await;
+        };
+        let values = statement.values().map(Parameter);
+        self.client.query_raw(prepared, values).await?.try_collect().await
+    }
+
     async fn rows_alone(
         &self,
         in_flight: &Mutex<bool>,
@@ -141,143 +203,60 @@ impl Session {
         *in_flight = rows.is_err();
         rows
     }
-
-    /// Has a whole conversation.
-    ///
-    /// # Errors
-    ///
-    /// [`StoreError`]; once a statement was sent and not answered, the session will not be used again.
-    pub(crate) async fn converse<'a, C: Conversation<'a>>(
-        &self,
-        asked: (C, Step<'a, C::Reply>),
-    ) -> Result<C::Reply, StoreError> {
-        converse(&self.address, self, asked).await
-    }
-
-    /// To the end, since a commit may still fail after its row came.
-    async fn rows(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
-        if let Some(in_flight) = &self.in_flight {
-            return Box::pin(self.rows_alone(in_flight, statement)).await;
-        }
-        let known = self.prepared.iter().find(|(text, _)| *text == statement.text());
-        let Some((_, prepared)) = known else {
-            return self.client.ask(statement).await;
-        };
-        let values = statement.values().map(Parameter);
-        self.client.query_raw(prepared, values).await?.try_collect().await
-    }
-
-    /// Returns a receiver of the latest notification's payload.
-    pub(crate) fn notifications(&self) -> watch::Receiver<String> {
-        self.notifications.clone()
-    }
-
-    pub(crate) const fn address(&self) -> &Address {
-        &self.address
-    }
-
-    /// The client library's own, for what is no request of a machine.
-    pub(crate) const fn client(&self) -> &Client {
-        &self.client
-    }
-
-    /// Closes it now, whatever is under way. The server may go on with a statement that waits; see
-    /// [`cancel`](Self::cancel).
-    pub(crate) fn close(&self) {
-        self.give_up();
-        self.carrier.abort();
-    }
-
-    /// Asks the server, over a connection of its own, to stop what it does for this session.
-    pub(crate) fn cancel(&self) -> impl Future<Output = ()> + Send + 'static {
-        let token = self.client.cancel_token();
-        let tls = self.address.tls.connector();
-        async move {
-            // What is then still under way ends when the server finds the connection closed.
-            let _ = timeout(PATIENCE, token.cancel_query(tls)).await;
-        }
-    }
-
-    pub(crate) fn give_up(&self) {
-        self.broken.store(true, Ordering::Relaxed);
-    }
-
-    /// Gives it up in a while, since its server takes no writes.
-    pub(crate) fn give_up_soon(&self) {
-        let broken = Arc::clone(&self.broken);
-        tokio::spawn(async move {
-            sleep(NEWS).await;
-            broken.store(true, Ordering::Relaxed);
-        });
-    }
-
-    pub(crate) fn is_broken(&self) -> bool {
-        self.broken.load(Ordering::Relaxed) || self.client.is_closed()
-    }
 }
 
 impl Channel for Session {
     async fn ask(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
-        let answered = self.rows(statement).await;
-        if let Err(error) = &answered
+        let rows = self.rows(statement).await;
+        if let Err(error) = &rows
             && error.code().is_none_or(|code| {
-                *code == STALE_PLAN || (*code == READ_ONLY && self.opened.elapsed() > NEWS)
+                *code == STALE_PLAN
+                    || (*code == READ_ONLY && self.opened.elapsed() > MIN_RECONNECT_INTERVAL)
             })
         {
-            self.give_up();
+            self.discard();
         }
-        answered
+        rows
     }
 }
 
-/// A connection to the first host that gives one. The next one's turn comes when one has failed, and also when
-/// none has answered for a while: a host that is gone, or stands still, says nothing.
-async fn dial(address: &Address) -> Result<Dialled, StoreError> {
-    let mut failed = StoreError::not_sent(format!("{address}: no host"));
-    let mut read_only = false;
-    let mut dialling = FuturesUnordered::new();
-    let mut hosts = address.hosts().peekable();
-    loop {
-        dialling.extend(hosts.next().map(|(place, host)| async move {
-            let dialled = host.connect(address.tls.connector()).await;
-            dialled.inspect(|_| address.answered(place))
-        }));
-        let patience = if hosts.peek().is_none() { PATIENCE } else { TURN };
-        match timeout(patience, dialling.next()).await {
-            Ok(Some(Ok(dialled))) => return Ok(dialled),
-            Ok(Some(Err(error))) => {
-                read_only |= takes_no_writes(&error);
-                failed = not_connected(address, &error);
-            }
-            Ok(None) => {
-                if read_only {
-                    // Who waits would else connect all the time.
-                    sleep(NEWS).await;
-                }
-                return Err(failed);
-            }
-            Err(_) => {}
-        }
+type Connected =
+    (Client, Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>);
+
+/// Connects to the first host that accepts.
+async fn connect(address: &Address) -> Result<Connected, StoreError> {
+    let mut attempts = Vec::new();
+    for (place, host) in address.hosts() {
+        attempts.push(async move {
+            host.connect(address.tls.connector()).await.inspect(|_| address.answered(place))
+        });
     }
+    let errors = match race_connect(attempts, CONNECT_STAGGER).await {
+        Ok(connected) => return Ok(connected),
+        Err(errors) => errors,
+    };
+    if errors.iter().any(is_read_only_host) {
+        sleep(MIN_RECONNECT_INTERVAL).await;
+    }
+    let errors: Vec<_> = errors.iter().map(|error| not_connected(address, error)).collect();
+    let unanimous = errors.windows(2).all(|pair| pair[0].failure() == pair[1].failure());
+    // A host that gave a reason says more than one that is down.
+    let error = errors.into_iter().max_by_key(|error| error.kind() != ErrorKind::Unreachable);
+    Err(match error {
+        Some(error) if unanimous => error,
+        // The host that is down may accept the login later.
+        Some(error) => {
+            let copy = StoreError::new(Failure::NotSent, error.to_string()).with_kind(error.kind());
+            error.code().into_iter().fold(copy, StoreError::with_code)
+        }
+        None => StoreError::not_sent(format!("{address}: no host")),
+    })
 }
-
-/// Whether a host was left since the address wants one that takes writes: the client library says so in these words.
-fn takes_no_writes(error: &Error) -> bool {
-    let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
-    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::PermissionDenied)
-}
-
-type Dialled = (Client, Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>);
-
-/// A table was changed, and the statements that were prepared do not fit it any more.
-const STALE_PLAN: SqlState = SqlState::FEATURE_NOT_SUPPORTED;
-
-pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // The library would wait for the answers that are out, and one may be waiting for a lock.
-        self.carrier.abort();
+        // The library would wait for outstanding replies, and one of them may wait for a lock.
+        self.io_task.abort();
     }
 }
 

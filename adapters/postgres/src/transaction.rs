@@ -1,18 +1,11 @@
 use std::{fmt, time::Duration};
 
 use tenure_core::{Reply, Token};
-use tenure_dialects::{
-    postgres::{advisory, error},
-    sql::ErrorCode,
-};
+use tenure_dialects::postgres::advisory;
 use tenure_store::{LockName, StoreError};
 use tokio_postgres::{Client, Row, Transaction, types::ToSql};
 
-use crate::{
-    PostgresStore,
-    converse::converse,
-    failure::{code, cut_off},
-};
+use crate::{converse::converse, errors::statement_failed, lease::PostgresStore};
 
 /// What errors say where they come from.
 const AT: &str = "the transaction";
@@ -54,7 +47,9 @@ impl<'t> PgXactLock<'t> {
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         let row = self.0.client.query_typed_one("SELECT current_database()::text", &[]).await;
         let database = row.and_then(|row| row.try_get::<_, String>(0));
-        store.check_counter_of(&database.map_err(|failed| cut_off(&AT, &failed))?)?;
+        store
+            .counter()
+            .check_only_one_of(&database.map_err(|failed| statement_failed(&AT, &failed))?)?;
         self.0.token(store).await
     }
 }
@@ -85,14 +80,11 @@ impl<'t> PgRowLock<'t> {
         }
         // It locks each row as it comes to it, and so is not to go on after the first.
         let selected = async { tx.query_portal(&tx.bind(select, params).await?, 1).await };
-        let rows = selected.await.map_err(|failed| match code(&failed) {
-            Some(code) => answered(code),
-            None => cut_off(&AT, &failed),
-        })?;
+        let rows = selected.await.map_err(|failed| statement_failed(&AT, &failed))?;
         let Some(row) = rows.into_iter().next() else { return Ok(None) };
         let backend = tx.query_typed("SELECT pg_backend_pid()::bigint", &[]).await;
         let backend = backend.and_then(|rows| rows.first().map_or(Ok(0), |row| row.try_get(0)));
-        let backend = backend.map_err(|failed| cut_off(&AT, &failed))?;
+        let backend = backend.map_err(|failed| statement_failed(&AT, &failed))?;
         Ok(Some((Self(Held { client: tx.client(), backend }), row)))
     }
 
@@ -122,11 +114,6 @@ impl Held<'_> {
             Reply::Renewed { .. } | _ => Ok(token),
         }
     }
-}
-
-fn answered(code: ErrorCode) -> StoreError {
-    let reply = error(code);
-    StoreError::new(reply.failure(), format!("{AT}: {reply}"))
 }
 
 impl fmt::Debug for Held<'_> {

@@ -1,10 +1,11 @@
-use std::sync::{Arc, Mutex as StdMutex, PoisonError};
+use std::sync::{Arc, Mutex as StdMutex};
 
 use foldhash::HashMap;
+use tenure_support::locked;
 use tokio::sync::{Mutex, MutexGuard};
 
-/// One waiter of this process for each lock at the server, and the others in line behind it: a crowd
-/// here takes one connection there.
+/// Lets one waiter for each lock wait at the server and queues the others, so that any number of
+/// waiters need one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Gates {
     by_number: StdMutex<HashMap<i64, Arc<Mutex<()>>>>,
@@ -20,7 +21,7 @@ pub(crate) struct Ticket<'a> {
 
 impl Gates {
     pub(crate) fn ticket(&self, number: i64) -> Ticket<'_> {
-        let mut gates = self.by_number.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gates = locked(&self.by_number);
         let gate = Arc::clone(gates.entry(number).or_default());
         Ticket { gates: self, number, gate }
     }
@@ -35,7 +36,7 @@ impl Ticket<'_> {
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        let mut gates = self.gates.by_number.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gates = locked(&self.gates.by_number);
         // Ours and the map's: nobody else is in line.
         if Arc::strong_count(&self.gate) == 2 {
             gates.remove(&self.number);

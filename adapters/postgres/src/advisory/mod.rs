@@ -1,3 +1,4 @@
+mod backend;
 mod gates;
 mod pool;
 mod store;

@@ -1,7 +1,7 @@
 use std::{
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -14,26 +14,31 @@ use tenure_dialects::{
     sql::Key,
 };
 use tenure_store::{Notices, StoreError};
-use tokio::{runtime::Handle, spawn, sync::Mutex as AsyncMutex, time::timeout};
+use tenure_support::{ConnectGate, locked, timeouts};
+use tokio::{
+    runtime::Handle,
+    time::{Instant, timeout},
+};
 
 use crate::{
     address::Address,
-    failure::not_connected,
+    errors::not_connected,
     self_check::check_advisory_session,
-    session::{Ears, PATIENCE, Session},
+    session::{Session, SessionListener},
 };
 
-/// How many sessions locks that are free are taken in, and how many requests at one session make a
-/// second one worth while.
-const SHARED: usize = 4;
-const CROWD: usize = 8;
+/// The most sessions that uncontended locks share.
+const MAX_SHARED: usize = 4;
 
-/// How many sessions are kept that hold nothing.
-const IDLE: usize = 2;
+/// The number of requests in flight on every session at which another is opened.
+const GROW_THRESHOLD: usize = 8;
 
-/// The sessions that locks are held in, and which attempt has what in which.
+/// The most sessions that are kept open without holding a lock.
+const MAX_IDLE: usize = 2;
+
+/// The sessions that hold locks, and the state of each attempt.
 ///
-/// The server gives a lock a second time to the session that has it. So a session is asked for a lock
+/// Advisory locks are reentrant within a session. So a session is asked for a lock
 /// only if it neither holds nor may hold one of the same [`family`](advisory::family), which stays with
 /// its session until the server has said that it is free, or the session is closed.
 pub(crate) struct Pool {
@@ -41,13 +46,12 @@ pub(crate) struct Pool {
     runtime: Handle,
     me: Weak<Self>,
     next_id: AtomicU64,
-    /// Sessions are opened one at a time: whoever waits may find room in the one before.
-    opening: Arc<AsyncMutex<()>>,
+    gate: ConnectGate,
     state: Mutex<State>,
 }
 
-/// A session that carries locks.
-pub(crate) struct Host {
+/// A session that can hold locks.
+pub(crate) struct LockConnection {
     id: u64,
     pub(crate) session: Session,
     /// How long one statement may wait for a lock.
@@ -56,16 +60,16 @@ pub(crate) struct Host {
 
 #[derive(Default)]
 struct State {
-    hosts: Vec<Entry>,
+    connections: Vec<Entry>,
     slots: HashMap<Attempt, Slot>,
 }
 
 struct Entry {
-    host: Arc<Host>,
-    /// The families of what it holds, or may hold.
+    connection: Arc<LockConnection>,
+    /// The families of the locks that it holds or may hold.
     families: HashSet<i64>,
-    /// How many wait for its answer.
-    asking: usize,
+    /// The number of requests that wait for its reply.
+    in_flight: usize,
     /// It waits for a lock, and answers nothing else meanwhile.
     waiting: bool,
 }
@@ -80,29 +84,29 @@ pub(crate) struct Attempt {
 enum Slot {
     /// It has begun, and nothing was sent.
     Begun,
-    /// The session was asked.
-    Asking(Arc<Host>),
-    /// It was undone, and whoever asked does not know yet.
-    Undone(Arc<Host>),
-    /// The session has it.
+    /// The request has been sent on this session.
+    Sent(Arc<LockConnection>),
+    /// It was undone while its request was in flight.
+    Undone(Arc<LockConnection>),
+    /// The session holds the lock.
     Held(Holding),
 }
 
 /// A lock that is held.
 #[derive(Clone)]
 pub(crate) struct Holding {
-    pub(crate) host: Arc<Host>,
+    pub(crate) connection: Arc<LockConnection>,
     pub(crate) token: Token,
     pub(crate) backend: i64,
     pub(crate) notices: Notices,
 }
 
-/// How a session is to be asked.
+/// How a lock is requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Manner {
-    /// It answers at once.
+pub(crate) enum Mode {
+    /// The server answers at once.
     Try,
-    /// It answers when the lock is free, and carries nothing else until then.
+    /// The server answers when the lock is free. The session serves nothing else until then.
     Wait,
 }
 
@@ -113,7 +117,7 @@ impl Pool {
             runtime: Handle::current(),
             me: Weak::clone(me),
             next_id: AtomicU64::new(0),
-            opening: Arc::default(),
+            gate: ConnectGate::default(),
             state: Mutex::default(),
         })
     }
@@ -122,113 +126,115 @@ impl Pool {
         &self.address
     }
 
-    /// Begins an attempt. `None`: it has begun already.
-    pub(crate) fn begin(&self, attempt: Attempt) -> Option<Taking<'_>> {
+    /// Begins an attempt. Returns `None` if it has already begun.
+    pub(crate) fn begin(&self, attempt: Attempt) -> Option<PendingAttempt<'_>> {
         let mut state = self.state();
         if state.slots.contains_key(&attempt) {
             return None;
         }
         state.slots.insert(attempt, Slot::Begun);
-        Some(Taking { pool: self, attempt })
+        Some(PendingAttempt { pool: self, attempt })
     }
 
-    /// What the attempt holds.
+    /// Returns the lock that the attempt holds.
     pub(crate) fn holding(&self, attempt: Attempt) -> Option<Holding> {
         match self.state().slots.get(&attempt) {
             Some(Slot::Held(holding)) => Some(holding.clone()),
-            Some(Slot::Begun | Slot::Asking(_) | Slot::Undone(_)) | None => None,
+            Some(Slot::Begun | Slot::Sent(_) | Slot::Undone(_)) | None => None,
         }
     }
 
-    /// The server said that the attempt holds nothing any more.
+    /// Records that the server has released the attempt's lock.
     pub(crate) fn freed(&self, attempt: Attempt) {
         let mut state = self.state();
-        if let Some(Slot::Held(Holding { host, .. })) = state.slots.remove(&attempt) {
-            state.free(&host, attempt.key);
+        if let Some(Slot::Held(Holding { connection, .. })) = state.slots.remove(&attempt) {
+            state.free(&connection, attempt.key);
         }
     }
 
-    /// Leaves nothing of an attempt, one way or the other. A session that waits, or does not answer
-    /// in time, is closed, with all that it holds.
-    pub(crate) async fn undo(&self, attempt: Attempt, patience: Duration) {
+    /// Ensures that the attempt holds nothing. A session that is waiting, or does not answer in time,
+    /// is closed with all of its locks.
+    pub(crate) async fn undo(&self, attempt: Attempt, limit: Duration) {
         let slot = self.state().undo(attempt);
-        if let Some(Slot::Held(Holding { host, .. }) | Slot::Asking(host)) = &slot {
-            // Rare, and larger than the rest of any request.
-            Box::pin(self.unlock(host, attempt.key, patience)).await;
+        if let Some(Slot::Held(Holding { connection, .. }) | Slot::Sent(connection)) = &slot {
+            // Boxed, because it is rare and would enlarge every request's future.
+            Box::pin(self.unlock(connection, attempt.key, limit)).await;
         }
-        if let Some(Slot::Held(Holding { host, .. })) = slot {
-            self.state().free(&host, attempt.key);
+        if let Some(Slot::Held(Holding { connection, .. })) = slot {
+            self.state().free(&connection, attempt.key);
         }
     }
 
-    /// Whether a session could wait for a lock at once.
+    /// Returns whether an idle session is available to wait for a lock.
     pub(crate) fn can_wait(&self) -> bool {
-        self.state().hosts.iter().any(Entry::is_idle)
+        self.state().connections.iter().any(Entry::is_idle)
     }
 
-    /// A session that answers at once, for what is about no lock.
-    pub(crate) async fn aside(&self) -> Result<Seat<'_>, StoreError> {
-        let host = self.find(State::aside).await?;
-        Ok(Seat { pool: self, host })
+    /// Returns a session that is not waiting, for a statement that takes no advisory lock.
+    pub(crate) async fn any_session(&self) -> Result<Checkout<'_>, StoreError> {
+        let connection = self.find(timeouts::before_sending(None), State::any_session).await?;
+        Ok(Checkout { pool: self, connection })
     }
 
-    /// Closes a session, and tells everybody who held something in it.
-    pub(crate) fn close(&self, host: &Host) {
-        host.session.close();
-        self.ended(host.id);
+    /// Closes a session, and notifies the holders of its locks.
+    pub(crate) fn close(&self, connection: &LockConnection) {
+        connection.session.close();
+        self.ended(connection.id);
     }
 
-    async fn unlock(&self, host: &Arc<Host>, key: Key, patience: Duration) {
-        if self.state().is_waiting(host) {
-            self.runtime.spawn(host.session.cancel());
-            return self.close(host);
+    async fn unlock(&self, connection: &Arc<LockConnection>, key: Key, limit: Duration) {
+        if self.state().is_waiting(connection) {
+            self.runtime.spawn(connection.session.cancel());
+            return self.close(connection);
         }
-        let unlocked = timeout(patience, host.session.converse(advisory::undo(key))).await;
+        let unlocked = timeout(limit, connection.session.converse(advisory::undo(key))).await;
         if !matches!(unlocked, Ok(Ok(_))) {
-            self.close(host);
+            self.close(connection);
         }
     }
 
-    /// What is found among the sessions, of which there is one more each time that nothing is.
-    async fn find<T>(&self, among: impl Fn(&mut State) -> Option<T>) -> Result<T, StoreError> {
+    /// Opens sessions until `among` finds what it needs, for at most `limit`.
+    async fn find<T: Send + 'static>(
+        &self,
+        limit: Duration,
+        among: impl Fn(&mut State) -> Option<T>,
+    ) -> Result<T, StoreError> {
+        let begun = Instant::now();
         loop {
-            if let Some(found) = among(&mut self.state()) {
-                return Ok(found);
-            }
-            let opening = Arc::clone(&self.opening).lock_owned().await;
-            if let Some(found) = among(&mut self.state()) {
-                return Ok(found);
-            }
-            // Whoever asks may have less patience than it takes. The next finds it open.
+            let existing = || among(&mut self.state()).map(Some);
             let me = Weak::clone(&self.me);
-            let opened = spawn(async move {
-                let Some(pool) = me.upgrade() else { return Ok(()) };
-                let opened = timeout(PATIENCE, pool.open()).await;
-                let silent = |_| StoreError::not_sent(format!("{}: no connection", pool.address));
-                pool.state().add(opened.map_err(silent)??);
-                drop(opening);
-                Ok(())
-            });
-            opened.await.unwrap_or_else(|_| Err(StoreError::not_sent("the runtime ends")))?;
+            let open = || async move {
+                if let Some(pool) = me.upgrade() {
+                    let opened =
+                        timeouts::connection(&pool.address, timeouts::DEFAULT, pool.open());
+                    let connection = opened.await?;
+                    pool.state().add(connection);
+                }
+                Ok(None)
+            };
+            let left = limit.saturating_sub(begun.elapsed());
+            if let Some(found) = self.gate.get_or_open(&self.address, left, existing, open).await? {
+                return Ok(found);
+            }
         }
     }
 
-    async fn open(&self) -> Result<Arc<Host>, StoreError> {
+    async fn open(&self) -> Result<Arc<LockConnection>, StoreError> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let ears = Ends { pool: Weak::clone(&self.me), id };
-        let mut session = Session::open(&self.address, ears).await?;
+        let listener = EndListener { pool: Weak::clone(&self.me), id };
+        let mut session = Session::open(&self.address, listener).await?;
         check_advisory_session(&session).await?;
         session.prepare(&STATEMENTS).await?;
         let set = session.client().batch_execute(SETTINGS).await;
         set.map_err(|error| not_connected(&self.address, &error))?;
-        // Not every platform that a server runs on can do this.
+        // Not every server platform supports this setting.
         let _ = session.client().batch_execute(CHECK_CLIENT).await;
         let _ = session.client().batch_execute(advisory::LEARN_RESERVE).await;
         let row = session.client().query_typed_one(LONGEST_WAIT, &[]).await;
         let millis = row.and_then(|row| row.try_get::<_, i64>(0));
         let millis = millis.map_err(|error| not_connected(&self.address, &error))?;
         let longest_wait = Duration::from_millis(millis.unsigned_abs());
-        Ok(Arc::new(Host { id, session, longest_wait }))
+        Ok(Arc::new(LockConnection { id, session, longest_wait }))
     }
 
     fn ended(&self, id: u64) {
@@ -237,13 +243,12 @@ impl Pool {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.state)
     }
 }
 
-/// Nothing ends a session but its connection, what is reserved is on the disk, and a client that is gone
-/// without a word is noticed within half a minute. No plan here depends on a value, so none is made for each of a
-/// statement's first five runs, while others wait. A setting that this version lacks is left out.
+/// No timeout ends a session, reserved tokens are on disk, and a vanished client is noticed within
+/// 30 s. No plan depends on a parameter, so each is made once. Settings that the server lacks are skipped.
 const SETTINGS: &str = "\
 SELECT set_config(name, value, false) FROM (VALUES
     ('default_transaction_isolation', 'read committed'), ('statement_timeout', '0'),
@@ -262,154 +267,152 @@ const LONGEST_WAIT: &str = "SELECT least(500, greatest(10, setting::bigint / 2))
 const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";
 
 impl State {
-    fn add(&mut self, host: Arc<Host>) {
-        self.hosts.push(Entry { host, families: HashSet::default(), asking: 0, waiting: false });
+    fn add(&mut self, connection: Arc<LockConnection>) {
+        self.connections.push(Entry {
+            connection,
+            families: HashSet::default(),
+            in_flight: 0,
+            waiting: false,
+        });
     }
 
-    /// The one that holds the fewest: who may wait for a row holds up the others in it.
-    fn aside(&mut self) -> Option<Arc<Host>> {
-        let at_hand = self.hosts.iter_mut().filter(|entry| entry.is_at_hand());
-        let entry = at_hand.min_by_key(|entry| entry.families.len())?;
-        entry.asking += 1;
-        Some(Arc::clone(&entry.host))
+    /// Picks the session with the fewest locks, because waiting for a row delays their renewals.
+    fn any_session(&mut self) -> Option<Arc<LockConnection>> {
+        let available = self.connections.iter_mut().filter(|entry| entry.is_available());
+        let entry = available.min_by_key(|entry| entry.families.len())?;
+        entry.in_flight += 1;
+        Some(Arc::clone(&entry.connection))
     }
 
     /// `None`: no session has room. `Some(None)`: the attempt was undone meanwhile.
-    fn seat(&mut self, attempt: Attempt, manner: Manner) -> Option<Option<Arc<Host>>> {
+    fn checkout(&mut self, attempt: Attempt, mode: Mode) -> Option<Option<Arc<LockConnection>>> {
         if !matches!(self.slots.get(&attempt), Some(Slot::Begun)) {
             return Some(None);
         }
         let family = advisory::family(attempt.key);
-        let at_hand = self.hosts.iter().filter(|entry| entry.is_at_hand());
-        let chosen = match manner {
-            Manner::Wait => at_hand.clone().find(|entry| entry.is_idle()),
-            Manner::Try => {
-                let room = at_hand.clone().filter(|entry| !entry.families.contains(&family));
-                room.min_by_key(|entry| entry.asking)
-                    .filter(|entry| entry.asking < CROWD || at_hand.count() >= SHARED)
+        let available = self.connections.iter().filter(|entry| entry.is_available());
+        let chosen = match mode {
+            Mode::Wait => available.clone().find(|entry| entry.is_idle()),
+            Mode::Try => {
+                let room = available.clone().filter(|entry| !entry.families.contains(&family));
+                room.min_by_key(|entry| entry.in_flight).filter(|entry| {
+                    entry.in_flight < GROW_THRESHOLD || available.count() >= MAX_SHARED
+                })
             }
         };
-        let host = Arc::clone(&chosen?.host);
-        let entry = self.entry(&host)?;
+        let connection = Arc::clone(&chosen?.connection);
+        let entry = self.entry(&connection)?;
         entry.families.insert(family);
-        entry.asking += 1;
-        entry.waiting = manner == Manner::Wait;
-        self.slots.insert(attempt, Slot::Asking(Arc::clone(&host)));
-        Some(Some(host))
+        entry.in_flight += 1;
+        entry.waiting = mode == Mode::Wait;
+        self.slots.insert(attempt, Slot::Sent(Arc::clone(&connection)));
+        Some(Some(connection))
     }
 
-    fn entry(&mut self, host: &Host) -> Option<&mut Entry> {
-        self.hosts.iter_mut().find(|entry| entry.host.id == host.id)
+    fn entry(&mut self, connection: &LockConnection) -> Option<&mut Entry> {
+        self.connections.iter_mut().find(|entry| entry.connection.id == connection.id)
     }
 
-    /// Takes an attempt's slot. Whoever asks for it may still be told that it has the lock, and gives it
-    /// back then: until that is over, the session is asked for no other of the family.
+    /// Removes an attempt's slot. A request in flight may still be granted, and then releases the
+    /// lock. Until it has, the session is asked for no other lock of the family.
     fn undo(&mut self, attempt: Attempt) -> Option<Slot> {
         let slot = self.slots.remove(&attempt)?;
-        if let Slot::Asking(host) | Slot::Undone(host) = &slot {
-            self.slots.insert(attempt, Slot::Undone(Arc::clone(host)));
+        if let Slot::Sent(connection) | Slot::Undone(connection) = &slot {
+            self.slots.insert(attempt, Slot::Undone(Arc::clone(connection)));
         }
         Some(slot)
     }
 
-    /// The session does not have the lock.
-    fn free(&mut self, host: &Host, key: Key) {
-        if let Some(entry) = self.entry(host) {
+    /// Records that the session does not hold the lock.
+    fn free(&mut self, connection: &LockConnection, key: Key) {
+        if let Some(entry) = self.entry(connection) {
             entry.families.remove(&advisory::family(key));
             entry.waiting = false;
         }
-        self.trim(host);
+        self.trim(connection);
     }
 
-    /// Closes a session that holds nothing, if it is used no more or there are enough of them.
-    fn trim(&mut self, host: &Host) {
-        let idle = self.hosts.iter().filter(|entry| entry.is_idle()).count();
-        if idle > IDLE || host.session.is_broken() {
-            self.hosts.retain(|entry| entry.host.id != host.id || !entry.is_empty());
+    /// Closes a session that holds nothing, if it is broken or enough others are idle.
+    fn trim(&mut self, connection: &LockConnection) {
+        let idle = self.connections.iter().filter(|entry| entry.is_idle()).count();
+        if idle > MAX_IDLE || connection.session.is_broken() {
+            self.connections
+                .retain(|entry| entry.connection.id != connection.id || !entry.is_empty());
         }
     }
 
-    fn is_waiting(&self, host: &Host) -> bool {
-        self.hosts.iter().any(|entry| entry.host.id == host.id && entry.waiting)
+    fn is_waiting(&self, connection: &LockConnection) -> bool {
+        self.connections.iter().any(|entry| entry.connection.id == connection.id && entry.waiting)
     }
 
-    /// Forgets a session. Returns whom to tell.
+    /// Removes a session, and returns the holders to notify.
     fn remove(&mut self, id: u64) -> Vec<(Nonce, Notices)> {
-        self.hosts.retain(|entry| entry.host.id != id);
+        self.connections.retain(|entry| entry.connection.id != id);
         let gone = self.slots.extract_if(|_, slot| match slot {
-            Slot::Held(Holding { host, .. }) | Slot::Asking(host) | Slot::Undone(host) => {
-                host.id == id
-            }
+            Slot::Held(Holding { connection, .. })
+            | Slot::Sent(connection)
+            | Slot::Undone(connection) => connection.id == id,
             Slot::Begun => false,
         });
         gone.filter_map(|(attempt, slot)| match slot {
             Slot::Held(holding) => Some((attempt.nonce, holding.notices)),
-            Slot::Begun | Slot::Asking(_) | Slot::Undone(_) => None,
+            Slot::Begun | Slot::Sent(_) | Slot::Undone(_) => None,
         })
         .collect()
     }
 }
 
 impl Entry {
-    fn is_at_hand(&self) -> bool {
-        !self.waiting && !self.host.session.is_broken()
+    fn is_available(&self) -> bool {
+        !self.waiting && !self.connection.session.is_broken()
     }
 
     fn is_idle(&self) -> bool {
-        self.is_empty() && self.is_at_hand()
+        self.is_empty() && self.is_available()
     }
 
     fn is_empty(&self) -> bool {
-        self.families.is_empty() && self.asking == 0
+        self.families.is_empty() && self.in_flight == 0
     }
 }
 
-/// An attempt under way. Dropped before it holds anything, it is undone.
-pub(crate) struct Taking<'a> {
+/// An attempt in progress. It is undone if it is dropped before it holds the lock.
+pub(crate) struct PendingAttempt<'a> {
     pool: &'a Pool,
     attempt: Attempt,
 }
 
-impl Taking<'_> {
-    /// A session to ask. `None`: the attempt was undone meanwhile.
-    pub(crate) async fn seat(
+impl PendingAttempt<'_> {
+    /// Returns a session for the request, or `None` if the attempt was undone meanwhile.
+    pub(crate) async fn checkout(
         &self,
-        manner: Manner,
+        mode: Mode,
         time_left: Option<Duration>,
-    ) -> Result<Option<Seat<'_>>, StoreError> {
+    ) -> Result<Option<Checkout<'_>>, StoreError> {
         let Self { pool, attempt } = *self;
-        let seat = |state: &mut State| state.seat(attempt, manner);
-        // Almost always there is room, and then no timer is needed.
-        if let Some(host) = seat(&mut pool.state()) {
-            return Ok(host.map(|host| Seat { pool, host }));
-        }
-        // A little less than the machine gives, so that it hears "not sent" rather than nothing.
-        let patience = time_left.unwrap_or(PATIENCE).mul_f32(0.9).min(PATIENCE);
-        let host = Box::pin(timeout(patience, pool.find(seat))).await.unwrap_or_else(|_| {
-            let address = &pool.address;
-            Err(StoreError::not_sent(format!("{address}: no connection within {patience:?}")))
-        })?;
-        Ok(host.map(|host| Seat { pool, host }))
+        let limit = timeouts::before_sending(time_left).min(timeouts::DEFAULT);
+        let connection = pool.find(limit, |state| state.checkout(attempt, mode)).await?;
+        Ok(connection.map(|connection| Checkout { pool, connection }))
     }
 
-    /// The session does not have it; the attempt may ask again.
-    pub(crate) fn stand_up(&self, host: &Host) {
+    /// Records that the lock was not granted. The attempt may ask again.
+    pub(crate) fn not_granted(&self, connection: &LockConnection) {
         let mut state = self.pool.state();
-        // Undone meanwhile, it has nothing to do with the session any more, and another may be in its place.
-        if let Some(slot @ Slot::Asking(_)) = state.slots.get_mut(&self.attempt) {
+        // If it was undone meanwhile, another attempt may have taken its place in the session.
+        if let Some(slot @ Slot::Sent(_)) = state.slots.get_mut(&self.attempt) {
             *slot = Slot::Begun;
-            state.free(host, self.attempt.key);
+            state.free(connection, self.attempt.key);
         }
     }
 
-    /// The session has it. `false`: the attempt was undone meanwhile, or the session has ended.
+    /// Records the grant. Returns `false` if the attempt was undone or the session has ended.
     pub(crate) fn hold(&self, holding: Holding) -> bool {
         let mut state = self.pool.state();
-        if let Some(entry) = state.entry(&holding.host) {
+        if let Some(entry) = state.entry(&holding.connection) {
             entry.waiting = false;
         }
         match state.slots.get_mut(&self.attempt) {
-            Some(slot @ Slot::Asking(_)) => {
+            Some(slot @ Slot::Sent(_)) => {
                 *slot = Slot::Held(holding);
                 true
             }
@@ -418,52 +421,52 @@ impl Taking<'_> {
     }
 }
 
-impl Drop for Taking<'_> {
+impl Drop for PendingAttempt<'_> {
     fn drop(&mut self) {
         let attempt = self.attempt;
-        let host = {
+        let connection = {
             let mut state = self.pool.state();
             match state.slots.remove(&attempt) {
                 Some(held @ Slot::Held(_)) => {
                     state.slots.insert(attempt, held);
                     return;
                 }
-                Some(Slot::Asking(host) | Slot::Undone(host)) => host,
+                Some(Slot::Sent(connection) | Slot::Undone(connection)) => connection,
                 Some(Slot::Begun) | None => return,
             }
         };
         if let Some(pool) = self.pool.me.upgrade() {
             self.pool.runtime.spawn(async move {
-                pool.unlock(&host, attempt.key, PATIENCE).await;
-                pool.state().free(&host, attempt.key);
+                pool.unlock(&connection, attempt.key, timeouts::DEFAULT).await;
+                pool.state().free(&connection, attempt.key);
             });
         }
     }
 }
 
-/// A session that is asked, until its answer is there or not waited for any more.
-pub(crate) struct Seat<'a> {
+/// Counts a request on a session until it is answered or dropped.
+pub(crate) struct Checkout<'a> {
     pool: &'a Pool,
-    pub(crate) host: Arc<Host>,
+    pub(crate) connection: Arc<LockConnection>,
 }
 
-impl Drop for Seat<'_> {
+impl Drop for Checkout<'_> {
     fn drop(&mut self) {
         let mut state = self.pool.state();
-        if let Some(entry) = state.entry(&self.host) {
-            entry.asking = entry.asking.saturating_sub(1);
-            state.trim(&self.host);
+        if let Some(entry) = state.entry(&self.connection) {
+            entry.in_flight = entry.in_flight.saturating_sub(1);
+            state.trim(&self.connection);
         }
     }
 }
 
-/// Tells those who hold something in a session that it has ended.
-struct Ends {
+/// Notifies the holders of a session's locks when it ends.
+struct EndListener {
     pool: Weak<Pool>,
     id: u64,
 }
 
-impl Ears for Ends {
+impl SessionListener for EndListener {
     fn ended(&self) {
         if let Some(pool) = self.pool.upgrade() {
             pool.ended(self.id);
@@ -476,7 +479,7 @@ impl fmt::Debug for Pool {
         let state = self.state();
         f.debug_struct("Pool")
             .field("address", &self.address)
-            .field("sessions", &state.hosts.len())
+            .field("sessions", &state.connections.len())
             .field("attempts", &state.slots.len())
             .finish_non_exhaustive()
     }

@@ -287,7 +287,7 @@ async fn a_user_with_the_rights_of_the_docs_and_no_others_will_do() {
     for grants in ["", &create] {
         admin.batch_execute(grants).await.unwrap();
         let Err(ConnectError::Unreachable(error)) = init(&as_role).await else { panic!() };
-        for remedy in ["CREATE on the schema", "own those that are there"] {
+        for remedy in ["CREATE on the schema", "own the tables that already exist"] {
             assert!(error.to_string().contains(remedy), "{error}");
         }
     }

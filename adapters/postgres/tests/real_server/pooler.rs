@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use tenure_core::{Failure, Reply, Waiting};
 use tenure_postgres::{PostgresAdvisoryStore, PostgresStore};
 use tenure_servers::{Server, postgres};
-use tenure_store::{ConnectError, Store as _};
+use tenure_store::{ConnectError, Inspection, Store as _};
 
 use crate::{
     advisory::held,
@@ -110,8 +110,8 @@ async fn statements_are_not_pipelined_through_a_transaction_pooler() {
     ask(&store, &name("first"), acquire(1)).await.unwrap();
     let before = proxy.round_trips();
     let locks: Vec<_> = (0..20).map(|number| name(&number.to_string())).collect();
-    for reply in join_all(locks.iter().map(|lock| ask(&store, lock, acquire(1)))).await {
-        assert_eq!(reply.unwrap(), granted(1, 1));
+    for state in join_all(locks.iter().map(|lock| store.inspect(lock))).await {
+        assert_eq!(state.unwrap(), Inspection::Free);
     }
     assert_eq!(proxy.round_trips() - before, locks.len());
 }

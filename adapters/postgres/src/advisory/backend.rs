@@ -1,0 +1,276 @@
+use std::{fmt, sync::Arc, time::Duration};
+
+use tenure_core::{Failure, Leader, Promise, Reply, RequestKind, StaleToken, Token};
+use tenure_dialects::{
+    postgres::{
+        advisory::{self, Locked, Sight},
+        fence,
+        leader::{self, Kind},
+        prune,
+    },
+    sql::{Conversation, Key, Step},
+};
+use tenure_store::{Call, ErrorKind, Inspection, LockName, Shown, StoreError};
+use tenure_support::{
+    admission::ROW_TIMEOUT,
+    sql::{PrunedBatch, Tables, unknown_state},
+    timeouts,
+};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::{Instant, timeout},
+};
+
+use super::{
+    gates::Gates,
+    pool::{Attempt, Holding, LockConnection, Mode, PendingAttempt, Pool},
+};
+use crate::address::Address;
+
+/// The most non-blocking acquires in flight. Renewals share their sessions, and a renewal that times
+/// out behind them ends every lock of its session.
+const MAX_TRIES: usize = 64;
+
+/// The advisory locks of one database.
+#[derive(Debug)]
+pub(super) struct Backend {
+    pool: Arc<Pool>,
+    gates: Gates,
+    tries: Semaphore,
+}
+
+impl Backend {
+    pub(super) async fn connect(address: Address) -> Result<Self, StoreError> {
+        let pool = Pool::new(address);
+        pool.any_session().await?;
+        Ok(Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) })
+    }
+
+    pub(super) async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let attempt = Attempt { key: Key::of(call.lock.as_bytes()), nonce: call.request.nonce() };
+        match call.request {
+            RequestKind::Acquire { block, .. } => self.acquire(&call, attempt, block).await,
+            RequestKind::Renew { term, .. } => self.renew(attempt, term).await,
+            RequestKind::Release { .. } => self.release(attempt).await,
+            RequestKind::Disconnect { .. } => {
+                self.pool.undo(attempt, within(call.time_left, timeouts::DEFAULT)).await;
+                Ok(Reply::Released)
+            }
+            RequestKind::Enqueue { .. }
+            | RequestKind::Claim { .. }
+            | RequestKind::Watch { .. }
+            | RequestKind::Unwatch { .. }
+            | _ => Err(StoreError::refused(
+                "advisory locks support neither queues nor watches: configure the state machine \
+                 from the store's profile",
+            )),
+        }
+    }
+
+    async fn acquire(
+        &self,
+        call: &Call<'_>,
+        attempt: Attempt,
+        block: bool,
+    ) -> Result<Reply, StoreError> {
+        let Some(pending) = self.pool.begin(attempt) else {
+            return match self.pool.holding(attempt) {
+                Some(Holding { token, .. }) => Ok(granted(token, attempt)),
+                None => Err(self.undone("its first request is still in flight")),
+            };
+        };
+        if !block {
+            return self.send_acquire(call, attempt, &pending, Mode::Try).await;
+        }
+        let begun = Instant::now();
+        let ticket = self.gates.ticket(attempt.key.number());
+        let limit = call.time_left.map(|time_left| within(Some(time_left), time_left));
+        let _turn = match limit {
+            None => ticket.turn().await,
+            Some(limit) => match timeout(limit, ticket.turn()).await {
+                Ok(turn) => turn,
+                Err(_) => return Ok(Reply::Busy { retry_after: None, holder: None }),
+            },
+        };
+        if !self.pool.can_wait() {
+            let tried = self.send_acquire(call, attempt, &pending, Mode::Try).await?;
+            if !matches!(tried, Reply::Busy { .. }) {
+                return Ok(tried);
+            }
+        }
+        let time_left = call.time_left.map(|time_left| time_left.saturating_sub(begun.elapsed()));
+        self.send_acquire(&Call { time_left, ..*call }, attempt, &pending, Mode::Wait).await
+    }
+
+    async fn send_acquire(
+        &self,
+        call: &Call<'_>,
+        attempt: Attempt,
+        pending: &PendingAttempt<'_>,
+        mode: Mode,
+    ) -> Result<Reply, StoreError> {
+        let _permit = match mode {
+            Mode::Try => Some(self.admit(call.time_left).await?),
+            Mode::Wait => None,
+        };
+        let Some(checkout) = pending.checkout(mode, call.time_left).await? else {
+            return Err(self.undone("it was cancelled"));
+        };
+        let connection = &checkout.connection;
+        let lock = call.lock.as_bytes();
+        let locked = match mode {
+            Mode::Wait => wait(connection, lock, call.time_left).await,
+            Mode::Try => {
+                let limit = within(call.time_left, ROW_TIMEOUT);
+                connection.session.converse(advisory::acquire(lock, false, Some(limit))).await
+            }
+        };
+        match locked {
+            Ok(Locked::Granted { token, backend, .. }) => {
+                let (connection, notices) = (Arc::clone(connection), call.notices.clone());
+                if pending.hold(Holding { connection, token, backend, notices }) {
+                    Ok(granted(token, attempt))
+                } else {
+                    Err(self.undone("it was cancelled, or the session has ended"))
+                }
+            }
+            Ok(busy) => {
+                pending.not_granted(connection);
+                Ok(busy.reply(attempt.nonce))
+            }
+            Err(error) => {
+                if error.failure() != Failure::Unknown {
+                    pending.not_granted(connection);
+                }
+                Err(error)
+            }
+        }
+    }
+
+    async fn renew(&self, attempt: Attempt, term: Duration) -> Result<Reply, StoreError> {
+        let Some(holding) = self.pool.holding(attempt) else { return Ok(Reply::Gone) };
+        let probed =
+            holding.connection.session.converse(advisory::probe(holding.backend, term)).await?;
+        if probed == Reply::Gone {
+            self.pool.close(&holding.connection);
+        }
+        Ok(probed)
+    }
+
+    async fn release(&self, attempt: Attempt) -> Result<Reply, StoreError> {
+        let Some(holding) = self.pool.holding(attempt) else {
+            self.pool.undo(attempt, timeouts::DEFAULT).await;
+            return Ok(Reply::Gone);
+        };
+        let released = holding
+            .connection
+            .session
+            .converse(advisory::release(attempt.key, holding.token))
+            .await?;
+        self.pool.freed(attempt);
+        Ok(released)
+    }
+
+    pub(super) async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+        match self.run(advisory::inspect(lock.as_bytes())).await? {
+            Sight::Held { token, backend, .. } => Ok(Inspection::Held {
+                token,
+                remaining: None,
+                holder: Some(format!("the session of backend {backend}; see pg_stat_activity")),
+            }),
+            Sight::Free => Ok(Inspection::Free),
+            _ => Err(unknown_state()),
+        }
+    }
+
+    /// Runs an operation that takes no advisory lock.
+    async fn run<'a, C: Conversation<'a>>(
+        &self,
+        operation: (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
+        self.pool.any_session().await?.connection.session.converse(operation).await
+    }
+
+    /// Waits until one more non-blocking acquire may be sent, for most of `time_left`.
+    async fn admit(&self, time_left: Option<Duration>) -> Result<SemaphorePermit<'_>, StoreError> {
+        if let Ok(permit) = self.tries.try_acquire() {
+            return Ok(permit);
+        }
+        let limit = time_left.unwrap_or(timeouts::DEFAULT).mul_f32(0.75);
+        timeout(limit, self.tries.acquire()).await.ok().and_then(Result::ok).ok_or_else(|| {
+            StoreError::refused_for_now(format!(
+                "{self}: overloaded: requests arrive faster than the server answers them; send \
+                 fewer at once"
+            ))
+            .with_kind(ErrorKind::Overloaded)
+        })
+    }
+
+    fn undone(&self, why: &str) -> StoreError {
+        StoreError::unknown(format!("{self}: the acquire has no result: {why}"))
+    }
+}
+
+/// Waits for `lock` in a series of short statements.
+async fn wait(
+    connection: &LockConnection,
+    lock: &[u8],
+    time_left: Option<Duration>,
+) -> Result<Locked, StoreError> {
+    let begun = Instant::now();
+    let limit = time_left.map_or(Duration::MAX, |time_left| within(Some(time_left), time_left));
+    let mut operation = advisory::acquire(lock, true, Some(limit.min(connection.longest_wait)));
+    loop {
+        let locked = connection.session.converse(operation).await?;
+        let left = limit.saturating_sub(begun.elapsed());
+        if left.is_zero() || !matches!(locked, Locked::Busy { .. }) {
+            return Ok(locked);
+        }
+        operation = advisory::keep_waiting(lock, left.min(connection.longest_wait));
+    }
+}
+
+/// Returns a timeout that ends before the state machine's, by a tenth or at most 200 ms.
+fn within(time_left: Option<Duration>, most: Duration) -> Duration {
+    let time_left = time_left.unwrap_or(timeouts::DEFAULT);
+    (time_left - (time_left / 10).min(Duration::from_millis(200))).min(most)
+}
+
+fn granted(token: Token, attempt: Attempt) -> Reply {
+    Reply::Granted { nonce: attempt.nonce, token, promise: Promise::Session }
+}
+
+impl Tables for Backend {
+    async fn raise_fence(
+        &self,
+        resource: &[u8],
+        token: Token,
+    ) -> Result<Result<(), StaleToken>, StoreError> {
+        self.run(fence::install(resource, token, Some(ROW_TIMEOUT))).await
+    }
+
+    async fn proclaim(
+        &self,
+        lock: &LockName,
+        leader: Leader,
+        value: &[u8],
+    ) -> Result<bool, StoreError> {
+        self.run(leader::proclaim(Kind::Advisory, lock.as_bytes(), leader, value, ROW_TIMEOUT))
+            .await
+    }
+
+    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
+        self.run(leader::look(Kind::Advisory, lock.as_bytes(), Shown::new)).await
+    }
+
+    async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
+        let page = self.run(prune::advisory(after)).await?;
+        Ok(PrunedBatch { removed: page.removed, next: page.next })
+    }
+}
+
+impl fmt::Display for Backend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.pool.address().fmt(f)
+    }
+}

@@ -1,0 +1,72 @@
+//! Sends many requests as one statement.
+
+use std::time::Duration;
+
+use tenure_core::{Reply, RequestKind};
+use tenure_dialects::postgres::{batches, renewals};
+use tenure_store::StoreError;
+use tenure_support::admission::{Operation, Request};
+
+use crate::session::Session;
+
+/// The errors that one row can cause, and that roll the whole statement back: a lock timeout, a
+/// conflict, a deadlock, and a token out of range.
+const ROW_ERRORS: [&str; 5] = ["55P03", "40001", "40P01", "22003", "23514"];
+
+/// Returns each request's reply, or `None` if it must be sent alone.
+pub(super) async fn execute_batch(
+    session: &Session,
+    operation: Operation,
+    requests: &[Request<'_>],
+    row_timeout: Duration,
+) -> Result<Vec<Option<Reply>>, StoreError> {
+    let mut replies = Vec::with_capacity(requests.len());
+    let (encoded, sent) = match operation {
+        Operation::Acquire => {
+            let mut names = Vec::new();
+            let (encoded, rows) = encode(requests, |lock, kind| {
+                let RequestKind::Acquire { nonce, term, .. } = kind else { return None };
+                let row = batches::acquire(lock, nonce, term, names.len()).ok()?;
+                names.extend_from_slice(lock);
+                Some(row)
+            });
+            // Half of the time is left for sending the requests alone.
+            let (timeout, keep) = (row_timeout / 2, |reply| replies.push(Some(reply)));
+            (encoded, session.converse(batches::acquire_many(&rows, &names, timeout, keep)).await)
+        }
+        Operation::Renew => {
+            let (encoded, rows) = encode(requests, |lock, kind| {
+                let RequestKind::Renew { nonce, term } = kind else { return None };
+                renewals::renewal(lock, nonce, term).ok()
+            });
+            let keep = |reply| replies.push(reply);
+            (encoded, session.converse(renewals::renew_many(&rows, keep)).await)
+        }
+        Operation::Release => {
+            let (encoded, rows) =
+                encode(requests, |lock, kind| batches::release(lock, kind.nonce()).ok());
+            let keep = |reply| replies.push(reply);
+            (encoded, session.converse(batches::release_many(&rows, keep)).await)
+        }
+    };
+    if let Err(error) = sent
+        && encoded.contains(&true)
+        && !error.code().is_some_and(|code| ROW_ERRORS.contains(&code))
+    {
+        return Err(error);
+    }
+    let mut replies = replies.into_iter();
+    Ok(encoded.into_iter().map(|sent| if sent { replies.next()? } else { None }).collect())
+}
+
+/// Returns which requests are valid, and their encodings. An invalid one gets its error alone.
+fn encode<T>(
+    requests: &[Request<'_>],
+    mut encode: impl FnMut(&[u8], RequestKind) -> Option<T>,
+) -> (Vec<bool>, Vec<T>) {
+    let mut rows = Vec::with_capacity(requests.len());
+    let valid = requests.iter().map(|request| {
+        encode(request.lock.as_bytes(), request.kind).map(|row| rows.push(row)).is_some()
+    });
+    (valid.collect(), rows)
+}

@@ -1,0 +1,151 @@
+use std::{fmt, sync::Arc, time::Duration};
+
+use tenure_core::Reply;
+use tenure_dialects::{
+    postgres::{CHANNEL, batches, lease},
+    sql::Key,
+};
+use tenure_store::StoreError;
+use tenure_support::{
+    Connector, Waiters,
+    admission::{LeaseConnection, Operation, Request},
+};
+use tokio::{runtime::Handle, sync::OnceCell};
+
+use super::batches::execute_batch;
+use crate::{
+    address::Address,
+    errors::not_connected,
+    pinning::is_soon_pinned,
+    session::{READ_ONLY, Session, SessionListener},
+};
+
+/// Concurrent acquires wait for each other instead of failing, and a grant is on disk before it is
+/// reported. Every statement looks rows up by key: a plan made for a small table must not scan it
+/// once it has grown, and neither planning again nor compiling would pay.
+const SETTINGS: &str = "\
+SELECT set_config('default_transaction_isolation', 'read committed', false),
+    set_config('enable_seqscan', 'off', false), set_config('jit', 'off', false),
+    set_config('plan_cache_mode', 'force_generic_plan', false);
+SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
+
+/// Opens connections to the lease table.
+pub(super) struct LeaseConnector {
+    pub(super) address: Address,
+    /// The first connection was not proven to keep its backend.
+    pub(super) pooled: bool,
+    pub(super) waiters: Arc<Waiters<Key>>,
+}
+
+/// A session that many requests share, and that may listen for releases.
+pub(super) struct Connection {
+    pub(super) session: Session,
+    runtime: Handle,
+    pinned: bool,
+    listening: OnceCell<()>,
+}
+
+impl LeaseConnector {
+    /// Opens a connection that does not listen yet.
+    pub(super) async fn open(&self) -> Result<Connection, StoreError> {
+        let mut session = Session::open(&self.address, Wakeups(Arc::clone(&self.waiters))).await?;
+        // A new connection may lead through a pooler although the first one did not.
+        let pinned = !self.pooled && is_soon_pinned(&session).await?;
+        if pinned {
+            session.prepare(&[&lease::STATEMENTS, batches::STATEMENTS].concat()).await?;
+            let set = session.client().batch_execute(SETTINGS).await;
+            set.map_err(|error| not_connected(&self.address, &error))?;
+        } else {
+            session.stop_pipelining();
+        }
+        Ok(Connection { session, runtime: Handle::current(), pinned, listening: OnceCell::new() })
+    }
+}
+
+impl Connector for LeaseConnector {
+    type Connection = Connection;
+
+    async fn connect(&self) -> Result<Connection, StoreError> {
+        let connection = self.open().await?;
+        if connection.pinned && !self.waiters.is_empty() {
+            connection.listen().await?;
+            // Releases may have been missed.
+            self.waiters.wake_all();
+        }
+        Ok(connection)
+    }
+
+    fn is_healthy(connection: &Connection) -> bool {
+        !connection.session.is_broken()
+    }
+}
+
+impl fmt::Display for LeaseConnector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.address.fmt(f)
+    }
+}
+
+impl Connection {
+    /// Starts listening for releases, unless it already does.
+    pub(super) async fn listen(&self) -> Result<(), StoreError> {
+        const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };
+        if !self.pinned {
+            // Waiters also poll.
+            return Ok(());
+        }
+        let listen = || async {
+            match self.session.client().batch_execute("LISTEN tenure_v1").await {
+                // A standby cannot listen. The next connection tries again.
+                Err(error) if error.code() == Some(&READ_ONLY) => {
+                    self.session.discard_soon();
+                    Ok(())
+                }
+                listening => listening,
+            }
+        };
+        self.listening.get_or_try_init(listen).await.copied().map_err(|error| {
+            self.session.discard();
+            not_connected(self.session.address(), &error)
+        })
+    }
+}
+
+impl LeaseConnection for Connection {
+    async fn execute(
+        &self,
+        request: Request<'_>,
+        row_timeout: Duration,
+    ) -> Result<Reply, StoreError> {
+        let operation = lease::start(request.lock.as_bytes(), request.kind, row_timeout);
+        self.session.converse(operation).await
+    }
+
+    async fn execute_batch(
+        &self,
+        operation: Operation,
+        requests: &[Request<'_>],
+        row_timeout: Duration,
+    ) -> Result<Vec<Option<Reply>>, StoreError> {
+        execute_batch(&self.session, operation, requests, row_timeout).await
+    }
+
+    fn discard(&self) {
+        self.session.discard();
+    }
+
+    fn runtime(&self) -> &Handle {
+        &self.runtime
+    }
+}
+
+/// Wakes one waiter of each lock that is released.
+struct Wakeups(Arc<Waiters<Key>>);
+
+impl SessionListener for Wakeups {
+    fn notified(&self, payload: &str) {
+        if let Some(key) = Key::from_hex(payload.as_bytes()) {
+            self.0.wake_one(&key);
+        }
+    }
+}

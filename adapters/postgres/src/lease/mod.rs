@@ -1,0 +1,6 @@
+mod backend;
+mod batches;
+mod connection;
+mod store;
+
+pub use store::PostgresStore;

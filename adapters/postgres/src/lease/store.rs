@@ -1,0 +1,81 @@
+use std::fmt;
+
+use tenure_core::Token;
+use tenure_dialects::postgres::advisory;
+use tenure_store::{ConnectError, Store as _, StoreError, Tenancy};
+use tenure_support::{
+    delegate_sql_store,
+    sql::{LeaseStore, connect_in_time},
+    timeouts,
+};
+
+use super::backend::Backend;
+use crate::{
+    address::Address,
+    self_check::{Checked, TokenCounter, self_check},
+    tables::delegate_tables,
+};
+
+/// A store that keeps leases in a PostgreSQL table. Clones are cheap and share one connection.
+///
+/// Concurrent requests share statements and commits, and renewals go first. An acquire fails with
+/// [`ErrorKind::Overloaded`](tenure_store::ErrorKind::Overloaded) if the server cannot take it in
+/// time, or could not keep one more lease renewed. A caller that waits for the lock tries again.
+#[derive(Clone)]
+pub struct PostgresStore(LeaseStore<Backend>);
+
+impl PostgresStore {
+    /// Connects to the server and checks its settings.
+    ///
+    /// The URL is `postgres://user:password@host:5432/database`, with libpq options such as
+    /// `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `options`. libpq's TLS variables, such as
+    /// `PGSSLMODE`, supply defaults. With several hosts, the one that accepts writes is used.
+    ///
+    /// The tables must exist; see [`init`](crate::init()). Call this within a tokio runtime, which
+    /// then drives the connection.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] for an invalid URL, or a `PG*` variable that cannot be honoured.
+    /// [`ConnectError::Unreachable`] if the server does not respond within 5 s, refuses the login,
+    /// or lacks the tables. [`ConnectError::Unsafe`] if it is a standby or older than PostgreSQL
+    /// 12.
+    pub async fn connect(url: &str) -> Result<Self, ConnectError> {
+        let address = Address::parse(url)?;
+        connect_in_time(&address, Self::connect_to(address.clone())).await
+    }
+
+    async fn connect_to(address: Address) -> Result<Self, ConnectError> {
+        let Checked { guarantees, pooled, counter, scope: found } =
+            self_check(&address, Tenancy::Term).await?;
+        let mut scope = found.of_leases(&address);
+        if counter.concern.is_some() {
+            scope = format!("{scope} (advisory locks are refused here: {})", found.counters());
+        }
+        let backend = Backend::connect(address, pooled, counter).await;
+        Ok(Self(LeaseStore::new(backend.map_err(ConnectError::Unreachable)?, guarantees, scope)))
+    }
+
+    /// Returns what is known about the sequence of tokens for transaction locks.
+    pub(crate) fn counter(&self) -> &TokenCounter {
+        &self.0.backend().counter
+    }
+
+    /// Draws a token for a lock that a transaction holds in another session.
+    pub(crate) async fn draw(&self) -> Result<Token, StoreError> {
+        self.counter().check_exists()?;
+        timeouts::reply(self.0.backend(), self.0.backend().run(advisory::draw())).await
+    }
+}
+
+delegate_sql_store!(PostgresStore);
+delegate_tables!(PostgresStore, |store| store.0.tables());
+
+impl fmt::Debug for PostgresStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PostgresStore")
+            .field("address", &format_args!("{}", self.0.backend()))
+            .field("guarantees", self.guarantees())
+            .finish_non_exhaustive()
+    }
+}
