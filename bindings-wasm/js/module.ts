@@ -7,7 +7,7 @@ import { createHost } from "./host.js";
  * cancel a driver. So a full instance is replaced, and the garbage collector
  * takes it once its last machine is unreachable.
  */
-const MAX_MACHINES = 4_096;
+const MAX_MACHINES = 1_024;
 
 export interface Instance {
   readonly bindings: Bindings;
@@ -34,10 +34,21 @@ export function instance(): Instance {
       'Tenure has no WebAssembly module yet: call init() first, or import "tenure" instead of "tenure/slim"',
     );
   }
+  try {
+    return (current = instantiate((compiled ??= source())));
+  } catch (error) {
+    // Browsers limit the number of instances, so a full one may have to take more.
+    if (!current || !(error instanceof RangeError)) throw error;
+    current.machines -= MAX_MACHINES;
+    return current;
+  }
+}
+
+function instantiate(module: WebAssembly.Module): Instance {
   const bindings = createBindings(createHost(() => exports.memory));
-  const exports = bindings.initSync({ module: (compiled ??= source()) });
+  const exports = bindings.initSync({ module });
   complete ||= "new_quorum" in exports;
-  return (current = { bindings, machines: 0 });
+  return { bindings, machines: 0 };
 }
 
 /** Returns the module's functions. */

@@ -1,7 +1,6 @@
 import type { Leading } from "./generated/types.js";
 import type { Micros, NodeReply, NodeRequest, Reply, Request } from "./vocabulary.js";
 
-/** @internal */
 export type { Leading };
 
 /** One request about one lock, as passed to a store. */
@@ -35,24 +34,24 @@ export interface Store {
   readonly quorum?: QuorumNodes;
 }
 
-/** The current leader, its remaining TTL if the store reports it, and its value. @internal */
+/** The current leader, its remaining TTL if the store reports it, and its value. */
 export interface Sight {
   leader: Leading;
   remaining?: Micros | undefined;
   value: string;
 }
 
-/** Publishes and reads the values of leaders. @internal */
+/** Publishes and reads the values of leaders. */
 export interface Leaders {
   /** Throws a permanent refusal if `leader` does not hold the lock, or has published a later edition. */
   proclaim(lock: string, leader: Leading, value: string, signal: AbortSignal): Promise<void>;
   look(lock: string, signal: AbortSignal): Promise<Sight | undefined>;
 }
 
-/** @internal */
+/** A request for one node of a quorum. */
 export type NodeCall = Omit<Call, "request"> & { request: NodeRequest };
 
-/** @internal */
+/** The nodes of a store that holds locks on a majority. */
 export interface QuorumNodes {
   readonly size: 3 | 5;
   ask(node: number, call: NodeCall): Promise<NodeReply>;

@@ -56,6 +56,13 @@ test("a window and every kind of worker take a lock", patience, async () => {
   await page.close();
 });
 
+test("Tenure and the browser's own navigator.locks pass the same cases", patience, async () => {
+  const page = await browser.open(origin);
+  assert.deepEqual(await page.call("webLocks", true), []);
+  assert.deepEqual(await page.call("webLocks", false), []);
+  await page.close();
+});
+
 test("two tabs and a Rust client lose no update", patience, async () => {
   const tabs = [await browser.open(origin), await browser.open(origin)];
   const counting = tabs.map((tab) => tab.call("count", store));

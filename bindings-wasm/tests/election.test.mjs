@@ -1,34 +1,36 @@
-// Elections in Redis, over HTTP and over TCP, with the command `tenure` among those who look.
+// Elections, with the command `tenure` among the observers.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { env } from "node:process";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 
-import { fromFunction, redis } from "tenure";
+import { etcd, fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
 
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 
-const patience = { timeout: 60_000 };
+const limit = { timeout: 60_000 };
 const port = Number(env.TENURE_REDIS);
 const rest = await bridge(port);
+const etcdHost = `127.0.0.1:${env.TENURE_ETCD}`;
+
+/** How to reach each store, and its address for the command. */
 const stores = {
-  "Redis over HTTP": () => redis(rest, { token: TOKEN }),
-  "Redis over TCP": () => redis(`redis://127.0.0.1:${port}`),
+  "Redis over HTTP": [() => redis(rest, { token: TOKEN }), `redis://127.0.0.1:${port}`],
+  "Redis over TCP": [() => `redis://127.0.0.1:${port}`, `redis://127.0.0.1:${port}`],
+  etcd: [() => etcd(`http://${etcdHost}`), `etcd://${etcdHost}`],
 };
 
-/** What the command says of who leads. */
-const told = (name) =>
-  promisify(execFile)(env.TENURE_PROGRAM, ["leader", "--store", `redis://127.0.0.1:${port}`, name]).then(
-    ({ stdout }) => stdout,
-  );
+/** Returns the leader as the command prints it. */
+const printedLeader = (address, name) =>
+  promisify(execFile)(env.TENURE_PROGRAM, ["leader", "--store", address, name]).then(({ stdout }) => stdout);
 
 describe("elections", { concurrency: true }, () => {
-  for (const [title, connect] of Object.entries(stores)) {
-    test(`${title}: one leads, the others see it, and the next follows`, patience, async () => {
+  for (const [title, [connect, address]] of Object.entries(stores)) {
+    test(`${title}: one leads, the others see it, and the next follows`, limit, async () => {
       // Name and value are as long as they may be.
-      const name = `office ${title}`.padEnd(1_024, "x");
+      const name = `office ${crypto.randomUUID()}`.padEnd(1_024, "x");
       const moved = '"moved" \\ é'.padEnd(4_095, "\u0001");
       const elections = [connect(), connect()].map((store) => new Election(store, name));
       const leaders = new Election(connect(), name).leaders();
@@ -41,7 +43,7 @@ describe("elections", { concurrency: true }, () => {
         election.campaign(`10.0.0.${index} port 80`, async (leadership) => {
           tokens.push(leadership.token);
           assert.deepEqual(await next(), { token: leadership.token, value: `10.0.0.${index} port 80` });
-          assert.equal(await told(name), `${leadership.token} 10.0.0.${index} port 80\n`);
+          assert.equal(await printedLeader(address, name), `${leadership.token} 10.0.0.${index} port 80\n`);
           assert.throws(() => leadership.proclaim(`${moved}!`), /a value has at most 4096 bytes, not 4097/);
           leadership.proclaim(moved);
           assert.deepEqual(await next(), { token: leadership.token, value: moved });
@@ -56,14 +58,14 @@ describe("elections", { concurrency: true }, () => {
   }
 });
 
-test("whoever gives up watching is told so", patience, async () => {
-  const leaders = new Election(stores["Redis over TCP"](), "nobody's").leaders({ signal: AbortSignal.timeout(50) });
+test("an observer ends with the reason of its signal", limit, async () => {
+  const leaders = new Election(`redis://127.0.0.1:${port}`, "nobody's").leaders({ signal: AbortSignal.timeout(50) });
   await assert.rejects(leaders.next(), { name: "TimeoutError" });
 });
 
-test("whoever is refused is told so, and does not watch for ever", patience, async () => {
+test("an observer ends when the store refuses it", limit, async () => {
   const leaders = new Election(redis(rest, { token: "wrong" }), "nobody's").leaders();
-  await assert.rejects(leaders.next(), { name: "StoreError", message: /does not accept/ });
+  await assert.rejects(leaders.next(), (error) => error.name === "StoreError" && error.failure.permanent);
 });
 
 test("a value that is too long is never campaigned with", async () => {

@@ -2,31 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { LeaseDeniedError, LeaseLostError, LockManager, StoreError, fromFunction } from "tenure";
+import { LeaseDeniedError, LeaseLostError, LockManager, StoreError } from "tenure";
 
-import { inner } from "./inner.mjs";
-
-/** A store that keeps one holder for each lock. `fault(request)` may throw, or give another reply. */
-function memory() {
-  const holders = new Map();
-  let token = 0n;
-  const store = fromFunction(async ({ lock, request }) => {
-    const other = store.fault?.(request);
-    if (other) return other;
-    const { kind, nonce, term } = request;
-    const holder = holders.get(lock);
-    if (kind === "acquire") {
-      if (holder && holder.nonce !== nonce) return { kind: "busy", holder: holder.token };
-      if (!holder) holders.set(lock, { nonce, token: ++token });
-      return { kind: "granted", nonce, token: holders.get(lock).token, promise: { kind: "term", term } };
-    }
-    if (holder?.nonce !== nonce) return { kind: "gone" };
-    if (kind === "renew") return { kind: "renewed", term };
-    holders.delete(lock);
-    return { kind: "released" };
-  });
-  return Object.assign(store, { holders, forget: () => (token = 0n) });
-}
+import { memory } from "./portable/memory-store.mjs";
 
 const unanswered = () => {
   throw new StoreError({ kind: "notSent" }, "the cable is cut");
@@ -225,18 +203,6 @@ test("a released lease is over, and that is no loss", patience, async () => {
   assert.equal(lease.signal.aborted, false);
 });
 
-test("nobody waits for a release that the store does not answer, nor does the process", patience, async (t) => {
-  const store = memory();
-  const lease = await new LockManager(store).acquire("nightly");
-  store.fault = unanswered;
-  const { mock } = t.mock.method(globalThis, "setTimeout");
-  assert.equal(await lease.release(), false);
-  assert.equal(mock.calls.at(-1).result.hasRef(), false);
-  store.fault = undefined;
-  // It is sent again, so that the lease does not have to lapse.
-  while (store.holders.size > 0) await new Promise((resolve) => setTimeout(resolve, 10));
-});
-
 test("a store that does not heed the signal holds nobody up", patience, async () => {
   const store = memory();
   const lease = await new LockManager(store, { ttl: 6_000 }).acquire("nightly");
@@ -277,38 +243,4 @@ test("an answer that makes no sense is none", patience, async () => {
   store.fault = (request) => request.kind === "acquire" && { kind: "granted", nonce: request.nonce, token: 0n };
   const locks = new LockManager(store, { ttl: 600 });
   await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), LeaseDeniedError);
-});
-
-test("a trap ends its own lease and no other", patience, async (t) => {
-  const { wasm } = await inner("module");
-  const locks = new LockManager(memory());
-  const [struck, other] = [await locks.acquire("struck"), await locks.acquire("other")];
-  const before = wasm();
-  const trap = () => {
-    throw new WebAssembly.RuntimeError("unreachable");
-  };
-  t.mock.method(before.RawMachine.prototype, "handle", trap, { times: 1 });
-  assert.equal(await struck.release(), false);
-  await assert.rejects(struck.lost(), { reason: "broken" });
-  assert.notEqual(wasm(), before, "new machines go to a new instance");
-  assert.equal(await other.release(), true);
-  assert.equal(await locks.request("next", () => "held"), "held");
-});
-
-test("a holder looks at the clock each second: timers stand still while a machine sleeps", patience, async (t) => {
-  const { mock } = t.mock.method(globalThis, "setTimeout");
-  const lease = await new LockManager(memory()).acquire("nightly");
-  const [, milliseconds] = mock.calls.at(-1).arguments;
-  await lease.release();
-  assert.ok(milliseconds <= 1_000, `${milliseconds} ms`);
-});
-
-test("a holder in a hidden page has one timer until the renewal, not a chain", patience, async (t) => {
-  globalThis.document = { hidden: true };
-  t.after(() => delete globalThis.document);
-  const { mock } = t.mock.method(globalThis, "setTimeout");
-  const lease = await new LockManager(memory(), { ttl: 30_000 }).acquire("nightly");
-  const [, milliseconds] = mock.calls.at(-1).arguments;
-  await lease.release();
-  assert.ok(milliseconds > 5_000, `${milliseconds} ms`);
 });

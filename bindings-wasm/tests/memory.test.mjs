@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { memoryUsage } from "node:process";
 import { test } from "node:test";
 
-import { LockManager, fromFunction } from "tenure";
+import { Lease, LockManager, fromFunction } from "tenure";
 
 const CYCLES = 100_000;
 
@@ -43,4 +43,19 @@ test(`${CYCLES} leases leave no memory behind`, { timeout: 300_000 }, async () =
   const after = await use(CYCLES);
   assert.equal(token, BigInt(CYCLES + CYCLES / 10));
   assert.ok(after - before < 1_000_000, `${after - before} bytes more than before`);
+});
+
+test("machines that are dropped need no free()", async () => {
+  const kept = new Lease();
+  const use = async (machines) => {
+    for (let made = 0; made < machines; made++) new Lease().poll();
+    // The first collection only schedules the release of an instance's memory.
+    for (const _ of [1, 2]) await new Promise((resolve) => setTimeout(resolve, 10)).then(globalThis.gc);
+    return memoryUsage().external;
+  };
+  const before = await use(10_000);
+  const after = await use(50_000);
+  // Leaked, they would take over 20 MB. The instance in use may be nearly full.
+  assert.ok(after - before < 4_000_000, `${after - before} bytes more than before`);
+  assert.equal(kept.poll().kind, "wait");
 });

@@ -3,11 +3,22 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 
-import { Fence, init } from "tenure/slim";
+import { Fence, Lease, LockManager, etcd, init } from "tenure/slim";
+
+import { memory } from "./portable/memory-store.mjs";
 
 test("the slim package says what it lacks, until it has it", async () => {
   assert.throws(() => new Fence().admit(1n), /call init\(\) first/);
   const bytes = await readFile(new URL(import.meta.resolve("tenure/lease.wasm")));
   init(new WebAssembly.Module(bytes));
   new Fence().admit(1n);
+  assert.throws(() => new Fence(2n).admit(1n), { name: "StaleTokenError" });
+  assert.throws(() => new Lease({ term: 1 }), RangeError);
+  assert.equal(await new LockManager(memory()).request("nightly", (lease) => lease.token), 1n);
+  const store = etcd("http://127.0.0.1", { fetch: () => assert.fail("it sent a request") });
+  await assert.rejects(new LockManager(store).acquire("nightly"), /lease.wasm has no stores/);
+
+  // This entry point brings the complete module along.
+  const { Quorum } = await import("tenure/quorum");
+  assert.equal(new Quorum(3).poll().kind, "wait");
 });

@@ -30,6 +30,10 @@ test("the sources are formatted", patience, () =>
 
 test("the types are as strict as their users", patience, () => run("typescript/bin/tsc", "--project", path("types")));
 
+test("the types compile in a browser project with older libraries and without Node's types", patience, () =>
+  run("typescript/bin/tsc", "--project", path("types/browser")),
+);
+
 test("publint has nothing to say", patience, () => run("publint/src/cli.js", path("node_modules/tenure"), "--strict"));
 
 test("every way to import the package finds its types", patience, () =>

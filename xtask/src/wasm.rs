@@ -99,14 +99,8 @@ fn traces() -> Result<()> {
 
 fn package() -> Result<()> {
     setup::npm(&folder())?;
+    compile()?;
     let built = target().join("wasm");
-    fs::create_dir_all(&built)?;
-    // Link-time optimisation uses one core, so the tool is compiled meanwhile.
-    thread::scope(|scope| {
-        let tool = scope.spawn(compile_bindgen);
-        MODULES.iter().try_for_each(|(name, features)| compile_module(name, features))?;
-        tool.join().map_err(|_| anyhow!("the build of tenure-bindgen panicked"))?
-    })?;
     MODULES.iter().try_for_each(|(name, _)| bind(name))?;
     run(command("node").arg(folder().join("build.mjs")).arg(&built))?;
     run(command("npm").current_dir(folder()).arg("pack").arg("--pack-destination").arg(&built))?;
@@ -118,11 +112,20 @@ fn package() -> Result<()> {
 
 fn page() -> Result<()> {
     fs::create_dir_all(target().join("site"))?;
-    if folder().join("site/tsconfig.json").exists() {
-        let mut tsc = command("node");
-        run(tsc.current_dir(folder()).args(["node_modules/typescript/bin/tsc", "-p", "site"]))?;
-    }
+    let mut tsc = command("node");
+    run(tsc.current_dir(folder()).args(["node_modules/typescript/bin/tsc", "-p", "site"]))?;
     run(command("node").arg(folder().join("site/build.mjs")).arg(target().join(PAGE)))
+}
+
+/// Compiles both modules, and the tool that generates their glue.
+pub(crate) fn compile() -> Result<()> {
+    fs::create_dir_all(target().join("wasm"))?;
+    // Link-time optimisation uses one core, so the tool is compiled meanwhile.
+    thread::scope(|scope| {
+        let tool = scope.spawn(compile_bindgen);
+        MODULES.iter().try_for_each(|(name, features)| compile_module(name, features))?;
+        tool.join().map_err(|_| anyhow!("the build of tenure-bindgen panicked"))?
+    })
 }
 
 /// Compiles the tool that runs wasm-bindgen. It is not a member of the workspace.

@@ -1,27 +1,43 @@
-// A worker for workerd: takes the lock that it is asked for.
+// The Worker of workerd.test.mjs.
 import { LockManager, azureBlob, redis } from "tenure";
 import { Quorum } from "tenure/quorum";
 
-/** What is said of an Azure that refuses everybody, once this runtime has taken the request. */
+import { memory } from "../portable/memory-store.mjs";
+import { failures } from "../portable/web-locks.mjs";
+
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const connect = ({ url, token }) => new LockManager(redis(url, { token, onWarning() {} }), { ttl: 2_000 });
+
+/** Returns the name of the error from an Azure that refuses everything, if this runtime accepts the request. */
 async function refused() {
   const fetch = async (url, request) => {
     new Request(url, request);
     return new Response(null, { status: 403 });
   };
   const locks = new LockManager(azureBlob("https://account.blob.core.windows.net/locks", { fetch }));
-  return locks.acquire("edge", { ifAvailable: true }).catch(({ message }) => message);
+  return locks.acquire("edge", { signal: AbortSignal.timeout(20_000) }).catch(({ name }) => name);
 }
+
+/** One manager for all HTTP requests. */
+let shared;
+
+const actions = {
+  async keep(store) {
+    const taken = await connect(store).request(store.name, async (lease) => {
+      // Longer than the TTL, so the lease must be renewed.
+      await sleep(2_500);
+      return { token: `${lease.token}`, aborted: lease.signal.aborted };
+    });
+    return { ...taken, quorum: new Quorum(3).poll().kind, refused: await refused() };
+  },
+  share: (store) => (shared ??= connect(store)).request(store.name, (lease) => sleep(20).then(() => `${lease.token}`)),
+  abandon: async (store) => `${(await shared.acquire(store.name)).token}`,
+  webLocks: () => failures(new LockManager(memory())),
+};
 
 export default {
   async fetch(request) {
-    const { url, token, name } = await request.json();
-    const locks = new LockManager(redis(url, { token }), { ttl: 1_000 });
-    const taken = await locks.request(name, async (lease) => {
-      const signal = lease.signal;
-      // Longer than the ttl: it must be renewed.
-      await new Promise((resolve) => setTimeout(resolve, 1_500));
-      return { token: `${lease.token}`, aborted: signal.aborted };
-    });
-    return Response.json({ ...taken, quorum: new Quorum(3).poll().kind, refused: await refused() });
+    const { action, ...store } = await request.json();
+    return Response.json(await actions[action](store));
   },
 };

@@ -1,10 +1,15 @@
 // What the browser's tests call in a page.
 import { LeaseLostError, LockManager, redis } from "tenure";
 
+import { memory } from "../portable/memory-store.mjs";
+import { failures } from "../portable/web-locks.mjs";
+
 const connect = ({ url, token }) => redis(url, { token });
 let counting = true;
 
 Object.assign(globalThis, {
+  webLocks: (native) => failures(native ? navigator.locks : new LockManager(memory())),
+
   /** Takes the lock in this page, and gives its token back. */
   inWindow: (store, name) => new LockManager(connect(store)).request(name, (lease) => `${lease.token}`),
 

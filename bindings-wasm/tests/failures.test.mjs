@@ -1,0 +1,189 @@
+// Nothing waits in silence: mistakes are errors at once, and failures that are retried can be seen.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+
+import { LeaseDeniedError, LockManager, StoreError, fromFunction } from "tenure";
+import { Election } from "tenure/election";
+
+import { memory } from "./portable/memory-store.mjs";
+
+const limit = { timeout: 60_000 };
+const ignore = () => {};
+const cut = new StoreError({ kind: "notSent" }, "the cable is cut");
+
+function failing(error = cut) {
+  const store = memory();
+  store.fault = () => {
+    throw error;
+  };
+  return store;
+}
+
+/** Runs `action`, and returns what it wrote with `console[method]`. */
+async function printed(method, action) {
+  const [original, lines] = [console[method], []];
+  console[method] = (line) => lines.push(line);
+  await action().finally(() => (console[method] = original));
+  return lines;
+}
+
+test("anything that is not a store is a TypeError at once", () => {
+  const wrong = [
+    undefined,
+    null,
+    6379,
+    [],
+    {},
+    { get() {}, set() {} },
+    { ask: true },
+    memory,
+    Promise.resolve(memory()),
+  ];
+  for (const store of wrong) {
+    assert.throws(() => new LockManager(store), /^TypeError: expected a store or its URL, but got /);
+    assert.throws(() => new Election(store, "office"), TypeError);
+  }
+  assert.throws(() => new LockManager("localhost"), TypeError);
+  assert.throws(() => fromFunction({}), TypeError);
+});
+
+test("an invalid option is an error at once, even behind a holder", limit, async () => {
+  assert.throws(() => new LockManager(memory(), { ttl: "30s" }), /^TypeError: ttl must be a number of milliseconds/);
+  assert.throws(() => new LockManager(memory(), 30_000), /^TypeError: the options must be an object/);
+  const locks = new LockManager(memory());
+  await locks.request("nightly", async () => {
+    for (const ttl of [NaN, -1, Infinity]) await assert.rejects(locks.acquire("nightly", { ttl }), /^RangeError: ttl/);
+    await assert.rejects(locks.acquire("nightly", { grace: {} }), /^TypeError: grace/);
+    await assert.rejects(locks.acquire("nightly", { grace: 60_000 }), RangeError);
+    await assert.rejects(locks.acquire("nightly", { onError: "log" }), /^TypeError: onError/);
+    assert.deepEqual((await locks.query()).pending, []);
+  });
+});
+
+test("onError hears each failure while the request is retried", limit, async () => {
+  const [store, heard] = [failing(), []];
+  const onError = (error, context) => heard.push([error, context]) === 2 && (store.fault = undefined);
+  assert.equal(await new LockManager(store, { ttl: 3_000, onError }).request("nightly", () => "held"), "held");
+  const failure = [cut, { lock: "nightly", request: "acquire" }];
+  assert.deepEqual(heard, [failure, failure]);
+});
+
+test("a request's onError replaces the manager's, and hears of renewals", limit, async () => {
+  const store = memory();
+  const locks = new LockManager(store, { onError: () => assert.fail("the manager's hook ran") });
+  let onError;
+  const heard = new Promise((resolve) => (onError = (_, context) => resolve(context.request)));
+  const lease = await locks.acquire("nightly", { ttl: 3_000, onError });
+  store.fault = failing().fault;
+  assert.equal(await heard, "renew");
+  await lease.release();
+});
+
+test("an onError that throws does not disturb the request", limit, async () => {
+  const store = failing();
+  const onError = () => {
+    store.fault = undefined;
+    throw new Error("a mistake in the hook");
+  };
+  const lines = await printed("error", () => new LockManager(store, { onError }).request("nightly", ignore));
+  assert.deepEqual(lines, ["tenure: onError threw"]);
+});
+
+test("without onError, a wait that keeps failing is reported once", limit, async () => {
+  const [store, controller] = [memory(), new AbortController()];
+  let failures = 0;
+  store.fault = () => {
+    if (++failures === 6) controller.abort();
+    throw cut;
+  };
+  const locks = new LockManager(store, { ttl: 600 });
+  const lines = await printed("warn", () => locks.acquire("nightly", { signal: controller.signal }).catch(ignore));
+  assert.deepEqual(lines, ['tenure: still trying to reach the store for "nightly": the cable is cut']);
+});
+
+test("an abort carries the last failure, also for a request that had no turn", limit, async () => {
+  const [first, second] = [new AbortController(), new AbortController()];
+  const locks = new LockManager(failing(), { onError: () => (second.abort(), first.abort()) });
+  const requests = [first, second].map(({ signal }) => locks.acquire("nightly", { signal }).catch((error) => error));
+  const errors = await Promise.all(requests);
+  assert.ok(errors[0] === first.signal.reason && errors[1] === second.signal.reason);
+  assert.ok(errors.every((error) => error.cause === cut));
+});
+
+test("an abort carries no failure that the store has recovered from", limit, async () => {
+  const [store, controller] = [memory(), new AbortController()];
+  let asked = 0;
+  store.fault = () => {
+    if (++asked === 1) throw cut;
+    if (asked === 3) controller.abort();
+    return { kind: "busy" };
+  };
+  const options = { ttl: 3_000, signal: controller.signal, onError: ignore };
+  const error = await new LockManager(store).acquire("nightly", options).catch((reason) => reason);
+  assert.deepEqual([error.name, error.cause], ["AbortError", undefined]);
+});
+
+test("a store that never answers is named as the cause", limit, async () => {
+  const locks = new LockManager(
+    fromFunction(() => new Promise(ignore)),
+    { ttl: 600 },
+  );
+  await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), /did not answer in time/);
+});
+
+test("ifAvailable does not take an outage for a holder", limit, async () => {
+  const controller = new AbortController();
+  const locks = new LockManager(failing());
+  await new Promise((onError) => locks.acquire("nightly", { signal: controller.signal, onError }).catch(ignore));
+  await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), { name: "LeaseDeniedError", cause: cut });
+  controller.abort();
+});
+
+test("a store that has never given a valid reply is given up", limit, async () => {
+  for (const reply of [undefined, "OK", { kind: "granted", token: 1 }]) {
+    const store = fromFunction(async () => reply);
+    const request = new LockManager(store, { ttl: 600, onError: ignore }).acquire("nightly");
+    await assert.rejects(request, { name: "LeaseDeniedError", message: /the store's reply is not valid: / });
+  }
+});
+
+test("a store that has worked is retried after invalid replies", limit, async () => {
+  const store = memory();
+  await new LockManager(store).request("nightly", ignore);
+  let left = 4;
+  store.fault = () => left-- > 0 && { error: "bad gateway" };
+  assert.equal(await new LockManager(store, { ttl: 3_000, onError: ignore }).request("nightly", Boolean), true);
+});
+
+test("a URL that is used as a name does not show its password", limit, async () => {
+  const refusing = failing(new StoreError({ kind: "refused", permanent: true }, "no"));
+  const names = [
+    "redis://user:hunter2@host:6379/0",
+    "redis://:hun@ter2/hunter2@host",
+    "postgres://host/db?password=hunter2",
+    "https://host/locks?sv=1&sig=hunter2",
+    "host=db password='hunter2'",
+  ];
+  for (const name of names) {
+    const denied = await new LockManager(refusing).acquire(name).catch((error) => error);
+    assert.ok(denied instanceof LeaseDeniedError);
+    const lost = await new LockManager(memory())
+      .request(name, (lease) => lease.release().then(() => lease.check()))
+      .catch((error) => error);
+    for (const error of [denied, lost]) {
+      assert.ok(error.lock === name);
+      assert.doesNotMatch(`${error.stack} ${JSON.stringify(error)} ${inspect(error)}`, /hunter2/);
+    }
+  }
+  await assert.rejects(new LockManager(refusing).acquire("a@b \x1b[2J"), { message: /"a@b \\x1b\[2J"/ });
+});
+
+test("a store that wraps another can pass on a copy of the call", limit, async () => {
+  const { ask } = memory();
+  const store = fromFunction((call) => {
+    for (const copy of [{ ...call }, Object.create(call), new Proxy(call, {})]) assert.ok(copy.signal === call.signal);
+    return ask({ ...call, lock: `prefix:${call.lock}` });
+  });
+  assert.equal(await new LockManager(store).request("nightly", { ifAvailable: true }, Boolean), true);
+});

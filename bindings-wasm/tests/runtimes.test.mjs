@@ -1,0 +1,41 @@
+// Runs the tests that need nothing of Node's own under Bun and Deno.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { existsSync, readdirSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { env } from "node:process";
+import { describe, test } from "node:test";
+import { promisify } from "node:util";
+
+const FILES = ["election", "failures", "fence", "locks", "vectors", "web-locks"].map((name) => `./${name}.test.mjs`);
+
+/** The install scripts of `bun` and `deno` are not run, so the program is still in its platform's package. */
+function program(scope, path) {
+  const folder = join(import.meta.dirname, "../node_modules", scope);
+  return readdirSync(folder)
+    .map((name) => join(folder, name, path))
+    .find(existsSync);
+}
+
+const runtimes = {
+  Bun: [program("@oven", "bin/bun"), "--no-install", "test", "--timeout=60000"],
+  Deno: [program("@deno", "deno"), "test", "--allow-all", "--no-check", "--no-lock", "--cached-only"],
+};
+
+describe("runtimes", { concurrency: true }, () => {
+  for (const [name, [file, ...args]] of Object.entries(runtimes)) {
+    test(`the tests pass in ${name}`, { timeout: 300_000 }, async (t) => {
+      const cache = await mkdtemp(join(tmpdir(), "tenure-runtime-"));
+      t.after(() => rm(cache, { recursive: true, force: true }));
+      const quiet = { NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1" };
+      const caches = { DENO_DIR: cache, BUN_RUNTIME_TRANSPILER_CACHE_PATH: "0" };
+      const options = { cwd: import.meta.dirname, env: { ...env, ...quiet, ...caches }, signal: t.signal };
+      const { stdout, stderr, code } = await promisify(execFile)(file, [...args, ...FILES], options).catch((e) => e);
+      const output = `${stdout}${stderr}`;
+      assert.equal(code, undefined, output);
+      assert.ok(Number(/(\d+) pass/.exec(output)?.[1]) >= 60, output);
+    });
+  }
+});

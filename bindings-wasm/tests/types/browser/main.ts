@@ -1,0 +1,11 @@
+// Compiled, never run.
+import { LockManager, StoreError } from "tenure";
+
+export * from "tenure/election";
+export * from "tenure/quorum";
+export * from "tenure/slim";
+
+const locks = new LockManager("etcd://localhost:2379", {
+  onError: (error, { lock }) => console.log(lock, error instanceof StoreError ? error.kind : error.message),
+});
+export const mode: Promise<LockMode> = locks.request("nightly", (lease) => (lease satisfies Lock).mode);
