@@ -72,8 +72,8 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(C_TOOLS), System(PYTHON), Python],
         )?,
         "wasm" => all(
-            &["redis", "etcd", "azure-blob"],
-            &[System(BROWSER), CrossTargets, Npm(NpmTree::Package)],
+            &["redis", "postgres", "etcd", "azure-blob"],
+            &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
         "ci" => all(&CI, &[System(CURATOR)])?,
