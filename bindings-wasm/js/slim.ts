@@ -12,11 +12,23 @@ export type { ErrorContext, LeaseOptions, LockOptions, ManagerOptions } from "./
 export { fromFunction } from "./store.js";
 export type { Call, Store } from "./store.js";
 export { azureBlob } from "./stores/azure-blob.js";
+export { DurableObjectFence } from "./stores/durable-object/fence.js";
+export { LockObject } from "./stores/durable-object/object.js";
+export type { ObjectState, ObjectStorage } from "./stores/durable-object/object.js";
+export { durableObject } from "./stores/durable-object/store.js";
+export type { ObjectNamespace } from "./stores/durable-object/store.js";
 export { etcd } from "./stores/etcd.js";
 export type { HttpOptions } from "./stores/post.js";
 export { PageBlobFence } from "./stores/page-blob-fence.js";
-export { redis } from "./stores/redis.js";
-export type { RedisOptions } from "./stores/redis.js";
+export { PostgresFence } from "./stores/postgres/fence.js";
+export type { PostgresClient } from "./stores/postgres/database.js";
+export { postgres } from "./stores/postgres/store.js";
+export type { PostgresStore } from "./stores/postgres/store.js";
+export { RedisFence } from "./stores/redis/fence.js";
+export type { RedisClient, RedisOptions, TlsOptions } from "./stores/redis/options.js";
+export { redlock } from "./stores/redis/redlock.js";
+export type { RedlockOptions } from "./stores/redis/redlock.js";
+export { redis } from "./stores/redis/store.js";
 export type { StoreOptions } from "./stores/self-check.js";
 export type * from "./vocabulary.js";
 

@@ -1,18 +1,16 @@
 //! Publishes and reads the value of an election's leader.
 
-use alloc::{string::String, vec, vec::Vec};
+use alloc::string::String;
 
 use tenure_core::{Failure, Leader as Leading};
 use tenure_dialects::{
     azure_blob::{self, BlobName, Operation, leader as azure},
     etcd::{self, LeaseId},
-    redis::{self, Ask},
 };
 
 use crate::{
     conversation::{Exchange, Message, Stop, dialect, text},
     js::{convert::Bytes, declare::js_struct},
-    redis::Protocol,
     vocabulary::Micros,
 };
 
@@ -32,23 +30,6 @@ js_struct! {
 }
 
 dialect! {
-    fn redis_rest_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
-        redis_proclaim(Protocol::Rest, &question, exchange)
-    }
-
-    fn redis_resp_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
-        redis_proclaim(Protocol::Resp, &question, exchange)
-    }
-
-    /// The value is still escaped for a JSON string.
-    fn redis_rest_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
-        redis_look(Protocol::Rest, lock.as_bytes(), exchange)
-    }
-
-    fn redis_resp_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
-        redis_look(Protocol::Resp, lock.as_bytes(), exchange)
-    }
-
     fn etcd_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
         let Proclamation { lock, leader, value } = question;
         let lease = LeaseId::of(leader.nonce);
@@ -89,50 +70,10 @@ dialect! {
     }
 }
 
-fn published(accepted: bool) -> Result<(), Stop> {
+pub(crate) fn published(accepted: bool) -> Result<(), Stop> {
     let refused = Failure::Refused { permanent: true, retry_after: None };
     let message = "another client is the leader, or a later value is published";
     if accepted { Ok(()) } else { Err(Stop::failed(refused, &message)) }
-}
-
-fn redis_key(lock: &[u8]) -> Vec<u8> {
-    let mut key = vec![0; lock.len() + 32];
-    let length = redis::leader::key(lock, &mut key).expect("32 more bytes are enough").len();
-    key.truncate(length);
-    key
-}
-
-fn redis_proclaim(
-    protocol: Protocol,
-    Proclamation { lock, leader, value }: &Proclamation,
-    exchange: &mut Exchange<'_>,
-) -> Result<(), Stop> {
-    let key = redis_key(lock.as_bytes());
-    let started = redis::leader::proclaim(lock.as_bytes(), &key, *leader, value.as_bytes());
-    published(protocol.run(started, exchange)?)
-}
-
-fn redis_look(
-    protocol: Protocol,
-    lock: &[u8],
-    exchange: &mut Exchange<'_>,
-) -> Result<Option<LeaderRecord>, Stop> {
-    protocol.run(redis::leader::look(lock, &redis_key(lock), CopyRecord), exchange)
-}
-
-/// Copies the leader's value out of Redis's response.
-struct CopyRecord;
-
-impl Ask for CopyRecord {
-    type Reply = Option<LeaderRecord>;
-
-    fn read(&self, answer: redis::Answer<'_>) -> Option<Self::Reply> {
-        Some(redis::leader::Sight::read(answer)?.map(|seen| LeaderRecord {
-            leader: seen.leader,
-            remaining: seen.remaining,
-            value: Bytes(seen.value.into()),
-        }))
-    }
 }
 
 /// Returns whether `leader` holds the lease of `lock`.

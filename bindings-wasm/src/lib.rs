@@ -5,7 +5,12 @@
 #![cfg_attr(target_family = "wasm", no_std)]
 #![cfg_attr(
     not(target_family = "wasm"),
-    allow(dead_code, unused_imports, unused_macros, reason = "nothing is exported on other targets")
+    allow(
+        dead_code,
+        unused_imports,
+        unused_macros,
+        reason = "nothing is exported on other targets"
+    )
 )]
 #![deny(unsafe_code)]
 #![allow(unreachable_pub, reason = "`wasm-bindgen` exports only `pub` functions")]
@@ -23,6 +28,8 @@ mod js;
 #[cfg(feature = "full")]
 mod leaders;
 mod machine;
+#[cfg(feature = "full")]
+mod postgres;
 #[cfg(feature = "full")]
 mod quorum;
 #[cfg(feature = "full")]

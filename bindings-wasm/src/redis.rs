@@ -1,65 +1,256 @@
-//! Runs a Redis operation over HTTP or over TCP.
+//! Redis operations. A command is an array of strings, which JavaScript sends over TCP, over HTTP or
+//! through the user's client.
 
-use alloc::{string::String, vec};
-
-use tenure_dialects::redis::{Answer, Ask, Command, Conversation, Step, resp, rest};
-
-use crate::{
-    conversation::{Exchange, Message, Stop},
-    js::convert::Bytes,
+use alloc::{
+    string::{String, ToString as _},
+    vec,
+    vec::Vec,
 };
 
-/// How commands and responses are encoded.
-#[derive(Clone, Copy)]
-pub(crate) enum Protocol {
-    /// JSON over HTTP.
-    Rest,
-    /// RESP over TCP. Each response must be complete.
-    Resp,
+use tenure_core::{
+    Leader as Leading, NodeReply, NodeRequest, Nonce, Reply, RequestKind as Request, Token,
+};
+use tenure_dialects::redis::{
+    self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
+    fence, leader,
+    queue::{self, Client},
+    quorum::{self, Member, Standing},
+    settings::{Concern, QUERIES, Query, Settings},
+};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    conversation::{Exchange, Stop, dialect},
+    js::{
+        convert::{Bytes, FromJs, ToJs},
+        declare::js_struct,
+    },
+    leaders::{LeaderRecord, published},
+    settings::{REPLICA, level, lines},
+};
+
+js_struct! {
+    /// Where a store keeps its keys. `client` is its ID in the queues, if locks are fair.
+    struct RedisKeyspace: FromJs {
+        prefix: String, clock: bool, cluster: bool, quorum: bool, client: Option<u64>
+    }
 }
 
-impl Protocol {
-    pub(crate) fn encode(self, command: &Command<'_>) -> Message {
-        if let Self::Rest = self {
-            return Message::new(&"", &rest::body(command));
+js_struct! {
+    /// A string, the elements of an array, or an error.
+    struct RedisAnswer: FromJs {
+        text: Option<String>, items: Option<Vec<String>>, error: Option<String>
+    }
+}
+
+js_struct! {
+    struct RedisLock: FromJs { keyspace: RedisKeyspace, name: String, request: Request }
+}
+
+js_struct! {
+    struct RedisNode: FromJs {
+        keyspace: RedisKeyspace, name: String, node: Nonce, request: NodeRequest
+    }
+}
+
+js_struct! {
+    /// A server's node ID once it is marked, and its quorum's ID and size once it votes.
+    struct RedisMember: FromJs, ToJs { node: Option<Nonce>, quorum: Option<Nonce>, size: Option<u8> }
+}
+
+js_struct! {
+    struct RedisCensus: FromJs { keyspace: RedisKeyspace, change: Option<RedisMember> }
+}
+
+js_struct! {
+    struct RedisLeader: FromJs { keyspace: RedisKeyspace, name: String, leader: Option<Leading> }
+}
+
+js_struct! {
+    struct RedisOffer: FromJs {
+        keyspace: RedisKeyspace, name: String, token: Token, key: Option<String>
+    }
+}
+
+js_struct! {
+    struct RedisSettings: ToJs { concerns: String, cluster: bool }
+}
+
+type Redis<'a> = Exchange<'a, Vec<String>, RedisAnswer>;
+
+dialect! {
+    /// For `watch`, the first command names the channel to subscribe to.
+    fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
+        let RedisLock { keyspace, name, request } = question;
+        let layout = if keyspace.cluster { Layout::Cluster } else { Layout::Standalone };
+        let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
+            return run(&keyspace, dialect::start(layout, name.as_bytes(), request), exchange);
+        };
+        if let Request::Watch { .. } = request {
+            let channel = keyspace.prefix + &text(client.channel().as_bytes());
+            return exchange.send(|| vec!["SUBSCRIBE".into(), channel]).map(|_| Reply::Watching);
         }
-        let mut body = vec![0; 512];
-        loop {
-            match resp::encode(command.args(), &mut body).map(<[u8]>::len) {
-                Ok(length) => {
-                    body.truncate(length);
-                    return Message { path: String::new(), body: Bytes(body) };
-                }
-                Err(_) => body = vec![0; body.len() * 4],
+        let key = beside(queue::key_prefix, &name);
+        run(&keyspace, queue::start(layout, name.as_bytes(), &key, client, request), exchange)
+    }
+
+    fn redis_node(question: RedisNode, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<NodeReply, Stop> {
+        let RedisNode { keyspace, name, node, request } = question;
+        run(&keyspace, quorum::start(node, name.as_bytes(), request), exchange)
+    }
+
+    /// Marks the server or gives it its vote, if there is a `change`, and reads its membership.
+    fn redis_member(question: RedisCensus, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisMember, Stop> {
+        let RedisCensus { keyspace, change } = question;
+        if let Some(RedisMember { node: Some(node), quorum, size }) = change {
+            let started = match quorum.zip(size) {
+                Some((quorum, size)) => quorum::seat(Member::new(node, quorum, size), None),
+                None => quorum::form(node),
+            };
+            run(&keyspace, started, exchange)?;
+        }
+        let (node, quorum, size) = match run(&keyspace, quorum::census(), exchange)?.standing {
+            Standing::Vacant => (None, None, None),
+            Standing::Forming(node) => (Some(node), None, None),
+            Standing::Seated(member) => (Some(member.node), Some(member.quorum), Some(member.nodes)),
+        };
+        Ok(RedisMember { node, quorum, size })
+    }
+
+    /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
+    /// is the last argument.
+    fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
+        let RedisLeader { keyspace, name, leader } = question;
+        let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
+        let Some(leader) = leader else {
+            return run(&keyspace, leader::look(lock, &key, CopyRecord), exchange);
+        };
+        published(run(&keyspace, leader::proclaim(lock, &key, leader, b""), exchange)?).map(|()| None)
+    }
+
+    /// Writes `key`, or else installs the token. Returns the highest token if this one is stale.
+    /// JavaScript fills in the value, which is the last argument.
+    fn redis_fence(question: RedisOffer, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Token>, Stop> {
+        let RedisOffer { keyspace, name, token, key } = question;
+        let fence = beside(fence::key_prefix, &name);
+        let started = match &key {
+            Some(key) => fence::write(&fence, token, key.as_bytes(), b""),
+            None => fence::install(&fence, token),
+        };
+        Ok(run(&keyspace, started, exchange)?.err().map(|stale| stale.highest))
+    }
+
+    fn redis_settings((): (), exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisSettings, Stop> {
+        let mut settings = Settings::default();
+        for &query in QUERIES {
+            let answer = exchange.send(|| query.args().iter().map(|&arg| arg.into()).collect())?;
+            let value = answer.text.as_ref().or_else(|| answer.items.as_ref()?.get(1));
+            if let Some(line) = &answer.error {
+                settings.read_error(line.as_bytes()).map_err(failed)?;
+            } else if let Some(value) = value.filter(|_| answer.text.is_some() == (query == Query::Info)) {
+                settings.read_text(query, value.as_bytes());
             }
         }
+        if settings.concerns().any(|concern| concern == Concern::InfoHidden) {
+            let hello = exchange.send(|| vec!["HELLO".into()])?.items.unwrap_or_default();
+            for [name, value] in hello.as_chunks().0 {
+                settings.read_hello(name.as_bytes(), value.as_bytes());
+            }
+        }
+        let concerns = lines(settings.concerns().map(|concern| {
+            let is_replica = concern == Concern::Replica;
+            (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+        }));
+        Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
     }
+}
 
-    pub(crate) fn decode(self, response: &[u8]) -> Answer<'_> {
-        match self {
-            Self::Rest => rest::read(response),
-            Self::Resp => match resp::decode(response) {
-                Ok(Some((value, _))) => value.into(),
-                Ok(None) | Err(_) => Answer::Other,
-            },
+/// Returns the hash slot of a lock or resource.
+#[wasm_bindgen]
+pub fn redis_slot(name: &str) -> u16 {
+    dialect::slot(name.as_bytes())
+}
+
+/// Returns why a key prefix cannot be used, if it cannot.
+#[wasm_bindgen]
+pub fn redis_prefix_fault(prefix: &str) -> JsValue {
+    Namespace::new(prefix.as_bytes()).err().map(|fault| fault.to_string()).to_js()
+}
+
+/// Returns the ID of the quorum that an array of nodes forms.
+#[wasm_bindgen]
+pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
+    Ok(quorum::quorum_of(Vec::<Nonce>::from_js(nodes)?).to_js())
+}
+
+fn run<'a, A: Ask>(
+    keyspace: &RedisKeyspace,
+    (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
+    exchange: &mut Redis<'_>,
+) -> Result<A::Reply, Stop> {
+    loop {
+        step = match step {
+            Step::Send(command) => {
+                conversation.next(send(keyspace, &command, exchange)?.borrowed())
+            }
+            Step::Done(outcome) => return outcome.map_err(failed),
+        };
+    }
+}
+
+#[inline(never)]
+fn send(
+    keyspace: &RedisKeyspace,
+    command: &Command<'_>,
+    exchange: &mut Redis<'_>,
+) -> Result<RedisAnswer, Stop> {
+    exchange.send(|| {
+        let namespace = Namespace::new(keyspace.prefix.as_bytes()).expect("JavaScript checked it");
+        let namespace = namespace.with_clock_tokens(keyspace.clock);
+        let namespace = if keyspace.quorum { namespace.for_quorum() } else { namespace };
+        let mut buffer = vec![0; namespace.buffer_len(command)];
+        let command = namespace.apply(command, &mut buffer).expect("the buffer is long enough");
+        command.args().map(text).collect()
+    })
+}
+
+#[inline(never)]
+fn failed(error: Trouble) -> Stop {
+    Stop::failed(error.failure(), &error)
+}
+
+fn text(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).expect("commands are made of strings").into()
+}
+
+/// Returns the key of a queue, fence or leader that belongs to `name`.
+fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
+    let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
+    key.extend_from_slice(name.as_bytes());
+    key
+}
+
+impl RedisAnswer {
+    fn borrowed(&self) -> Answer<'_> {
+        match (&self.error, &self.text) {
+            (Some(line), _) => Answer::Error(line.as_bytes()),
+            (None, Some(text)) => Answer::Text(text.as_bytes()),
+            (None, None) => Answer::Other,
         }
     }
+}
 
-    /// Runs an operation that the dialect has started.
-    pub(crate) fn run<'a, A: Ask>(
-        self,
-        (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
-        exchange: &mut Exchange<'_>,
-    ) -> Result<A::Reply, Stop> {
-        loop {
-            step = match step {
-                Step::Send(command) => {
-                    conversation.next(self.decode(&exchange.send(|| self.encode(&command))?.0))
-                }
-                Step::Done(outcome) => {
-                    return outcome.map_err(|error| Stop::failed(error.failure(), &error));
-                }
-            };
-        }
+/// Copies the leader's value out of the reply.
+struct CopyRecord;
+
+impl Ask for CopyRecord {
+    type Reply = Option<LeaderRecord>;
+
+    fn read(&self, answer: Answer<'_>) -> Option<Self::Reply> {
+        Some(leader::Sight::read(answer)?.map(|seen| LeaderRecord {
+            leader: seen.leader,
+            remaining: seen.remaining,
+            value: Bytes(seen.value.into()),
+        }))
     }
 }

@@ -5,11 +5,10 @@ use alloc::string::String;
 use tenure_dialects::{
     azure_blob::{self, settings as azure},
     etcd::settings as etcd,
-    redis::{Trouble, resp, settings as redis},
 };
 
 use crate::{
-    conversation::{Exchange, Message, Stop, dialect, text},
+    conversation::{Message, Stop, dialect, text},
     js::convert::Bytes,
 };
 
@@ -17,27 +16,9 @@ use crate::{
 /// can end.
 const WARNING: char = 'w';
 const UNSAFE: char = 'u';
-const REPLICA: char = 'r';
+pub(crate) const REPLICA: char = 'r';
 
 dialect! {
-    /// Redis over HTTP.
-    fn redis_rest_settings((): (), exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
-        redis(exchange, |query| Message::new(&"", &query.rest_body()), redis::Settings::read_rest)
-    }
-
-    /// Redis over TCP.
-    fn redis_resp_settings((): (), exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
-        let encode = |query: redis::Query| {
-            let mut buffer = [0; 128];
-            let command = resp::encode(query.args().iter(), &mut buffer).unwrap_or_default();
-            Message { path: String::new(), body: Bytes(command.into()) }
-        };
-        redis(exchange, encode, |settings, query, reply| match resp::decode(reply) {
-            Ok(Some((value, _))) => settings.read(query, value),
-            Ok(None) | Err(_) => Err(Trouble::Garbled),
-        })
-    }
-
     /// The JSON gateway of etcd.
     fn etcd_settings((): (), exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
         let mut settings = etcd::Settings::default();
@@ -67,28 +48,11 @@ dialect! {
     }
 }
 
-fn redis(
-    exchange: &mut Exchange<'_>,
-    encode: fn(redis::Query) -> Message,
-    read: fn(&mut redis::Settings, redis::Query, &[u8]) -> Result<(), Trouble>,
-) -> Result<String, Stop> {
-    let mut settings = redis::Settings::default();
-    for &query in redis::QUERIES {
-        let reply = exchange.send(|| encode(query))?;
-        read(&mut settings, query, &reply.0)
-            .map_err(|error| Stop::failed(error.failure(), &error))?;
-    }
-    Ok(lines(settings.concerns().map(|concern| {
-        let is_replica = concern == redis::Concern::Replica;
-        (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
-    })))
-}
-
-const fn level(is_unsafe: bool) -> char {
+pub(crate) const fn level(is_unsafe: bool) -> char {
     if is_unsafe { UNSAFE } else { WARNING }
 }
 
-fn lines(concerns: impl Iterator<Item = (char, &'static str)>) -> String {
+pub(crate) fn lines(concerns: impl Iterator<Item = (char, &'static str)>) -> String {
     let mut lines = String::new();
     for (level, text) in concerns {
         lines.push(level);

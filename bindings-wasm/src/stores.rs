@@ -1,17 +1,14 @@
-//! Lock requests for Redis, etcd and Azure Blob Storage, and the fence of a page blob.
+//! Lock requests for etcd and Azure Blob Storage, and the fence of a page blob.
 
 use tenure_core::{Reply, StaleToken, Token};
 use tenure_dialects::{
     azure_blob::{self, BlobName},
     etcd,
-    redis::{self, Layout, resp},
 };
-use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::{
-    conversation::{Exchange, LockRequest, Message, Stop, dialect, text},
+    conversation::{LockRequest, Message, Stop, dialect, text},
     js::{convert::Bytes, declare::js_struct},
-    redis::Protocol,
 };
 
 js_struct! {
@@ -30,16 +27,6 @@ js_struct! {
 }
 
 dialect! {
-    /// Redis over HTTP.
-    fn redis_rest(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
-        redis(Protocol::Rest, &question, exchange)
-    }
-
-    /// Redis over TCP.
-    fn redis_resp(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
-        redis(Protocol::Resp, &question, exchange)
-    }
-
     /// The JSON gateway of etcd.
     fn etcd_gateway(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
         let LockRequest { lock, request } = question;
@@ -86,32 +73,4 @@ dialect! {
             step = conversation.next(azure_blob::Answer::read(text(&head)));
         }
     }
-}
-
-fn redis(
-    protocol: Protocol,
-    question: &LockRequest,
-    exchange: &mut Exchange<'_>,
-) -> Result<Reply, Stop> {
-    let started = redis::start(Layout::Standalone, question.lock.as_bytes(), question.request);
-    protocol.run(started, exchange)
-}
-
-/// Returns the length of the first RESP response in `received`: 0 if that is not known yet, and −1
-/// if the bytes are not RESP.
-#[wasm_bindgen]
-pub fn resp_length(received: &[u8]) -> i32 {
-    match resp::decode(received) {
-        Ok(Some((_, length))) => i32::try_from(length).unwrap_or(-1),
-        Ok(None) => announced(received).unwrap_or(0),
-        Err(_) => -1,
-    }
-}
-
-/// Returns the length of a bulk string from its first line.
-fn announced(received: &[u8]) -> Option<i32> {
-    let line = received.split_inclusive(|&byte| byte == b'\n').next()?;
-    let digits = line.strip_prefix(b"$")?.strip_suffix(b"\r\n")?;
-    let text: usize = str::from_utf8(digits).ok()?.parse().ok()?;
-    i32::try_from(line.len().checked_add(text)?.checked_add(2)?).ok()
 }

@@ -11,7 +11,7 @@ test("options that affect the lock or encryption are refused by name", () => {
   assert.throws(() => redis("redis://host?db=3"), /`db`.*redis:\/\/host\/3/);
   assert.throws(() => redis("rediss://host?cacert=/nowhere/ca.pem"), /`cacert`: ENOENT/);
   assert.throws(() => etcd("http://host?timeout=1"), /`timeout`/);
-  for (const name of ["db", "ssl", "tls", "cacert", "prefix", "keyPrefix", "rejectUnauthorized"]) {
+  for (const name of ["db", "ssl", "tls", "cacert", "keyPrefix", "rejectUnauthorized"]) {
     const named = new RegExp(`\`${name}\``);
     assert.throws(() => redis(`redis://host?${name}=true`), named);
     for (const connect of [redis, etcd, azureBlob]) assert.throws(() => connect(`http://host?${name}=true`), named);

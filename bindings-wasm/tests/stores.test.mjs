@@ -1,6 +1,6 @@
 // The same tests on real servers: TENURE_ETCD and TENURE_REDIS are their ports.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -9,9 +9,9 @@ import { after, describe, test } from "node:test";
 
 import { LeaseDeniedError, LockManager, PageBlobFence, azureBlob, etcd, redis } from "tenure";
 
-import { azurite } from "./azurite.mjs";
-import { inner } from "./inner.mjs";
+import { ACCOUNT, KEY, azurite } from "./azurite.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
+import { freePort, startEtcd } from "./servers.mjs";
 
 const patience = { timeout: 60_000 };
 const ports = { etcd: Number(env.TENURE_ETCD), redis: Number(env.TENURE_REDIS) };
@@ -23,8 +23,6 @@ after(() => azure.stop());
 /** How to reach each; its address for the command `tenure`, where that knows the store; a ttl that a busy machine can keep. */
 const stores = {
   "etcd's gateway": [() => etcd(`http://127.0.0.1:${ports.etcd}`), `etcd://127.0.0.1:${ports.etcd}`, 6_000],
-  "Redis over HTTP": [() => redis(rest, { token: TOKEN }), `redis://127.0.0.1:${ports.redis}`, 6_000],
-  "Redis over TCP": [() => redis(`redis://127.0.0.1:${ports.redis}`), `redis://127.0.0.1:${ports.redis}`, 6_000],
   "Azure Blob": [() => azureBlob(azure.container), undefined, 15_000],
 };
 
@@ -52,7 +50,7 @@ describe("stores", { concurrency: true }, () => {
         const { token } = lease;
         await new Promise((resolve) => setTimeout(resolve, 1.2 * ttl));
         assert.equal(lease.token, token);
-        assert.equal(await locks.acquire(`kept ${title}`, { ifAvailable: true }), null);
+        assert.equal(await new LockManager(connect()).acquire(`kept ${title}`, { ifAvailable: true }), null);
       });
     });
 
@@ -60,7 +58,9 @@ describe("stores", { concurrency: true }, () => {
       const locks = new LockManager(connect());
       const lease = await locks.acquire(`given up ${title}`);
       const signal = AbortSignal.timeout(100);
-      await assert.rejects(locks.acquire(`given up ${title}`, { signal }), { name: "TimeoutError" });
+      await assert.rejects(new LockManager(connect()).acquire(`given up ${title}`, { signal }), {
+        name: "TimeoutError",
+      });
       await lease.release();
       // With a place left behind this would wait for its end.
       await locks.request(`given up ${title}`, { signal: AbortSignal.timeout(10_000) }, () => {});
@@ -126,22 +126,54 @@ for (const [title, answer] of Object.entries({
       watches++;
       return answer();
     };
-    const locks = new LockManager(etcd(`http://127.0.0.1:${ports.etcd}`, { fetch: spy }));
-    await locks.request(`watch ${title}`, async () => {
+    const locks = () => new LockManager(etcd(`http://127.0.0.1:${ports.etcd}`, { fetch: spy }));
+    await locks().request(`watch ${title}`, async () => {
       const signal = AbortSignal.timeout(1_000);
-      await assert.rejects(locks.acquire(`watch ${title}`, { signal }), { name: "TimeoutError" });
+      await assert.rejects(locks().acquire(`watch ${title}`, { signal }), { name: "TimeoutError" });
     });
     assert.ok(watches > 0 && watches < 20, `${watches} watches`);
   });
 }
 
 test("Redis over TCP: a user needs no right but the scripts and what they do", patience, async () => {
-  const { Connection } = await inner("stores/resp");
   const rights = "+evalsha +eval +get +set +incr +pttl +pexpire +del +publish ~lock:* ~__tenure:* &__tenure:*";
-  const made = new TextEncoder().encode(`ACL SETUSER app on >secret resetchannels ${rights}\r\n`);
   const address = `127.0.0.1:${ports.redis}`;
-  await new Connection(new URL(`redis://${address}`)).exchange(made, new AbortController().signal);
+  execFileSync("redis-cli", [
+    "-u",
+    `redis://${address}`,
+    ...`ACL SETUSER app on >secret resetchannels ${rights}`.split(" "),
+  ]);
   await new LockManager(redis(`redis://app:secret@${address}`)).request("lock:rights", () => {});
+});
+
+test("Azure Blob: an address may have a key or a signature, and errors have a kind", patience, async () => {
+  const { host, search } = new URL(azure.container);
+  const take = (address) =>
+    new LockManager(address, { onWarning() {} }).request("by a/ddress é", (lease) => lease.token);
+  const withKey = (key) =>
+    `AccountName=${ACCOUNT};AccountKey=${key};BlobEndpoint=http://${host}/${ACCOUNT};Container=locks`;
+  assert.equal(await take(withKey(KEY)), 1n);
+  assert.equal(await take(`azure-blob+http://${host}/${ACCOUNT}/locks${search}`), 2n);
+  const refusal = (address) => take(address).then(assert.fail, ({ cause }) => [cause.kind, cause.code]);
+  assert.deepEqual(await refusal(withKey(KEY).replace("=locks", "=missing")), ["not_initialised", "ContainerNotFound"]);
+  assert.match(`${await refusal(withKey("AAAA"))}`, /^(authentication|permission),Auth/);
+});
+
+test("etcd: an address may have several members and a login", patience, async () => {
+  const { host, etcdctl } = await startEtcd();
+  await etcdctl("user", "add", "root:p@ss");
+  await etcdctl("auth", "enable");
+  const down = `127.0.0.1:${await freePort()}`;
+  const locks = (password) =>
+    new LockManager(`etcd://root:${password}@${down},${host}`, { onWarning() {}, onError() {} });
+  const lease = await locks("p%40ss").acquire("login");
+  const next = locks("p%40ss").request("login", ({ token }) => token);
+  // This invalidates the tokens.
+  await etcdctl("--user", "root:p@ss", "auth", "disable");
+  await etcdctl("auth", "enable");
+  assert.equal(await lease.release(), true);
+  assert.ok(await next);
+  await assert.rejects(locks("wrong").acquire("login"), ({ cause }) => cause.kind === "authentication");
 });
 
 test("a page blob takes no older holder's write", patience, async () => {

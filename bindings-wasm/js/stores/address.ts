@@ -49,3 +49,12 @@ export function optionName(name: string, value: string): string {
 export function unsupported(name: string, value: string, advice: string): TypeError {
   return new TypeError(`the URL option ${optionName(name, value)} is not supported; ${advice}`);
 }
+
+/** Decodes a user, a password or a socket's path. */
+export function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    throw new TypeError("in the user or the password of a URL, write % as %25");
+  }
+}

@@ -1,7 +1,8 @@
 import type { HttpResponse, Message } from "../generated/types.js";
 import type { Store } from "../store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
-import { type HttpOptions, httpAddress, send } from "./post.js";
+import { type ServerError, httpKind, kindOf } from "./failures.js";
+import { type HttpOptions, explained, httpAddress, send } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
 /**
@@ -12,22 +13,41 @@ import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 export function azureBlob(container: string, options: HttpOptions = {}): Store {
   httpAddress(container, options);
   const check = new SelfCheck(warner(options));
-  const checked = (signal: AbortSignal, value?: Uint8Array<ArrayBuffer>) => async (message: Message) => {
-    await check.ensure(signal, (timeout) => readSettings(container, true, options, timeout));
-    return request(container, message, options, signal, value);
-  };
+  const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
+    explained(container, options, readError, operation);
+  const ensure = (signal: AbortSignal, http: HttpOptions) =>
+    check.ensure(signal, (timeout) => readSettings(container, true, http, timeout));
+  const checked =
+    (signal: AbortSignal, http: HttpOptions, value?: Uint8Array<ArrayBuffer>) => async (message: Message) => {
+      await ensure(signal, http);
+      return request(container, message, http, signal, value);
+    };
   return {
     quantum: 1e6,
     leaders: {
       proclaim: (lock, leader, value, signal) =>
-        run("azure_proclaim", { lock, leader, value }, checked(signal, new TextEncoder().encode(value))),
-      look: async (lock, signal) => toSight(await run("azure_look", lock, checked(signal))),
+        perform((http) =>
+          run("azure_proclaim", { lock, leader, value }, checked(signal, http, new TextEncoder().encode(value))),
+        ),
+      look: (lock, signal) => perform((http) => run("azure_look", lock, checked(signal, http))).then(toSight),
     },
-    async ask(call) {
-      if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(container, true, options, timeout));
-      return converse("azure_blob", call, overHttp(container, options, call.signal));
-    },
+    ask: (call) =>
+      perform(async (http) => {
+        if (acquires(call)) await ensure(call.signal, http);
+        return converse("azure_blob", call, overHttp(container, http, call.signal));
+      }),
   };
+}
+
+/** Only the first line of the message is quoted: the rest of the body may repeat a signature. @internal */
+export function readError({ status, headers }: Response, body: string): ServerError {
+  const code = /^\w{1,80}$/.exec(headers.get("x-ms-error-code") ?? "")?.[0] ?? `${status}`;
+  const kind = kindOf(code, {
+    authentication: /Authentication/,
+    not_initialised: /ContainerNotFound/,
+    overloaded: /ServerBusy/,
+  });
+  return { kind: kind === "other" ? httpKind(status) : kind, code, text: /<Message>([^<\n]*)/.exec(body)?.[1] ?? "" };
 }
 
 /** Checks the account that `address` is in. @internal */

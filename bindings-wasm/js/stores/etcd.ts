@@ -1,7 +1,8 @@
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, converse, toSight } from "./converse.js";
-import { type HttpOptions, httpAddress, post } from "./post.js";
+import { type ServerError, httpKind, kindOf } from "./failures.js";
+import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
@@ -17,25 +18,44 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
   if (option) throw unsupported(...option, "an etcd URL takes no options");
   const base = origin + pathname.replace(/\/+$/, "");
   const check = new SelfCheck(warner(options));
+  const perform = <T>(operation: (http: HttpOptions) => Promise<T>) => explained(base, options, readError, operation);
   const checked =
-    (signal: AbortSignal): Exchange =>
+    (signal: AbortSignal, http: HttpOptions): Exchange =>
     async (path, body) => {
-      await check.ensure(signal, (timeout) => readSettings(base, options, timeout));
-      return new Uint8Array(await (await post(base + path, body, signal, options)).arrayBuffer());
+      await check.ensure(signal, (timeout) => readSettings(base, http, timeout));
+      return new Uint8Array(await (await post(base + path, body, signal, http)).arrayBuffer());
     };
   return {
     leaders: {
-      proclaim: (lock, leader, value, signal) => ask("etcd_proclaim", { lock, leader, value }, checked(signal)),
-      look: async (lock, signal) => toSight(await ask("etcd_look", lock, checked(signal))),
+      proclaim: (lock, leader, value, signal) =>
+        perform((http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
+      look: (lock, signal) => perform((http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
     },
     waiting: "queue",
     ask: (call) =>
-      converse("etcd_gateway", call, async (path, body) => {
-        if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, options, timeout));
-        const response = await post(base + path, body, call.signal, options);
-        const watches = path === "/v3/watch" && response.ok;
-        return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
-      }),
+      perform((http) =>
+        converse("etcd_gateway", call, async (path, body) => {
+          if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, http, timeout));
+          const response = await post(base + path, body, call.signal, http);
+          const watches = path === "/v3/watch" && response.ok;
+          return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
+        }),
+      ),
+  };
+}
+
+/** The code is gRPC's. */
+function readError({ status }: Response, body: string): ServerError {
+  const text = /"message":\s*"([^"]*)"/.exec(body)?.[1] ?? "";
+  const kind = kindOf(text, {
+    authentication: /authentication failed|user name is empty|invalid auth token/,
+    permission: /permission denied/,
+    overloaded: /too many requests|database space exceeded/,
+  });
+  return {
+    kind: kind === "other" ? httpKind(status) : kind,
+    code: /code":\s*(\d+)/.exec(body)?.[1] ?? `${status}`,
+    text,
   };
 }
 

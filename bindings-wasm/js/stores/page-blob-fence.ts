@@ -1,9 +1,9 @@
 import { StaleTokenError } from "../fence.js";
 import type { PageOffer } from "../generated/types.js";
 import type { Token } from "../vocabulary.js";
-import { overHttp, readSettings } from "./azure-blob.js";
+import { overHttp, readError, readSettings } from "./azure-blob.js";
 import { ask } from "./converse.js";
-import { type HttpOptions, httpAddress } from "./post.js";
+import { type HttpOptions, explained, httpAddress } from "./post.js";
 import { SelfCheck, warner } from "./self-check.js";
 
 /**
@@ -40,9 +40,10 @@ export class PageBlobFence {
   }
 
   async #offer(offered: PageOffer, signal?: AbortSignal, pages?: Uint8Array<ArrayBuffer>): Promise<void> {
-    await this.#check.ensure(signal, (timeout) => readSettings(this.#blob, false, this.#options, timeout));
-    const exchange = overHttp(this.#blob, this.#options, signal, pages);
-    const stale = await ask("azure_fence", offered, exchange);
+    const stale = await explained(this.#blob, this.#options, readError, async (http) => {
+      await this.#check.ensure(signal, (timeout) => readSettings(this.#blob, false, http, timeout));
+      return ask("azure_fence", offered, overHttp(this.#blob, http, signal, pages));
+    });
     if (stale) throw new StaleTokenError(stale.offered, stale.highest);
   }
 }

@@ -1,6 +1,6 @@
 import { StoreError } from "../errors.js";
 import { matters, parsed, unsupported } from "./address.js";
-import { redacted } from "./redact.js";
+import { type ServerError, networkError, withServerError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";
 
 /** Options for a store that is reached over HTTP. */
@@ -35,9 +35,15 @@ export function httpAddress(url: string, { headers }: HttpOptions, others = ""):
 }
 
 /** Posts JSON. */
-export function post(url: string, body: Uint8Array, signal: AbortSignal, options: HttpOptions): Promise<Response> {
+export function post(
+  url: string,
+  json: Uint8Array | string,
+  signal: AbortSignal,
+  options: HttpOptions,
+): Promise<Response> {
   const headers = { "Content-Type": "application/json" };
-  return send(url, { method: "POST", headers, body: new TextDecoder().decode(body), signal }, options);
+  const body = typeof json === "string" ? json : new TextDecoder().decode(json);
+  return send(url, { method: "POST", headers, body, signal }, options);
 }
 
 /** Sends a request, and says what its failure means. */
@@ -49,22 +55,44 @@ export async function send(
   try {
     return await fetch(url, { ...request, headers: { ...request.headers, ...headers } });
   } catch (error) {
-    const { origin, host, pathname, search, searchParams } = new URL(url);
-    // In `https://user:123/rest@host`, the host may be the start of a login.
-    const ambiguous = pathname.includes("@");
-    const secrets = [search, ...searchParams.values(), ...Object.values(headers)]
-      .map(String)
-      .filter((one) => one.length > 3);
-    if (pathname.length > 1) secrets.push(pathname);
-    if (ambiguous) secrets.push(host, ...host.split(":"));
-    const cause = request.signal?.aborted && error === request.signal.reason ? error : redacted(error, secrets);
-    const kind = neverSent(error) ? "notSent" : "unknown";
-    throw new StoreError({ kind }, `no answer from ${ambiguous ? "the store" : origin}`, { cause });
+    const { origin, pathname } = new URL(url);
+    throw networkError(pathname.includes("@") ? "the store" : origin, error, true, httpSecrets(url, { headers }));
   }
 }
 
-/** Node tells when there was no connection; a browser tells nothing. */
-function neverSent(error: unknown): boolean {
-  const { cause } = Object(error) as { cause?: { code?: string } };
-  return ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"].includes(cause?.code ?? "");
+/** Returns the parts of a URL and of the headers that may be credentials. */
+export function httpSecrets(url: string, { headers = {} }: HttpOptions): string[] {
+  const { host, pathname, search, searchParams } = new URL(url);
+  const values = [search, ...searchParams.values(), ...Object.values(headers)].map(String);
+  const secrets = [...values, ...values.map((value) => value.replace(/^(Bearer|Basic) /i, ""))].filter(
+    (one) => one.length > 3,
+  );
+  if (pathname.length > 1) secrets.push(pathname);
+  // In `https://user:123/rest@host`, the host may be the start of a login.
+  if (pathname.includes("@")) secrets.push(host, ...host.split(":"));
+  return secrets;
+}
+
+/** Runs `operation`. If it fails after an error response, adds what `read` finds in that response to its error. */
+export async function explained<T>(
+  url: string,
+  options: HttpOptions,
+  read: (response: Response, body: string) => ServerError,
+  operation: (options: HttpOptions) => Promise<T>,
+): Promise<T> {
+  let said: ServerError | undefined;
+  const observed: typeof fetch = async (...request) => {
+    said = undefined;
+    const response = await (options.fetch ?? fetch)(...request);
+    if (response.status < 400) return response;
+    const body = await response.text();
+    said = read(response, body);
+    return new Response(body, response);
+  };
+  try {
+    return await operation({ ...options, fetch: observed });
+  } catch (error) {
+    const isRefusedServer = error instanceof StoreError && error.kind === "unsafe_settings";
+    throw isRefusedServer ? error : withServerError(error, said, httpSecrets(url, options));
+  }
 }

@@ -1,5 +1,6 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
 import { StoreError } from "../errors.js";
+import { httpKind } from "./failures.js";
 
 /** Options that every built-in store takes. */
 export interface StoreOptions {
@@ -53,6 +54,10 @@ export class SelfCheck {
     this.#warn = warn;
   }
 
+  hasPassed(connection: object = this): boolean {
+    return this.#passed.has(connection);
+  }
+
   /** Resolves once `connection` has passed; concurrent callers share one `run`. HTTP stores have no `connection`. */
   async ensure(signal: AbortSignal | undefined, run: Run, connection: object = this): Promise<void> {
     if (this.#passed.has(connection)) return;
@@ -73,17 +78,22 @@ export class SelfCheck {
     const { concerns, failedWith } = await unlessAborted(signal, timedOut, run(signal)).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.failure.kind !== "unknown") throw error;
       // The caller's own request was not sent, whatever became of the check.
-      throw new StoreError({ kind: "notSent" }, error.message, { cause: error.cause });
+      throw new StoreError({ kind: "notSent" }, error.message, {
+        cause: error.cause,
+        kind: error.kind,
+        code: error.code,
+      });
     });
     const lines = concerns.split("\n").filter(Boolean);
     const refusal = lines.find((line) => !line.startsWith("w"));
     if (refusal) {
       // A primary that became a replica is in a failover, which waiters outlast.
       const permanent = !(this.#everPassed && refusal.startsWith("r"));
-      throw new StoreError({ kind: "refused", permanent }, refusal.slice(1));
+      throw new StoreError({ kind: "refused", permanent }, refusal.slice(1), { kind: "unsafe_settings" });
     }
     if (failedWith) {
-      throw new StoreError({ kind: "notSent" }, `the store's settings could not be checked: HTTP status ${failedWith}`);
+      const message = `the store's settings could not be checked: HTTP status ${failedWith}`;
+      throw new StoreError({ kind: "notSent" }, message, { kind: httpKind(failedWith), code: `${failedWith}` });
     }
     for (const line of lines) this.#warn(line.slice(1));
     this.#everPassed = true;
@@ -91,7 +101,9 @@ export class SelfCheck {
 }
 
 function timedOut(): StoreError {
-  return new StoreError({ kind: "notSent" }, "the store did not answer the check of its settings in time");
+  return new StoreError({ kind: "notSent" }, "the store did not answer the check of its settings in time", {
+    kind: "unreachable",
+  });
 }
 
 /** Waits for `awaited`, or throws `late()` once the signal aborts. */

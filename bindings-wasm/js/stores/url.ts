@@ -1,9 +1,86 @@
+// Chooses a store for an address, in the spellings that the Rust library and the command take.
 import type { Store } from "../store.js";
-import { redis } from "./redis.js";
+import { decoded, parsed, unsupported } from "./address.js";
+import { azureBlob } from "./azure-blob.js";
+import { signedFetch } from "./azure-shared-key.js";
+import { readOptionFile } from "./builtin.js";
+import { etcdCluster } from "./etcd-cluster.js";
+import { redlock } from "./redis/redlock.js";
+import { redis } from "./redis/store.js";
 import type { StoreOptions } from "./self-check.js";
+import { normalise } from "./spelling.js";
 
-/** Returns the store that a URL names. */
-export function storeFromUrl(url: string, options: StoreOptions = {}): Store {
-  if (/^\s*rediss?:/i.test(url)) return redis(url, options);
-  throw new TypeError("a store's URL begins with redis:// or rediss://");
+const URLS =
+  "redis://HOST:PORT, redlock://HOST,HOST,HOST, etcd://HOST:PORT or azure-blob://ACCOUNT/CONTAINER?SIGNATURE";
+const OTHER_STORES = `use the command \`tenure run\`, or one of ${URLS}`;
+
+/** What to do about an address that JavaScript cannot serve. The first match counts. */
+const ADVICE: [RegExp, string][] = [
+  [/^$/, `the address is empty: write a URL such as ${URLS}`],
+  [/^[\w:+]*\+advisory:/, "advisory locks are not available in JavaScript: use the lease table, with postgres(pool)"],
+  [
+    /^(\w+:)*(postg|pg|psql|timescale)[\w+]*:|(^|[\s;])(host|dbname)\s*=/i,
+    "PostgreSQL is reached through your own client: write postgres(new pg.Pool({ connectionString }))",
+  ],
+  [
+    /^https?:/,
+    "an http:// or https:// address does not say which store it is: write etcd://HOST:PORT or " +
+      "azure-blob://HOST/CONTAINER?SIGNATURE, or call etcd(url), azureBlob(url) or redis(url, { token })",
+  ],
+  [/^(file:|\.{0,2}\/(?!\/))/i, `the file store is not available in JavaScript: ${OTHER_STORES}`],
+  [
+    /^(\w+:)*(mysql|maria|sqlserver|mssql|zookeeper|zk|cosmos|azure-|memory)[\w+]*:/i,
+    `this store is not available in JavaScript: ${OTHER_STORES}`,
+  ],
+  [/^[\w+-]+:\/\//, `the address has an unknown scheme: write a URL such as ${URLS}`],
+  [/^[a-z]+:\//i, "the scheme must be followed by a colon and two slashes"],
+  [/\$|\{\{/, `the address may be a variable that was not expanded: write a URL such as ${URLS}`],
+  [/^/, `the address does not say which store it is, because its scheme is missing: write a URL such as ${URLS}`],
+];
+
+/** Opens no connection. Throws a `TypeError` that says what to write instead. */
+export function storeFromUrl(address: string, { onWarning }: StoreOptions = {}): Store {
+  const options = { onWarning };
+  const url = normalise(address);
+  const [, scheme = "", login = "", hosts = "", rest = ""] = /^([\w+-]+):\/\/([^?]*@)?([^/?]*)(.*)$/s.exec(url) ?? [];
+  if (/^(rediss?(\+sentinel)?|unix)$/.test(scheme)) return redis(url, options);
+  const secure = scheme.endsWith("s") ? "s" : "";
+  if (/^redlocks?$/.test(scheme)) {
+    const servers = hosts.split(",").map((host) => `redis${secure}://${login}${host}${rest}`);
+    return redlock(servers, options);
+  }
+  if (/^etcds?$/.test(scheme)) {
+    const members = hosts.split(",").map((host) => `http${secure}://${/:\d+$/.test(host) ? host : `${host}:2379`}`);
+    return etcdCluster(members, etcdLogin(login, rest), options);
+  }
+  if (/^azure-blob(\+http)?$/.test(scheme)) {
+    const plain = scheme.endsWith("+http");
+    const host = plain || /[.:]/.test(hosts) ? hosts : `${hosts}.blob.core.windows.net`;
+    const container = `http${plain ? "" : "s"}://${host}${rest}`;
+    const [account, key] = splitLogin(login);
+    if (key) return azureBlob(container, { ...options, fetch: signedFetch(account || hosts.split(".")[0]!, key) });
+    if (parsed(container).searchParams.has("sig")) return azureBlob(container, options);
+    throw new TypeError("the address has no key or signature: for Microsoft Entra, call azureBlob(url, { headers })");
+  }
+  throw new TypeError(ADVICE.find(([pattern]) => pattern.test(url))![1]);
+}
+
+function etcdLogin(login: string, rest: string): { name: string; password: string } | undefined {
+  let [name, password] = splitLogin(login);
+  if (!/^\/?(\?|$)/.test(rest)) throw new TypeError("an etcd address has no path");
+  for (const [option, value] of new URLSearchParams(rest.replace(/^\//, "").replaceAll("+", "%2B"))) {
+    if (/^user(name)?$/i.test(option)) name ||= value;
+    else if (/^(password|passwd|pwd)$/i.test(option)) password ||= value;
+    else if (option === "password_file") password ||= readOptionFile(option, value).replace(/[\r\n]+$/, "");
+    else if (!/timeout|retries|keep_?alive/i.test(option)) {
+      throw unsupported(option, value, "for certificates, set NODE_EXTRA_CA_CERTS or call etcd(url, { fetch })");
+    }
+  }
+  return name ? { name, password } : undefined;
+}
+
+/** Splits `user:password@`. */
+function splitLogin(login: string): [string, string] {
+  const [user = "", password = ""] = login.slice(0, -1).split(/:(.*)/s);
+  return [decoded(user), decoded(password)];
 }

@@ -1,0 +1,158 @@
+// Runs the dialect's statements through the user's PostgreSQL client.
+import type { Dialects, SqlResponse } from "../../generated/types.js";
+import { StoreError } from "../../errors.js";
+import { type Call, onAbort } from "../../store.js";
+import { run } from "../converse.js";
+import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
+
+/** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
+export interface PostgresClient {
+  query(text: string, values?: any[]): PromiseLike<{ rows: any[] }>;
+}
+
+/** What `pg` and PGlite offer besides `query`. @internal */
+export interface Extras {
+  totalCount?: number;
+  options?: { password?: unknown };
+  password?: unknown;
+  getTransactionStatus?(): string | null;
+  isInTransaction?(): boolean;
+  exec?(text: string): Promise<unknown>;
+  connection?: { on?(event: string, listener: (message: { status: string }) => void): unknown };
+}
+
+type Operation = "postgres_lock" | "postgres_leader" | "postgres_fence" | "postgres_settings" | "postgres_init";
+type Timeout = Pick<Call, "signal">;
+
+const SERVER = "PostgreSQL";
+
+/** By the SQLSTATE and the server's text. A pooler uses 08P01 for every refusal. */
+const KINDS = {
+  authentication: /^28|^08P01 .*(authentication failed|no such user)/,
+  permission: /^42501/,
+  not_initialised: /^(42P01|3F000)/,
+  invalid_address: /^3D000|^08P01 .*no such database/,
+  overloaded: /^(53|55P03)|^08P01 .*no more connections/,
+  unreachable: /^(08|57P0|25006)/,
+};
+
+const databases = new WeakMap<object, Database>();
+
+/** Returns the one `Database` of a client. @internal */
+export function databaseOf(client: PostgresClient): Database {
+  if (typeof client?.query !== "function") {
+    throw new TypeError("expected a PostgreSQL client with a query(text, values) method, such as new pg.Pool(…)");
+  }
+  if (!databases.has(client)) databases.set(client, new Database(client));
+  return databases.get(client)!;
+}
+
+/** @internal */
+export class Database {
+  readonly isPool: boolean;
+  readonly #client: PostgresClient & Extras;
+  /** The last query on a single connection, which takes one at a time. */
+  #last: Promise<unknown> | undefined;
+  #status: string | undefined;
+
+  constructor(client: PostgresClient & Extras) {
+    this.#client = client;
+    this.isPool = typeof client.totalCount === "number";
+    if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
+    // Older versions of `pg` do not keep the status.
+    if (!client.getTransactionStatus) client.connection?.on?.("readyForQuery", ({ status }) => (this.#status = status));
+  }
+
+  /** Returns `undefined` if the client does not tell. */
+  inTransaction(): boolean | undefined {
+    const status = this.#client.getTransactionStatus?.() ?? this.#status;
+    return this.isPool ? false : (this.#client.isInTransaction?.() ?? (status ? status !== "I" : undefined));
+  }
+
+  /** Runs an operation. `query` sends one statement. */
+  async run<Name extends Operation>(
+    operation: Name,
+    question: Dialects[Name]["question"],
+    query: (text: string, values: unknown[]) => PromiseLike<{ rows: object[] }>,
+  ): Promise<Dialects[Name]["result"]> {
+    let said: { code: string; text: string } | undefined;
+    const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
+      try {
+        const [row] = (await query(text, values)).rows;
+        return { row: row && Object.values(row).map(toCell) };
+      } catch (error) {
+        if (error instanceof StoreError) throw error;
+        const { code, message, syscall } = Object(error) as Record<string, string | undefined>;
+        if (syscall || !/^[\dA-Z]{2}[\dP][\dA-Z]{2}$/.test(code ?? "")) throw this.clientError(error);
+        said = { code: code!, text: message ?? "" };
+        return { error: code };
+      }
+    };
+    try {
+      return await run(operation, question, send);
+    } catch (error) {
+      if (!said || !(error instanceof StoreError)) throw error;
+      const kind = kindOf(`${said.code} ${said.text}`, KINDS);
+      const advice = said.code === "42P01" ? `${error.message}; in JavaScript, call the store's init()` : error.message;
+      const refused = kind === "authentication" || kind === "invalid_address";
+      const base = refused ? permanent(kind, advice) : new StoreError(error.failure, advice);
+      throw withServerError(base, { kind, ...said }, this.#secrets());
+    }
+  }
+
+  /**
+   * Sends a statement that must commit by itself. In the application's transaction, a rollback would undo a grant or
+   * a renewal that the holder relies on. `starts` says that the caller holds nothing yet, and should not retry.
+   */
+  autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
+    const message = "the PostgreSQL client is inside a transaction: give the store a Pool, or a Client of its own";
+    return new Promise((resolve, reject) => {
+      let [sent, abandoned] = [false, false];
+      const settle = onAbort(timeout, () => {
+        abandoned = true;
+        reject(timedOut(SERVER, sent));
+      });
+      const query = async () => {
+        if (abandoned) return { rows: [] };
+        if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
+        sent = true;
+        const result = await this.#client.query(text, values);
+        // The application's BEGIN was ahead in the client's queue.
+        if (this.inTransaction()) throw new StoreError({ kind: "unknown" }, message);
+        return result;
+      };
+      const done = (this.#last?.then(query) ?? query()).then(resolve, reject).then(settle);
+      this.#last &&= done;
+    });
+  }
+
+  /** Sends several statements as one simple query. */
+  async script(text: string): Promise<{ rows: object[] }> {
+    await (this.#client.exec ? this.#client.exec(text) : this.#client.query(text));
+    return { rows: [] };
+  }
+
+  /** Classifies an error that is not the server's. */
+  clientError(error: unknown): StoreError {
+    const message = `${(Object(error) as Error).message}`;
+    if (/^SASL: .*password/.test(message)) return permanent("authentication", "PostgreSQL requires a password");
+    if (/not queryable|after calling end/.test(message)) {
+      return permanent("unreachable", "the PostgreSQL client is closed; unlike a Pool, a Client does not reconnect");
+    }
+    return networkError(SERVER, error, true, this.#secrets());
+  }
+
+  #secrets(): string[] {
+    return [this.#client.password, this.#client.options?.password].filter((one) => typeof one === "string");
+  }
+}
+
+/** The application may have its own parsers for `bigint`. */
+function toCell(value: unknown): Uint8Array | undefined {
+  if (value === null || value === undefined) return undefined;
+  if (value instanceof Uint8Array) return value;
+  if (typeof value === "number" && !Number.isSafeInteger(value)) {
+    throw new StoreError({ kind: "unknown" }, "the client rounded a bigint: parse that type as a string or a BigInt");
+  }
+  return new TextEncoder().encode(typeof value === "boolean" ? `${Number(value)}` : `${value}`);
+}

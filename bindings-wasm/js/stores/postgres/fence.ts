@@ -1,0 +1,38 @@
+import { StaleTokenError } from "../../fence.js";
+import type { Token } from "../../vocabulary.js";
+import { checkResource } from "../resource.js";
+import { type PostgresClient, databaseOf } from "./database.js";
+
+/**
+ * Fences writes to data in PostgreSQL. The fence's row stays locked until the transaction ends, so no newer holder can
+ * be installed between the check and the commit. It needs the tables that a store's `init()` creates.
+ */
+export class PostgresFence {
+  readonly #resource: string;
+
+  constructor(resource: string) {
+    this.#resource = checkResource(resource);
+  }
+
+  /**
+   * Raises the fence to a new holder's token. Call it before the first read, on a pool or in a transaction. It waits
+   * for admitted writes to commit. Throws `StaleTokenError`.
+   */
+  async install(client: PostgresClient, token: Token): Promise<void> {
+    const question = { resource: this.#resource, token };
+    const highest = await databaseOf(client).run("postgres_fence", question, (text, values) =>
+      client.query(text, values),
+    );
+    if (highest !== undefined) throw new StaleTokenError(token, highest);
+  }
+
+  /** Checks that the writes of the client's open transaction are allowed. After `StaleTokenError`, roll it back. */
+  async admit(transaction: PostgresClient, token: Token): Promise<void> {
+    const database = databaseOf(transaction);
+    if (!database.isPool) await this.install(transaction, token);
+    // Only now is the status known: a BEGIN may have been in the client's queue.
+    if (database.inTransaction() === false) {
+      throw new TypeError("admit() protects only the writes of its own transaction: pass a client after BEGIN");
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import { wasm } from "../../module.js";
+import type { Call, Store } from "../../store.js";
+import { toSight } from "../converse.js";
+import { SelfCheck, type StoreOptions, warner } from "../self-check.js";
+import { Waiters } from "../waiters.js";
+import { type PostgresClient, databaseOf } from "./database.js";
+import { subscriber } from "./listen.js";
+
+/** A store in PostgreSQL's lease table. */
+export interface PostgresStore extends Store {
+  /**
+   * Creates Tenure's tables and functions in the first schema of the search path, as `tenure store init` does. It can
+   * be called repeatedly and concurrently, and keeps existing data.
+   */
+  init(): Promise<void>;
+}
+
+/**
+ * Returns a store that keeps leases in a PostgreSQL table, through your `pg` Pool or anything with its `query`. The
+ * tables must exist: see `init`. The server's settings are checked before the first lock, and a standby is refused.
+ */
+export function postgres(client: PostgresClient, options: StoreOptions = {}): PostgresStore {
+  const database = databaseOf(client);
+  const warn = warner(options);
+  const check = new SelfCheck(warn);
+  const subscribe = subscriber(client, database);
+  const waiters = subscribe && new Waiters(subscribe, warn);
+
+  const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>
+    database.autocommit(text, values, timeout, starts);
+  const readSettings = async (signal: AbortSignal) => ({
+    concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
+  });
+
+  return {
+    waiting: waiters ? "pollAndWatch" : "poll",
+    quantum: 1,
+    init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
+    async ask(call) {
+      const { lock, request } = call;
+      if (request.kind === "watch") {
+        waiters?.watch(wasm().postgres_payload(lock), call.hint, call.signal);
+        return { kind: "watching" };
+      }
+      const starts = request.kind === "acquire";
+      if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
+      if (starts) waiters?.listen();
+      return database.run("postgres_lock", { lock, request }, sender(call, starts));
+    },
+    leaders: {
+      async proclaim(lock, leader, value, signal) {
+        await database.run("postgres_leader", { lock, leader, value }, sender({ signal }, false));
+      },
+      async look(lock, signal) {
+        await check.ensure(signal, readSettings);
+        return toSight(await database.run("postgres_leader", { lock, value: "" }, sender({ signal }, false)));
+      },
+    },
+  };
+}

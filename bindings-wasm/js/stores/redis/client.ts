@@ -1,0 +1,113 @@
+// A transport over the user's own client. Commands are only sent while it is connected: in its offline queue they
+// would pile up during an outage, and run after the caller has given up.
+import { StoreError } from "../../errors.js";
+import { onAbort } from "../../store.js";
+import { networkError, permanent, timedOut } from "../failures.js";
+import { unlessAborted } from "../self-check.js";
+import type { Listener } from "../waiters.js";
+import { type Answer, type Command, type Connection, type Timeout, type Transport, toAnswer } from "./transport.js";
+
+export interface Emitter {
+  on(event: string, listener: (...values: any[]) => void): unknown;
+  off(event: string, listener: (...values: any[]) => void): unknown;
+}
+
+export type Send = (command: Command) => Promise<unknown>;
+
+/** The operations in which client libraries differ. */
+export interface ClientAdapter {
+  client: Emitter;
+  keyPrefix: string;
+  password: unknown;
+  /** Starts connecting if the client does that lazily. */
+  state(): "ready" | "connecting" | "closed";
+  send: Send;
+  /** The nodes of a cluster. */
+  nodes?: (() => Send[]) | undefined;
+  subscribe(channel: string, listener: Listener): Promise<unknown>;
+}
+
+const SERVER = "Redis";
+
+export class ClientTransport implements Transport {
+  readonly secrets: string[];
+  readonly keyPrefix: string;
+  readonly #adapter: ClientAdapter;
+  #connection: Connection | undefined;
+  #connecting: Promise<Connection> | undefined;
+
+  constructor(adapter: ClientAdapter) {
+    this.#adapter = adapter;
+    this.keyPrefix = adapter.keyPrefix;
+    this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
+    // After these the server may be another one, and is checked again.
+    for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => (this.#connection = undefined));
+  }
+
+  connect(_name: string, timeout: Timeout): Connection | Promise<Connection> {
+    const state = this.#adapter.state();
+    if (state === "ready") return this.#current();
+    if (state === "closed") throw permanent("unreachable", "the Redis client is closed: connect it first");
+    this.#connecting ??= this.#nextAttempt();
+    return unlessAborted(timeout.signal, () => timedOut(SERVER, false), this.#connecting);
+  }
+
+  subscribe(channel: string, listener: Listener): Promise<Answer> {
+    return this.#adapter.subscribe(channel, listener).then(toAnswer, (error) => this.#errorReply(error, false));
+  }
+
+  #current(): Connection {
+    const { send, nodes } = this.#adapter;
+    return (this.#connection ??= {
+      ...this.#over(send),
+      ...(nodes && { nodes: () => nodes().map((node) => this.#over(node)) }),
+    });
+  }
+
+  #over(send: Send): Connection {
+    return {
+      send: (command, timeout) =>
+        new Promise((resolve, reject) => {
+          const before = this.#connection;
+          const sent = send(command);
+          const settle = onAbort(timeout, () => reject(timedOut(SERVER, true)));
+          const failed = async (error: unknown) => {
+            const answer = this.#errorReply(error, true);
+            if (this.#connection === before) return answer;
+            // ioredis sends a command again after it reconnects, so the refusal may be that of a second copy.
+            throw new StoreError({ kind: "unknown" }, "the Redis client reconnected", { kind: "unreachable" });
+          };
+          sent.then(
+            (value) => (settle(), resolve(toAnswer(value))),
+            (error) => (settle(), resolve(failed(error))),
+          );
+        }),
+    };
+  }
+
+  /** Waits for the outcome of the client's next attempt to connect. */
+  #nextAttempt(): Promise<Connection> {
+    const { client } = this.#adapter;
+    return new Promise<unknown>((resolve) => {
+      const events = ["ready", "error", "end"];
+      const settle = (error: unknown) => {
+        for (const event of events) client.off(event, settle);
+        this.#connecting = undefined;
+        resolve(error);
+      };
+      for (const event of events) client.on(event, settle);
+    }).then((error) => {
+      if (this.#adapter.state() === "ready") return this.#current();
+      const refusal = this.#errorReply(error ?? new Error("the client was closed"), false);
+      return { refusal, send: async () => refusal };
+    });
+  }
+
+  /** Returns the server's error reply, and throws any other error. A client's error may contain the login command. */
+  #errorReply(error: unknown, sent: boolean): Answer {
+    const cause = (Object(error) as { lastNodeError?: unknown }).lastNodeError ?? error;
+    const { message, code } = Object(cause) as { message?: string; code?: string };
+    if (!code && /^([A-Z]{3,}|@user_script:) /.test(`${message}`)) return { error: message! };
+    throw networkError(SERVER, cause, sent, this.secrets);
+  }
+}

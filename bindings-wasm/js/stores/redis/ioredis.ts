@@ -1,0 +1,66 @@
+// ioredis 5 and later, and forks such as iovalkey: `Redis`, also with Sentinel, and `Cluster`.
+import type { Listener } from "../waiters.js";
+import type { ClientAdapter, Emitter, Send } from "./client.js";
+
+export interface Ioredis extends Emitter {
+  status: string;
+  options: { keyPrefix?: unknown; password?: unknown; redisOptions?: { password?: unknown } };
+  stream?: { unref?(): void };
+  call(name: string, args: unknown[]): Promise<unknown>;
+  connect(): Promise<unknown>;
+  disconnect(): void;
+  duplicate(options: object): Ioredis;
+  subscribe(channel: string): Promise<unknown>;
+  /** Only a cluster has it. */
+  nodes?(role: "all" | "master"): Ioredis[];
+}
+
+export function ioredis(client: Ioredis): ClientAdapter {
+  const { options } = client;
+  const keyPrefix = String(options.keyPrefix ?? "");
+  return {
+    client,
+    keyPrefix,
+    password: options.password ?? options.redisOptions?.password,
+    state() {
+      if (client.status === "wait") client.connect().catch(() => {});
+      return client.status === "ready" ? "ready" : client.status === "end" ? "closed" : "connecting";
+    },
+    send: sender(client, keyPrefix),
+    nodes: client.nodes && (() => client.nodes!("all").map((node) => sender(node, ""))),
+    subscribe: (channel, listener) => subscribe(client, channel, listener),
+  };
+}
+
+function sender(client: Ioredis, keyPrefix: string): Send {
+  return (command) => {
+    // Some versions find a command's keys only by its name in lower case.
+    const name = (command[0] as string).toLowerCase();
+    const args = command.slice(1);
+    if (keyPrefix && name.startsWith("eval")) {
+      // The client adds its prefix again.
+      for (let at = 2; at < 2 + Number(args[1]); at++) args[at] = (args[at] as string).slice(keyPrefix.length);
+    }
+    return client.call(name, args);
+  };
+}
+
+async function subscribe(client: Ioredis, channel: string, { message, ended, signal }: Listener): Promise<unknown> {
+  // In a cluster, every node receives every message.
+  const primaries = client.nodes?.("master") ?? [client];
+  const subscriber = primaries[Math.floor(Math.random() * primaries.length)]!.duplicate({
+    lazyConnect: true,
+    enableReadyCheck: false,
+    // Reconnecting would keep the process alive. A new subscriber replaces a lost one.
+    retryStrategy: null,
+    sentinelRetryStrategy: null,
+    failoverDetector: false,
+  });
+  subscriber.on("error", () => {});
+  subscriber.on("end", ended);
+  subscriber.on("connect", () => subscriber.stream?.unref?.());
+  subscriber.on("message", (_channel: string, payload: string) => message(payload));
+  signal.addEventListener("abort", () => subscriber.status !== "end" && subscriber.disconnect());
+  await subscriber.connect();
+  return subscriber.subscribe(channel);
+}

@@ -1,0 +1,72 @@
+// node-redis 4.6 and later: a client, a pool, a cluster or a Sentinel client.
+import type { Listener } from "../waiters.js";
+import type { ClientAdapter, Emitter, Send } from "./client.js";
+
+export interface NodeRedis extends Emitter {
+  isOpen: boolean;
+  isReady?: boolean;
+  options?: { password?: unknown; socket?: object };
+  _keyPrefix?: unknown;
+  sendCommand(...args: unknown[]): Promise<unknown>;
+  connect(): Promise<unknown>;
+  duplicate(options: object): NodeRedis;
+  unref(): void;
+  destroy?(): void;
+  disconnect(): Promise<unknown>;
+  subscribe(channel: string, listener: (payload: string) => void): Promise<unknown>;
+  unsubscribe(channel: string, listener: (payload: string) => void): Promise<unknown>;
+  /** Of a cluster. */
+  masters?: object[];
+  replicas?: object[];
+  nodeClient?(node: object): NodeRedis | Promise<NodeRedis>;
+  /** Of a Sentinel client. */
+  getMasterNode?(): unknown;
+  /** Of a pool. */
+  execute?<T>(task: (client: NodeRedis) => T): Promise<T>;
+}
+
+export function nodeRedis(client: NodeRedis): ClientAdapter {
+  // `sendCommand` does not apply the client's key prefix.
+  let send: Send = (command) => client.sendCommand(command);
+  if (client.nodeClient) send = (command) => client.sendCommand(command[3], false, command);
+  if (client.getMasterNode) send = (command) => client.sendCommand(false, command);
+  const toNode = (node: object): Send => {
+    return async (command) => (await client.nodeClient!(node)).sendCommand(command);
+  };
+  return {
+    client,
+    keyPrefix: String(client._keyPrefix ?? ""),
+    password: client.options?.password,
+    state: () => (client.isOpen ? (client.isReady === false ? "connecting" : "ready") : "closed"),
+    send,
+    nodes: client.nodeClient && (() => [...client.masters!, ...client.replicas!].map(toNode)),
+    subscribe: (channel, listener) => subscribe(client, channel, listener),
+  };
+}
+
+async function subscribe(client: NodeRedis, channel: string, { message, ended, signal }: Listener): Promise<unknown> {
+  const close = (action: () => unknown) => {
+    // The client throws if it is already closed.
+    const attempt = async () => action();
+    signal.addEventListener("abort", () => attempt().catch(() => {}));
+  };
+  if (client.getMasterNode) {
+    // It has a connection for subscriptions, which follows failovers and closes with it.
+    close(() => client.unsubscribe(channel, message));
+    return client.subscribe(channel, message);
+  }
+  const duplicate = (source: NodeRedis) =>
+    // Reconnecting would keep the process alive. A new subscriber replaces a lost one.
+    source.duplicate({ pingInterval: 0, socket: { ...source.options?.socket, reconnectStrategy: false } });
+  // In a cluster, every node receives every message.
+  const primary = client.masters?.[Math.floor(Math.random() * client.masters.length)];
+  const subscriber = client.execute
+    ? await client.execute(duplicate)
+    : duplicate(primary ? await client.nodeClient!(primary) : client);
+  signal.throwIfAborted();
+  subscriber.on("error", ended);
+  subscriber.unref();
+  close(() => (subscriber.destroy ? subscriber.destroy() : subscriber.disconnect()));
+  await subscriber.connect();
+  return subscriber.subscribe(channel, message);
+}

@@ -1,0 +1,171 @@
+// Runs the dialect's operations on one Redis server or cluster, after checking its settings.
+import { StoreError } from "../../errors.js";
+import { wasm } from "../../module.js";
+import type { Leaders } from "../../store.js";
+import type { Dialects, RedisKeyspace } from "../../generated/types.js";
+import { run, toSight } from "../converse.js";
+import { kindOf, permanent, withServerError } from "../failures.js";
+import { type Findings, SelfCheck, type Warn } from "../self-check.js";
+import { type Listener, Waiters } from "../waiters.js";
+import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
+
+type Operation = "redis_lock" | "redis_node" | "redis_member" | "redis_leader" | "redis_fence";
+type Question<Name extends Operation> = Omit<Dialects[Name]["question"], "keyspace"> & { name: string };
+
+interface RunOptions {
+  /** Whether the server must pass the self-check first. That must never delay a renewal or a release. */
+  checked: boolean;
+  /** Replaces the command's last argument, so that a large value need not pass through the module. */
+  value?: string | Uint8Array | undefined;
+}
+
+/** How long each node of a cluster has for its check, so that one that is down blocks no lock. In ms. */
+const NODE_TIMEOUT = 2_000;
+
+const MAX_REDIRECTIONS = 3;
+
+const KINDS = {
+  authentication: /^(NOAUTH|WRONGPASS|DENIED)|without any password configured/,
+  permission: /^NOPERM|ACL failure|user executing the script/,
+  overloaded: /^(OOM|BUSY) |max number of clients/,
+  unreachable: /^(LOADING|CLUSTERDOWN|MASTERDOWN|MOVED|ASK|TRYAGAIN|NOREPLICAS|MISCONF)|READONLY /,
+  invalid_address: /DB index|SELECT is not allowed/,
+};
+
+export class RedisServer {
+  readonly keyspace: RedisKeyspace;
+  /** `undefined` if the transport cannot subscribe. */
+  readonly waiters: Waiters | undefined;
+  /** The server's random ID, if its check revealed it. */
+  runId: string | undefined;
+  readonly #transport: Transport;
+  readonly #check: SelfCheck;
+
+  constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
+    this.#transport = transport;
+    this.keyspace = keyspace;
+    this.#check = new SelfCheck(warn);
+    this.waiters = transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn);
+  }
+
+  get keyPrefix(): string {
+    return this.#transport.keyPrefix ?? "";
+  }
+
+  async run<Name extends Operation>(
+    operation: Name,
+    question: Question<Name>,
+    timeout: Timeout,
+    { checked, value }: RunOptions,
+  ): Promise<Dialects[Name]["result"]> {
+    const { name } = question;
+    const transport = this.#transport;
+    for (let redirections = 0; ; redirections++) {
+      const connecting = transport.connect(name, timeout);
+      const connection = connecting instanceof Promise ? await connecting : connecting;
+      if (checked && !connection.refusal && !this.#check.hasPassed(connection)) await this.#ensure(connection, timeout);
+      let last: Answer | undefined;
+      const send = async (command: Command) => {
+        if (value !== undefined) command[command.length - 1] = value;
+        return (last = await connection.send(command, timeout));
+      };
+      try {
+        return await run(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"], send);
+      } catch (error) {
+        if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw this.#explained(error, last);
+        if (!transport.moved) {
+          throw permanent("invalid_address", "the server is a node of a cluster: pass a cluster client, or its URL");
+        }
+        if (redirections === MAX_REDIRECTIONS) throw this.#explained(error, last);
+        transport.moved(name, last.error);
+      }
+    }
+  }
+
+  /** Returns the key of a lock, which is also the payload of its wake-ups. */
+  lockKey(name: string): string {
+    if (!this.keyspace.prefix) return name;
+    return this.#firstCommand("redis_lock", { name, request: { kind: "release", nonce: 0n } })?.[3] ?? name;
+  }
+
+  fenceKey(name: string): string {
+    return this.#firstCommand("redis_fence", { name, token: 1n, key: undefined })![3]!;
+  }
+
+  leaders(): Leaders {
+    const checked = true;
+    return {
+      proclaim: async (name, leader, value, signal) => {
+        await this.run("redis_leader", { name, leader }, { signal }, { checked, value });
+      },
+      look: async (name, signal) => toSight(await this.run("redis_leader", { name }, { signal }, { checked })),
+    };
+  }
+
+  #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
+    const step = wasm()[operation]({ keyspace: this.keyspace, ...question }, []);
+    return step.kind === "send" ? step.value : undefined;
+  }
+
+  async #subscribe(listener: Listener): Promise<void> {
+    const watch = { name: "", request: { kind: "watch", nonce: 0n } } as const;
+    const channel = this.#firstCommand("redis_lock", watch)![1]!;
+    // A queue's notification is the waiter's nonce and its token.
+    const message = (payload: string) => listener.message(this.keyspace.client ? payload.slice(0, 32) : payload);
+    const answer = await this.#transport.subscribe!(channel, { ...listener, message });
+    if (answer.error === undefined) return;
+    const failure = { kind: "refused", permanent: /^(NOPERM|ERR unknown)/.test(answer.error) } as const;
+    throw this.#explained(new StoreError(failure, "SUBSCRIBE was refused"), answer);
+  }
+
+  async #ensure(connection: Connection, timeout: Timeout): Promise<void> {
+    const { nodes } = connection;
+    const check = (signal: AbortSignal) => (nodes ? this.#readCluster(nodes()) : this.#read(connection, signal));
+    try {
+      await this.#check.ensure(timeout.signal, check, connection);
+    } catch (error) {
+      connection.rejected?.();
+      throw error;
+    }
+  }
+
+  async #read(connection: Connection, signal: AbortSignal): Promise<Findings> {
+    let last: Answer | undefined;
+    let failedWith: number | undefined;
+    const settings = await run("redis_settings", undefined, async (query) => {
+      last = await connection.send(query, { signal });
+      failedWith ??= last.failedWith;
+      if (query[0] === "INFO") this.runId = /^run_id:(\w+)/m.exec(last.text ?? "")?.[1];
+      return last;
+    }).catch((error: unknown) => Promise.reject(this.#explained(error, last)));
+    if (settings.cluster && this.keyspace.quorum) {
+      throw permanent("unsafe_settings", "a RedLock needs independent servers, but this one is a node of a cluster");
+    }
+    this.keyspace.cluster ||= settings.cluster;
+    return { concerns: settings.concerns, failedWith };
+  }
+
+  /** Replicas count, because they may take over. */
+  async #readCluster(nodes: Connection[]): Promise<Findings> {
+    this.keyspace.cluster = true;
+    const signal = AbortSignal.timeout(NODE_TIMEOUT);
+    const results = await Promise.allSettled(nodes.map((node) => this.#read(node, signal)));
+    const [first] = results;
+    if (first?.status === "rejected" && results.every(({ status }) => status === "rejected")) throw first.reason;
+    const lines = results.map((result) =>
+      result.status === "fulfilled"
+        ? result.value.concerns
+        : `wa node of the cluster could not be checked: ${(result.reason as Error).message}`,
+    );
+    return { concerns: lines.join("\n") };
+  }
+
+  #explained(error: unknown, answer: Answer | undefined): unknown {
+    const line = answer?.error;
+    if (line === undefined || (error instanceof Error && error.cause)) return error;
+    const code = /^(?:@user_script: \d+: -)?([A-Z]+)\b/.exec(line)?.[1];
+    // The server repeats the arguments of an unknown command, which may be a password.
+    const text = line.split(", with args beginning with")[0]!;
+    return withServerError(error, { kind: kindOf(line, KINDS), code, text }, this.#transport.secrets);
+  }
+}

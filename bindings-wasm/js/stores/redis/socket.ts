@@ -1,0 +1,171 @@
+// One connection of the built-in Redis client.
+import type { Socket } from "node:net";
+
+import type { StoreError } from "../../errors.js";
+import { onAbort } from "../../store.js";
+import { builtin } from "../builtin.js";
+import { networkError, timedOut } from "../failures.js";
+import type { Listener } from "../waiters.js";
+import type { Endpoint } from "./address.js";
+import { Resp } from "./resp.js";
+import type { Answer, Command, Connection, Timeout } from "./transport.js";
+
+/** The timeout for connecting and logging in, in ms. It does not depend on the timeout of a request. */
+const CONNECT_TIMEOUT = 5_000;
+
+/** A younger connection is kept even if its server is unusable, so that waiters do not reconnect in a loop. In ms. */
+const MIN_AGE = 1_000;
+
+/** Before Redis 7, a script's error starts with its position. */
+const READ_ONLY = /^(@user_script: \d+: -)?READONLY /;
+
+interface Pending {
+  resolve(answer: Answer): void;
+  reject(error: StoreError): void;
+  /** Removes the abort listener. It is `undefined` once the caller has given up. */
+  settle: (() => void) | undefined;
+}
+
+/** Replies arrive in the order of the commands. An idle connection does not keep the process alive. */
+export class RedisSocket implements Connection {
+  /** Resolves once the server has accepted or refused the login. */
+  readonly opened: Promise<this>;
+  isOpen = false;
+  /** Set once no more commands should be sent. */
+  retired = false;
+  refusal: Answer | undefined;
+
+  readonly #created = performance.now();
+  readonly #resp = new Resp(builtin("node:buffer").Buffer);
+  readonly #endpoint: Endpoint;
+  readonly #listener: Listener | undefined;
+  readonly #socket: Socket;
+  readonly #pending: Pending[] = [];
+  #corked = false;
+
+  /** With a `listener`, this is a connection for subscriptions. */
+  constructor(endpoint: Endpoint, listener?: Listener) {
+    this.#endpoint = endpoint;
+    this.#listener = listener;
+    const { tls, target } = endpoint;
+    const connected = () => this.#receive({});
+    const socket = (this.#socket = tls
+      ? builtin("node:tls").connect({ ...target, ...tls }, connected)
+      : builtin("node:net").connect(target, connected));
+    socket.setNoDelay(true);
+    if (listener) socket.unref();
+    socket.on("data", (chunk: Buffer) => this.#decode(chunk));
+    socket.on("error", (error) => this.#close(error));
+    socket.on("close", () => this.#close(new Error("the connection was closed")));
+    this.opened = this.#logIn();
+    // Every caller may have given up.
+    this.opened.catch(() => {});
+  }
+
+  send(command: Command, timeout?: Timeout): Promise<Answer> {
+    if (this.refusal) return Promise.resolve(this.refusal);
+    const socket = this.#socket;
+    if (socket.destroyed) return Promise.reject(this.#error(new Error("the connection was closed"), false));
+    if (this.#pending.length === 0) {
+      if (!this.#listener) socket.ref();
+    } else if (!this.#corked) {
+      // Under load, the commands of one turn of the event loop share a system call.
+      this.#corked = true;
+      socket.cork();
+      process.nextTick(() => {
+        this.#corked = false;
+        socket.uncork();
+      });
+    }
+    socket.write(this.#resp.encode(command));
+    return this.#nextReply(timeout);
+  }
+
+  rejected(): void {
+    if (performance.now() - this.#created > MIN_AGE) this.retire();
+  }
+
+  /** Closes the connection once every caller has its reply or has given up. */
+  retire(): void {
+    this.retired = true;
+    if (!this.#pending.some(({ settle }) => settle)) this.#socket.destroy();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  async #logIn(): Promise<this> {
+    const timer = setTimeout(() => this.#close(new Error("the connection timed out")), CONNECT_TIMEOUT);
+    timer.unref?.();
+    try {
+      await this.#nextReply();
+      for (const command of this.#endpoint.login) {
+        const answer = await this.send(command);
+        if (answer.error === undefined) continue;
+        this.refusal = answer;
+        this.retire();
+        break;
+      }
+      this.isOpen = true;
+      return this;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #nextReply(timeout?: Timeout): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const pending: Pending = { resolve, reject, settle: noop };
+      this.#pending.push(pending);
+      if (!timeout) return;
+      const remove = onAbort(timeout, () => {
+        pending.settle = undefined;
+        reject(timedOut(this.#endpoint.name, true));
+        // The connection may be dead.
+        this.retire();
+      });
+      pending.settle &&= remove;
+    });
+  }
+
+  #decode(chunk: Buffer): void {
+    try {
+      this.#resp.decode(chunk, this.#receive);
+    } catch (error) {
+      this.#close(error);
+    }
+  }
+
+  readonly #receive = (answer: Answer): void => {
+    if (this.#listener && answer.items?.[0] === "message") return this.#listener.message(answer.items[2] ?? "");
+    const pending = this.#pending.shift();
+    if (!pending) {
+      // A server that is full or in protected mode says so without being asked.
+      if (answer.error !== undefined) this.refusal = answer;
+      return this.retire();
+    }
+    pending.settle?.();
+    pending.resolve(answer);
+    if (this.#pending.length === 0) this.#socket.unref();
+    // A former primary keeps its connections, and its name may lead to the new one.
+    if (answer.error && READ_ONLY.test(answer.error)) this.rejected();
+    if (this.retired) this.retire();
+  };
+
+  #close(cause: unknown): void {
+    this.retired = true;
+    this.#socket.destroy();
+    for (const { settle, reject } of this.#pending.splice(0)) {
+      settle?.();
+      reject(this.#error(cause, this.isOpen));
+    }
+    this.#listener?.ended();
+  }
+
+  #error(cause: unknown, sent: boolean): StoreError {
+    return networkError(this.#endpoint.name, cause, sent, []);
+  }
+}
+
+function noop(): void {}

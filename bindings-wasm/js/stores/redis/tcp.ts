@@ -1,0 +1,57 @@
+// The built-in Redis client: connects on demand, reconnects, and follows a cluster's redirections.
+import { wasm } from "../../module.js";
+import { timedOut } from "../failures.js";
+import { unlessAborted } from "../self-check.js";
+import type { Listener } from "../waiters.js";
+import { type Endpoint, withHost } from "./address.js";
+import { RedisSocket } from "./socket.js";
+import type { Answer, Connection, Timeout, Transport } from "./transport.js";
+
+interface Node {
+  endpoint: Endpoint;
+  socket?: RedisSocket;
+}
+
+export class TcpTransport implements Transport {
+  readonly secrets: string[];
+  /** The server in the address comes first, until it fails. Then the nodes of a cluster take turns. */
+  readonly #nodes: Node[];
+  readonly #owners = new Map<number, Node>();
+
+  constructor(endpoint: Endpoint, secrets: string[]) {
+    this.#nodes = [{ endpoint }];
+    this.secrets = secrets;
+  }
+
+  connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
+    const node = (this.#owners.size > 0 && this.#owners.get(wasm().redis_slot(name))) || this.#nodes[0]!;
+    if (!node.socket || node.socket.retired) {
+      if (node.socket) this.#demote(node);
+      node.socket = new RedisSocket(node.endpoint);
+    }
+    if (node.socket.isOpen) return node.socket;
+    return unlessAborted(timeout.signal, () => timedOut(node.endpoint.name, false), node.socket.opened);
+  }
+
+  moved(name: string, error: string): void {
+    const [, host, port] = /^MOVED \d+ (\S*):(\d+)$/.exec(error) ?? [];
+    if (!port) return;
+    const endpoint = withHost(this.#nodes[0]!.endpoint, host === "?" ? "" : host!, Number(port));
+    let node = this.#nodes.find((known) => known.endpoint.name === endpoint.name);
+    if (!node) this.#nodes.push((node = { endpoint }));
+    this.#owners.set(wasm().redis_slot(name), node);
+  }
+
+  /** In a cluster, every node receives every message. */
+  async subscribe(channel: string, listener: Listener): Promise<Answer> {
+    const socket = new RedisSocket(this.#nodes[0]!.endpoint, listener);
+    listener.signal.addEventListener("abort", () => socket.destroy());
+    return (await socket.opened).send(["SUBSCRIBE", channel]);
+  }
+
+  /** A node that lost its connection may have been replaced, so others are asked about its slots. */
+  #demote(node: Node): void {
+    this.#nodes.push(...this.#nodes.splice(this.#nodes.indexOf(node), 1));
+    for (const [slot, owner] of this.#owners) if (owner === node) this.#owners.delete(slot);
+  }
+}

@@ -1,0 +1,57 @@
+// What the Redis store needs from a way of reaching the server: TCP, HTTP or the user's client.
+import type { Call } from "../../store.js";
+import type { Listener } from "../waiters.js";
+
+/** A command's name and arguments. */
+export type Command = (string | Uint8Array)[];
+
+/** A reply: a string, the elements of an array or a map, or an error without its leading `-`. */
+export interface Answer {
+  text?: string;
+  items?: string[];
+  error?: string;
+  /** The status of an HTTP response that failed temporarily. */
+  failedWith?: number;
+}
+
+/** Aborts when the caller stops waiting. Use `onAbort`: reading the signal of a `Call` is slow. */
+export type Timeout = Pick<Call, "signal">;
+
+/** One connection, or one period in which the user's client is connected. Its server is checked once. */
+export interface Connection {
+  /** Rejects with a `StoreError` if no reply arrives. */
+  send(command: Command, timeout: Timeout): Promise<Answer>;
+  /** The error with which the server refused the login. Every command gets it as its reply. */
+  readonly refusal?: Answer | undefined;
+  /** The nodes to check instead of the connection itself, if it leads to a whole cluster. */
+  nodes?(): Connection[];
+  /** Reports that the server failed its check. Its name may lead to another server by now. */
+  rejected?(): void;
+}
+
+export interface Transport {
+  /** Texts that must not appear in an error. */
+  readonly secrets: string[];
+  /** The prefix that the user's client is configured with. Commands already contain it. */
+  readonly keyPrefix?: string;
+  /** Returns a connection for the lock or resource `name`. */
+  connect(name: string, timeout: Timeout): Connection | Promise<Connection>;
+  /** Follows a cluster's `MOVED` error for `name`. Without it, the client is expected to do that. */
+  moved?(name: string, error: string): void;
+  /** Subscribes to a channel, and returns the server's reply. */
+  subscribe?(channel: string, listener: Listener): Promise<Answer>;
+}
+
+/** Converts a decoded reply, in any of the forms that clients and REST gateways use. */
+export function toAnswer(value: unknown): Answer {
+  if (typeof value !== "object" || value instanceof Uint8Array || value instanceof String) {
+    return { text: toText(value) };
+  }
+  if (value === null) return {};
+  const items = Array.isArray(value) ? value : (value instanceof Map ? [...value] : Object.entries(value)).flat();
+  return { items: items.map(toText) };
+}
+
+function toText(value: unknown): string {
+  return value instanceof Uint8Array ? new TextDecoder().decode(value) : String(value ?? "");
+}

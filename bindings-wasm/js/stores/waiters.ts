@@ -1,0 +1,107 @@
+// Passes a server's wake-ups to the requests that wait. Waiters also poll, so a lost wake-up only delays them.
+import { isPermanent } from "../errors.js";
+import type { Warn } from "./self-check.js";
+
+/** Receives the messages of one subscription. */
+export interface Listener {
+  message(payload: string): void;
+  /** Reports that the subscription was lost. */
+  ended(): void;
+  /** Aborts when the subscription must be closed, also after a failure. */
+  signal: AbortSignal;
+}
+
+/** Opens a subscription that does not keep the process alive. */
+export type Subscribe = (listener: Listener) => Promise<void>;
+
+/** How long a subscription stays open without waiters, in ms. */
+const IDLE = 2_000;
+
+/** The shortest time between two attempts to subscribe, and the time after a permanent refusal, in ms. */
+const RETRY = 1_000;
+const RETRY_REFUSED = 60_000;
+
+interface Waiter {
+  hint(): void;
+  woken: boolean;
+}
+
+/** The waiters of one store, by the payload that wakes them. They share a subscription. */
+export class Waiters {
+  readonly #byPayload = new Map<string, Set<Waiter>>();
+  readonly #subscribe: Subscribe;
+  readonly #warn: Warn;
+  #subscription: AbortController | undefined;
+  #nextAttempt = 0;
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(subscribe: Subscribe, warn: Warn) {
+    this.#subscribe = subscribe;
+    this.#warn = warn;
+  }
+
+  /** Calls `hint` for messages with `payload` until `signal` aborts. */
+  watch(payload: string, hint: () => void, signal: AbortSignal): void {
+    if (signal.aborted) return;
+    signal.addEventListener("abort", this.add(payload, hint));
+    this.listen();
+  }
+
+  /** Adds a waiter without subscribing, and returns a function that removes it. */
+  add(payload: string, hint: () => void): () => void {
+    const waiter = { hint, woken: false };
+    const waiting = this.#byPayload.get(payload) ?? new Set();
+    this.#byPayload.set(payload, waiting.add(waiter));
+    return () => {
+      if (!waiting.delete(waiter)) return;
+      if (waiting.size === 0) this.#byPayload.delete(payload);
+      // It may be leaving without having used its wake-up.
+      else if (waiter.woken) queueMicrotask(() => this.#wake(payload));
+      if (this.#byPayload.size === 0) this.#closeWhenIdle();
+    };
+  }
+
+  /** Subscribes if there are waiters and no subscription. Call it on each poll, which restores a lost one. */
+  listen(): void {
+    if (this.#subscription || this.#byPayload.size === 0 || performance.now() < this.#nextAttempt) return;
+    const subscription = (this.#subscription = new AbortController());
+    this.#nextAttempt = performance.now() + RETRY;
+    const { signal } = subscription;
+    const ended = () => {
+      if (this.#subscription === subscription) this.#subscription = undefined;
+      subscription.abort();
+    };
+    this.#subscribe({ message: (payload) => this.#wake(payload), ended, signal }).then(
+      // A release before this moment was missed.
+      () => [...this.#byPayload.keys()].forEach((payload) => this.#wake(payload)),
+      (error: unknown) => {
+        ended();
+        if (!isPermanent(error)) return;
+        this.#nextAttempt += RETRY_REFUSED;
+        this.#warn(`wake-ups are not available, so waiters poll: ${error.message}`);
+      },
+    );
+  }
+
+  /** Wakes one waiter, in turn: only one can get the lock. */
+  #wake(payload: string): void {
+    const waiting = this.#byPayload.get(payload);
+    if (!waiting) return;
+    const first = waiting.values().next().value!;
+    waiting.delete(first);
+    waiting.add(first);
+    first.woken = true;
+    first.hint();
+  }
+
+  #closeWhenIdle(): void {
+    if (!this.#subscription) return;
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = setTimeout(() => {
+      if (this.#byPayload.size > 0) return;
+      this.#subscription?.abort();
+      this.#subscription = undefined;
+    }, IDLE);
+    this.#idleTimer.unref?.();
+  }
+}

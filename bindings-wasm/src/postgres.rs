@@ -1,0 +1,170 @@
+//! Operations on PostgreSQL's lease table. JavaScript sends each statement through the user's client.
+
+use alloc::{
+    string::{String, ToString as _},
+    vec::Vec,
+};
+use core::time::Duration;
+
+use tenure_core::{Leader as Leading, Reply, Token};
+use tenure_dialects::{
+    postgres::{
+        self, CHANNEL, SCHEMA, fence,
+        leader::{self, Kind},
+        lease,
+        settings::{Concern, QUERY, Settings},
+    },
+    sql::{Answer, Cell, Conversation, ErrorCode, Key, Statement, Step, Trouble, Value},
+};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    conversation::{Exchange, LockRequest, Stop, dialect},
+    js::{
+        convert::{Bytes, ToJs},
+        declare::{js_struct, typescript},
+        host,
+    },
+    leaders::{LeaderRecord, published},
+    settings::{REPLICA, level, lines},
+};
+
+/// How long the server waits for a row that another session has locked.
+const ROW_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A statement's parameter. A `bigint` is passed as text, which every client takes.
+pub(crate) struct SqlValue(JsValue);
+
+typescript!("export type SqlValue = string | Uint8Array;");
+
+js_struct! {
+    struct SqlStatement: ToJs { text: String, values: Vec<SqlValue> }
+}
+
+js_struct! {
+    /// The first row with each cell as text or bytes, or an SQLSTATE. Neither is set if there is no row.
+    struct SqlResponse: FromJs { row: Option<Vec<Option<Bytes>>>, error: Option<String> }
+}
+
+js_struct! {
+    struct PostgresLeader: FromJs { lock: String, leader: Option<Leading>, value: String }
+}
+
+js_struct! {
+    struct PostgresOffer: FromJs { resource: String, token: Token }
+}
+
+type Postgres<'a> = Exchange<'a, SqlStatement, SqlResponse>;
+
+dialect! {
+    fn postgres_lock(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
+        run(lease::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
+    }
+
+    /// Publishes `value` for `leader`, or else reads the leader.
+    fn postgres_leader(question: PostgresLeader, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<LeaderRecord>, Stop> {
+        let (lock, value) = (question.lock.as_bytes(), question.value.as_bytes());
+        let Some(leader) = question.leader else {
+            let keep = |leader, remaining, value: &[u8]| {
+                LeaderRecord { leader, remaining, value: Bytes(value.into()) }
+            };
+            return run(leader::look(Kind::Lease, lock, keep), exchange);
+        };
+        let started = leader::proclaim(Kind::Lease, lock, leader, value, ROW_TIMEOUT);
+        published(run(started, exchange)?).map(|()| None)
+    }
+
+    /// Returns the highest token if this one is stale.
+    fn postgres_fence(question: PostgresOffer, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
+        let started = fence::install(question.resource.as_bytes(), question.token, None);
+        Ok(run(started, exchange)?.err().map(|stale| stale.highest))
+    }
+
+    /// The session is the application's and keeps its settings, like one behind a pooler.
+    fn postgres_settings((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<String, Stop> {
+        let settings = Settings::read(&query(QUERY, exchange)?.cells());
+        let concerns = settings.concerns().filter(|&concern| concern != Concern::Pooled);
+        Ok(lines(concerns.map(|concern| {
+            let is_standby = concern == Concern::Standby;
+            (if is_standby { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+        })))
+    }
+
+    fn postgres_init((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+        query(SCHEMA, exchange).map(drop)
+    }
+}
+
+/// Returns the channel on which releases are announced.
+#[wasm_bindgen]
+pub fn postgres_channel() -> JsValue {
+    host::from_text(CHANNEL)
+}
+
+/// Returns the payload with which a release of `lock` is announced.
+#[wasm_bindgen]
+pub fn postgres_payload(lock: &str) -> JsValue {
+    Key::of(lock.as_bytes()).to_string().to_js()
+}
+
+fn run<'a, C: Conversation<'a>>(
+    (mut conversation, mut step): (C, Step<'a, C::Reply>),
+    exchange: &mut Postgres<'_>,
+) -> Result<C::Reply, Stop> {
+    loop {
+        step = match step {
+            Step::Send(statement) => {
+                let response = send(&statement, exchange)?;
+                let cells = response.cells();
+                conversation.next(match response.row {
+                    Some(_) => Answer::Row(&cells),
+                    None => Answer::done(0, 0),
+                })
+            }
+            Step::Done(outcome) => return outcome.map_err(failed),
+        };
+    }
+}
+
+#[inline(never)]
+fn send(statement: &Statement<'_>, exchange: &mut Postgres<'_>) -> Result<SqlResponse, Stop> {
+    let value = |value| {
+        SqlValue(match value {
+            Value::Integer(number) => number.to_string().to_js(),
+            Value::Bytes(bytes) => host::from_bytes(bytes),
+            Value::Text(text) => host::from_text(text),
+            _ => unreachable!("the PostgreSQL dialect has no other values"),
+        })
+    };
+    let values = || statement.values().map(value).collect();
+    accepted(exchange.send(|| SqlStatement { text: statement.text().into(), values: values() })?)
+}
+
+fn query(text: &str, exchange: &mut Postgres<'_>) -> Result<SqlResponse, Stop> {
+    accepted(exchange.send(|| SqlStatement { text: text.into(), values: Vec::new() })?)
+}
+
+/// Every operation here ends at its first error.
+fn accepted(response: SqlResponse) -> Result<SqlResponse, Stop> {
+    let Some(state) = &response.error else { return Ok(response) };
+    Err(failed(Trouble::Answered(postgres::error(ErrorCode::state(state.as_bytes())))))
+}
+
+#[inline(never)]
+fn failed(error: Trouble) -> Stop {
+    Stop::failed(error.failure(), &error)
+}
+
+impl SqlResponse {
+    #[inline(never)]
+    fn cells(&self) -> Vec<Cell<'_>> {
+        let cells = self.row.iter().flatten();
+        cells.map(|cell| cell.as_ref().map_or(Cell::Null, |bytes| Cell::Text(&bytes.0))).collect()
+    }
+}
+
+impl ToJs for SqlValue {
+    fn to_js(&self) -> JsValue {
+        self.0.clone()
+    }
+}

@@ -1,0 +1,157 @@
+// Starts servers on free ports of 127.0.0.1, each in a temporary folder. They end with the test file.
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { after } from "node:test";
+import { promisify } from "node:util";
+
+import { until } from "./behaviour/helpers.mjs";
+
+const run = promisify(execFile);
+const root = mkdtempSync(join(tmpdir(), "tenure-js-"));
+chmodSync(root, 0o755);
+const running = new Set();
+let stopped = false;
+
+after(async () => {
+  stopped = true;
+  await Promise.all([...running].map((stop) => stop()));
+  rmSync(root, { recursive: true, force: true });
+});
+process.on("exit", () => stopped || running.forEach((stop) => stop()));
+
+export const folder = () => mkdtempSync(join(root, "server-"));
+
+export async function freePort() {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address();
+  await new Promise((resolve) => server.close(resolve));
+  return port;
+}
+
+/** Resolves once the program has printed `ready`, to a function that stops it. */
+async function start([program, ...args], cwd, ready, signal) {
+  const child = spawn(program, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
+  const exited = once(child, "exit");
+  const stop = () => {
+    running.delete(stop);
+    child.kill(signal);
+    return exited;
+  };
+  running.add(stop);
+  let output = "";
+  await new Promise((resolve, reject) => {
+    for (const stream of [child.stdout, child.stderr])
+      stream.on("data", (text) => ready.test((output += text)) && resolve());
+    exited.then(() => reject(new Error(`${program} did not start: ${output}`)), reject);
+  });
+  return stop;
+}
+
+/** `options` are settings, such as `{ requirepass: "…" }`. */
+export async function startRedis(options = {}, port = undefined) {
+  port ??= await freePort();
+  const settings = Object.entries({ bind: "127.0.0.1", port, save: "", ...options });
+  const args = settings.flatMap(([name, value]) => [`--${name}`, ...`${value}`.split(" ")]);
+  return redisAt(port, await start(["redis-server", ...args], folder(), /ready to accept/i, "SIGKILL"));
+}
+
+function redisAt(port, stop) {
+  const cli = async (...words) =>
+    (await run("redis-cli", ["-h", "127.0.0.1", "-p", `${port}`, ...words])).stdout.trim();
+  return { host: "127.0.0.1", port, url: `redis://127.0.0.1:${port}`, cli, stop };
+}
+
+/** Two primaries, each with half of the slots. */
+export async function startCluster() {
+  const node = async (slots) => {
+    const bus = await freePort();
+    const server = await startRedis({
+      "cluster-enabled": "yes",
+      "cluster-port": bus,
+      "cluster-announce-ip": "127.0.0.1",
+    });
+    await server.cli("cluster", "addslotsrange", ...slots);
+    return { ...server, bus };
+  };
+  const nodes = await Promise.all([node(["0", "8191"]), node(["8192", "16383"])]);
+  await nodes[0].cli("cluster", "meet", "127.0.0.1", `${nodes[1].port}`, `${nodes[1].bus}`);
+  for (const { cli } of nodes) await until(async () => /cluster_state:ok/.test(await cli("cluster", "info")));
+  return nodes;
+}
+
+/** A Sentinel that monitors `primary` under the name `main`. */
+export async function startSentinel(primary) {
+  const [port, cwd] = [await freePort(), folder()];
+  writeFileSync(join(cwd, "conf"), `bind 127.0.0.1\nport ${port}\nsentinel monitor main 127.0.0.1 ${primary.port} 1\n`);
+  return redisAt(port, await start(["redis-server", join(cwd, "conf"), "--sentinel"], cwd, /\+monitor/, "SIGKILL"));
+}
+
+export async function startEtcd() {
+  const [host, peer] = [`127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const flags = {
+    "listen-client-urls": `http://${host}`,
+    "advertise-client-urls": `http://${host}`,
+    "listen-peer-urls": peer,
+    "initial-advertise-peer-urls": peer,
+    "initial-cluster": `default=${peer}`,
+    "bcrypt-cost": 4,
+  };
+  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+  await start(["etcd", ...args], folder(), /serving (insecure )?client/, "SIGKILL");
+  return { host, etcdctl: (...words) => run("etcdctl", ["--endpoints", host, "--command-timeout=30s", ...words]) };
+}
+
+/** The superuser is `postgres`, without a password. Other users need theirs. */
+export async function startPostgres() {
+  const [port, cwd] = [await freePort(), folder()];
+  const versions = "/usr/lib/postgresql";
+  const installed = () =>
+    readdirSync(versions).filter((version) => existsSync(join(versions, version, "bin/postgres")));
+  const bin = process.env.TENURE_TEST_POSTGRES ?? join(versions, `${Math.max(...installed())}`, "bin");
+  // PostgreSQL refuses to run as root.
+  const user = process.getuid() === 0 ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"] : [];
+  if (user.length > 0) await run("chown", ["postgres", cwd]);
+  const [program, ...args] = [...user, join(bin, "initdb"), "--no-sync", "-U", "postgres", "-E", "UTF8", "-D", "data"];
+  await run(program, args, { cwd });
+  const rules = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
+  writeFileSync(join(cwd, "data/pg_hba.conf"), rules);
+  const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off"].flatMap((one) => [
+    "-c",
+    one,
+  ]);
+  await start(
+    [...user, join(bin, "postgres"), "-D", "data", "-p", `${port}`, ...settings],
+    cwd,
+    /ready to accept/,
+    "SIGQUIT",
+  );
+  return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres` };
+}
+
+/** Creates a CA, and one certificate for 127.0.0.1 that servers and clients can use. */
+export async function certificates() {
+  const cwd = folder();
+  const create = (name, extra) => {
+    const key = `-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ${name}.key`;
+    return run("openssl", `req -x509 ${key} -out ${name}.pem -days 1 -subj /CN=${name} ${extra}`.split(" "), { cwd });
+  };
+  await create("ca", "-addext keyUsage=keyCertSign");
+  await create("own", "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE");
+  const paths = { ca: join(cwd, "ca.pem"), cert: join(cwd, "own.pem"), key: join(cwd, "own.key") };
+  const pem = Object.fromEntries(Object.entries(paths).map(([name, path]) => [name, readFileSync(path, "utf8")]));
+  return { paths, pem };
+}
+
+/** Starts the command `tenure`. `status` resolves to its exit code. */
+export function command(...args) {
+  const child = spawn(process.env.TENURE_PROGRAM, args, { stdio: ["pipe", "pipe", "pipe"] });
+  let errors = "";
+  child.stderr.on("data", (text) => (errors += text));
+  return { child, status: once(child, "close").then(([code]) => code), errors: () => errors };
+}
