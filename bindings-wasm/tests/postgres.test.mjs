@@ -1,0 +1,116 @@
+// What is particular to PostgreSQL: the schema, errors, the application's transactions, and fences.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { inspect } from "node:util";
+
+import pg from "pg";
+import { LockManager, PostgresFence, postgres } from "tenure";
+
+import { quiet, until } from "./behaviour/helpers.mjs";
+import { freePort, startPostgres } from "./servers.mjs";
+
+const limit = { timeout: 60_000 };
+const { url } = await startPostgres();
+const take = (client, name, options = {}) =>
+  new LockManager(postgres(client, quiet)).request(name, options, (lease) => lease.token);
+const refusal = (client, options) => take(client, "refused", options).then(assert.fail, (error) => error.cause);
+
+function pool(t, connectionString = url, options = {}) {
+  const created = new pg.Pool({ connectionString, ...options }).on("error", () => {});
+  t.after(() => created.end());
+  return created;
+}
+
+async function connect(t) {
+  const client = new pg.Client(url);
+  await client.connect();
+  t.after(() => client.end());
+  return client;
+}
+
+const setup = new pg.Client(url);
+await setup.connect();
+await postgres(setup).init();
+await setup.query("CREATE SCHEMA empty; CREATE USER app PASSWORD 'hunter2'; CREATE TABLE orders (writer bigint)");
+await setup.end();
+
+describe("PostgreSQL", { concurrency: true }, () => {
+  test("missing tables are reported, and init creates them, also concurrently", limit, async (t) => {
+    const own = pool(t, url, { options: "-c search_path=empty" });
+    const { kind, code, message } = await refusal(own);
+    assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
+    assert.match(message, /init\(\).*does not exist/);
+    await Promise.all([1, 2, 3].map(() => postgres(own).init()));
+    assert.equal(await take(own, "a"), 1n);
+    await postgres(own).init();
+    assert.equal(await take(own, "a"), 2n);
+  });
+
+  test("each refusal has its kind and code, and no password", limit, async (t) => {
+    for (const [address, kind, code] of [
+      [url.replace("postgres@", "app:hunter3@"), "authentication", "28P01"],
+      [url.replace("postgres@", "app@"), "authentication", undefined],
+      [url.replace("postgres@", "app:hunter2@"), "permission", "42501"],
+      [`${url}_missing`, "invalid_address", "3D000"],
+      [`${url}?ssl=true`, "tls", undefined],
+    ]) {
+      const error = await refusal(pool(t, address));
+      assert.deepEqual([error.kind, error.code, error.failure.permanent], [kind, code, true]);
+      assert.doesNotMatch(inspect(error, { depth: null }), /hunter/);
+    }
+    const down = await refusal(pool(t, `postgres://127.0.0.1:${await freePort()}`), { ifAvailable: true });
+    assert.deepEqual([down.kind, down.failure.kind], ["unreachable", "notSent"]);
+    assert.throws(() => postgres(url), /pg\.Pool/);
+  });
+
+  test("the server's settings are checked", limit, async (t) => {
+    const [own, warnings] = [pool(t), []];
+    await new LockManager(postgres(own, { onWarning: (text) => warnings.push(text) })).request("checked", () => {});
+    assert.equal(warnings.length, 1, `${warnings}`);
+    assert.match(warnings[0], /fsync is off/);
+    const standby = { query: (text, values) => own.query(text.replace("pg_is_in_recovery()", "true"), values) };
+    assert.equal((await refusal(standby)).kind, "unsafe_settings");
+  });
+
+  test("no request joins the application's transaction", limit, async (t) => {
+    const [client, errors] = [await connect(t), []];
+    const locks = new LockManager(postgres(client, quiet), { onError: (error) => errors.push(error) });
+    const lease = await locks.acquire("outside");
+    await client.query("BEGIN");
+    assert.match((await refusal(client)).message, /inside a transaction/);
+    assert.equal(await lease.release(), false);
+    await client.query("ROLLBACK");
+    // The release is repeated, and was not rolled back.
+    assert.equal(await take(pool(t), "outside", { signal: AbortSignal.timeout(20_000) }), 2n);
+    assert.match(errors[0].message, /inside a transaction/);
+  });
+
+  test("a pool of one connection serves a holder and a waiter, whatever its type parsers", limit, async (t) => {
+    const types = { getTypeParser: (oid) => (oid === 20 ? Number : pg.types.getTypeParser(oid)) };
+    const own = pool(t, url, { max: 1, types, application_name: "small" });
+    const lease = await new LockManager(postgres(own, quiet)).acquire("small");
+    const next = take(own, "small");
+    const listener = "FROM pg_stat_activity WHERE application_name = 'small' AND query LIKE 'LISTEN%'";
+    await until(async () => (await own.query(`SELECT pg_terminate_backend(pid) ${listener}`)).rowCount === 1);
+    await lease.release();
+    assert.equal(await next, 2n);
+  });
+
+  test("a fence admits a transaction, and a newer holder waits for it", limit, async (t) => {
+    const [fence, own, old] = [new PostgresFence("orders"), pool(t), await connect(t)];
+    await fence.install(own, 33n);
+    await assert.rejects(fence.admit(own, 33n), /BEGIN/);
+    await assert.rejects(fence.admit(old, 33n), /BEGIN/);
+    await old.query("BEGIN");
+    await fence.admit(old, 33n);
+    const installed = fence.install(own, 34n).then(() => own.query("SELECT writer FROM orders"));
+    const blocked = "SELECT FROM pg_stat_activity WHERE $1 = ANY(pg_blocking_pids(pid))";
+    await until(async () => (await own.query(blocked, [old.processID])).rowCount === 1);
+    await old.query("INSERT INTO orders VALUES (33); COMMIT");
+    assert.deepEqual((await installed).rows, [{ writer: "33" }]);
+    await old.query("BEGIN");
+    await assert.rejects(fence.admit(old, 33n), { name: "StaleTokenError", offered: 33n, highest: 34n });
+    await old.query("ROLLBACK");
+    await assert.rejects(own.query("SELECT tenure_admit('orders', 33)"), { code: "TN001" });
+  });
+});
