@@ -15,6 +15,7 @@ mod node;
 pub mod postgres;
 pub mod redis;
 pub mod redis_cluster;
+pub mod redis_sentinel;
 mod server;
 pub mod this_program;
 mod url;

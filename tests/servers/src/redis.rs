@@ -30,7 +30,18 @@ pub fn start_tls(args: &[&str]) -> Result<Server> {
 ///
 /// It does not start.
 pub fn start_sentinel(primary: &Server) -> Result<Server> {
-    Server::start(Sentinel { primary: primary.port() })
+    start_sentinel_with(primary.port(), "")
+}
+
+/// A Sentinel that monitors the server at `port` under the name `watched`, with a quorum of 1.
+/// `settings` are further lines of its configuration, in which `PEER_PORT` stands for its
+/// [`peer_port`](Server::peer_port).
+///
+/// # Errors
+///
+/// It does not start.
+pub fn start_sentinel_with(port: u16, settings: &str) -> Result<Server> {
+    Server::start(Sentinel { primary: port, settings: settings.to_owned() })
 }
 
 /// One whose [`peer_port`](Server::peer_port) is for what this option says.
@@ -86,13 +97,15 @@ impl Recipe for Redis {
 
 struct Sentinel {
     primary: u16,
+    settings: String,
 }
 
 impl Recipe for Sentinel {
     const NAME: &'static str = "redis-sentinel";
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        let settings = format!("sentinel monitor watched 127.0.0.1 {} 1\n", self.primary);
+        let more = self.settings.replace("PEER_PORT", &place.peer_port.to_string());
+        let settings = format!("sentinel monitor watched 127.0.0.1 {} 1\n{more}\n", self.primary);
         fs::write(place.folder.join("sentinel.conf"), settings)?;
         Ok(())
     }
