@@ -1,58 +1,161 @@
+//! Turns error replies and the client library's errors into [`StoreError`]s.
+
 use std::time::Duration;
 
-use redis::{ErrorKind, RedisError, ServerError};
+use redis::{RedisError, ServerError, Value};
 use tenure_core::Failure;
 use tenure_dialects::redis::{ErrorReply, Trouble};
-use tenure_store::StoreError;
+use tenure_store::{ConnectError, ErrorKind, StoreError};
+use tenure_support::server_text;
 
 use crate::address::Address;
 
-/// No connection could be made: whatever was to be asked never left.
-pub(crate) fn not_connected(address: &Address, error: &RedisError) -> StoreError {
-    if let Some(refused) = refused(address, error) {
-        return if refused.failure() == Failure::Unknown {
-            StoreError::not_sent(refused)
-        } else {
-            refused
-        };
-    }
-    if error.kind() == ErrorKind::RESP3NotSupported {
-        return StoreError::refused(format!("{address}: {}", ErrorReply::read(b"NOPROTO")));
-    }
-    if error.kind() == ErrorKind::Io {
-        return StoreError::not_sent(format!("{address}: {error}"));
-    }
-    // The library's words about what it received may repeat what it sent.
-    StoreError::not_sent(format!("{address}: cannot log in ({:?})", error.kind()))
+/// Describes an error reply: the remedy, then the server's own code and text.
+pub(crate) fn server_error(address: &Address, line: &str) -> StoreError {
+    server_error_with(address, line, None)
 }
 
-/// What an error reply means, if `error` is one.
-pub(crate) fn refused(address: &Address, error: &RedisError) -> Option<StoreError> {
-    let line = line(error.code()?, error.detail());
+/// Like [`server_error`], with a remedy that fits the situation better than the usual one.
+pub(crate) fn server_error_with(address: &Address, line: &str, advice: Option<&str>) -> StoreError {
     let reply = ErrorReply::read(line.as_bytes());
-    Some(StoreError::new(reply.failure(), format!("{address}: {reply}")))
+    // What follows is the start of the command, which may include a part of the password.
+    let said = line.split(", with args beginning with").next().unwrap_or(line);
+    let said = server_text(said, address.passwords());
+    let text = match advice.or_else(|| reply.advice()) {
+        Some(advice) => format!("{address}: {advice} (the server replied: {said})"),
+        None => format!("{address}: the server replied: {said}"),
+    };
+    let error = StoreError::new(reply.failure(), text).with_kind(kind(reply.code(), line));
+    let is_code = |word: &&str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_uppercase());
+    match [reply.code()].into_iter().chain(said.split(' ').next()).find(is_code) {
+        Some(code) => error.with_code(code),
+        None => error,
+    }
 }
 
-/// Why a conversation ended without a reply.
-pub(crate) fn trouble_at(address: &Address, trouble: Trouble) -> StoreError {
-    StoreError::new(trouble.failure(), format!("{address}: {trouble}"))
+fn kind(code: &str, line: &str) -> ErrorKind {
+    let mentions = |texts: &[&str]| texts.iter().any(|text| line.contains(text));
+    match code {
+        "NOAUTH" | "WRONGPASS" | "DENIED" => ErrorKind::Authentication,
+        "NOPERM" => ErrorKind::Permission,
+        "OOM" | "BUSY" => ErrorKind::Overloaded,
+        "LOADING" | "READONLY" | "MASTERDOWN" | "CLUSTERDOWN" | "NOREPLICAS" | "MOVED" | "ASK"
+        | "TRYAGAIN" => ErrorKind::Unreachable,
+        "ERR" if mentions(&["nknown "]) => ErrorKind::Other,
+        "ERR" if mentions(&["max number of clients"]) => ErrorKind::Overloaded,
+        "ERR" if mentions(&["password configured"]) => ErrorKind::Authentication,
+        "ERR" if mentions(&["ACL failure", "user executing"]) => ErrorKind::Permission,
+        "ERR" if mentions(&["DB index", "SELECT is not allowed"]) => ErrorKind::InvalidAddress,
+        _ => ErrorKind::Other,
+    }
 }
 
-/// The connection ended after the request had left.
-pub(crate) fn cut_off(address: &Address, error: &RedisError) -> StoreError {
-    StoreError::unknown(format!("{address}: no answer, it may have been executed: {error}"))
+/// Describes why a conversation failed. `reply` is the last one that the server sent.
+pub(crate) fn trouble_error(
+    address: &Address,
+    trouble: Trouble,
+    reply: Option<&Value>,
+) -> StoreError {
+    if let (Trouble::Answered(_), Some(Value::ServerError(error))) = (trouble, reply) {
+        return server_error(address, &error_line(error));
+    }
+    StoreError::new(trouble.failure(), format!("{address}: {trouble}")).with_kind(ErrorKind::Other)
 }
 
-/// The request may have left.
-pub(crate) fn no_answer(address: &Address, patience: Duration) -> StoreError {
-    StoreError::unknown(format!("{address}: no answer within {patience:?}"))
+/// The connection ended after the request was written.
+pub(crate) fn connection_lost(address: &Address, error: &RedisError) -> StoreError {
+    let cause = server_text(&error.to_string(), address.passwords());
+    StoreError::unknown(format!("{address}: the connection ended before the reply: {cause}"))
 }
 
-/// An error reply as the server sent it, without the `-`.
-pub(crate) fn line_of(error: &ServerError) -> String {
-    line(error.code(), error.details())
+/// The request may have been sent.
+pub(crate) fn timed_out(address: &Address, limit: Duration) -> StoreError {
+    StoreError::unknown(format!("{address}: no reply within {limit:?}"))
 }
 
-fn line(code: &str, details: Option<&str>) -> String {
+/// Reclassifies an error that occurred while preparing for the caller's request, which was not sent.
+pub(crate) fn before_request(error: StoreError) -> StoreError {
+    if error.failure() == Failure::Unknown { copy_as(Failure::NotSent, &error) } else { error }
+}
+
+pub(crate) fn copy(error: &StoreError) -> StoreError {
+    copy_as(error.failure(), error)
+}
+
+fn copy_as(failure: Failure, error: &StoreError) -> StoreError {
+    like(error, failure, error.to_string())
+}
+
+/// Combines the errors of several hosts. The kind is that of the most specific one, and the result is
+/// permanent only if every error is.
+pub(crate) fn combine(errors: &[StoreError]) -> StoreError {
+    let text = errors.iter().map(StoreError::to_string).collect::<Vec<_>>().join("; ");
+    let specific = errors.iter().find(|error| error.kind() != ErrorKind::Unreachable);
+    match specific {
+        Some(error) if errors.iter().all(is_permanent) => like(error, error.failure(), text),
+        Some(error) => like(error, Failure::NotSent, text),
+        None => StoreError::not_sent(text),
+    }
+}
+
+fn like(error: &StoreError, failure: Failure, text: String) -> StoreError {
+    let new = StoreError::new(failure, text).with_kind(error.kind());
+    match error.code() {
+        Some(code) => new.with_code(code),
+        None => new,
+    }
+}
+
+pub(crate) const fn is_permanent(error: &StoreError) -> bool {
+    matches!(error.failure(), Failure::Refused { permanent: true, .. })
+}
+
+/// Converts the error of a first connection.
+pub(crate) fn connect_error(error: StoreError) -> ConnectError {
+    if error.kind() == ErrorKind::UnsafeSettings {
+        ConnectError::Unsafe(error.to_string())
+    } else {
+        ConnectError::Unreachable(error)
+    }
+}
+
+/// Returns an error reply as the server sent it, without the `-`.
+pub(crate) fn error_line(error: &ServerError) -> String {
+    join(error.code(), error.details())
+}
+
+/// Returns the error reply in `value`, if it is one.
+pub(crate) fn error_in(value: &Value) -> Option<String> {
+    if let Value::ServerError(error) = value { Some(error_line(error)) } else { None }
+}
+
+/// Returns the error reply that the client library turned into `error`, if there was one.
+pub(crate) fn reply_of(error: &RedisError) -> Option<String> {
+    Some(join(error.code()?, error.detail()))
+}
+
+fn join(code: &str, details: Option<&str>) -> String {
     details.map_or_else(|| code.to_owned(), |details| format!("{code} {details}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::address::{Endpoint, Login};
+
+    #[test]
+    fn the_server_is_quoted_without_secrets() {
+        let login =
+            Login { password: Some(tenure_store::Secret::new("hunter2")), ..Login::default() };
+        let endpoint = Endpoint::Tcp { host: "::1".into(), port: 1 };
+        let address = Address { endpoint, tls: None, login, second_login: None, database: 0 };
+        let error = server_error(&address, "QUOTA \u{1b}[0m exceeded for hunter2");
+        assert_eq!(
+            error.to_string(),
+            "[::1]:1: the server replied: QUOTA \\u{1b}[0m exceeded for ***"
+        );
+        assert_eq!((error.code(), error.failure()), (Some("QUOTA"), Failure::Unknown));
+        let cut = "ERR unknown command 'AUTH', with args beginning with: 'hunt";
+        assert!(!server_error(&address, cut).to_string().contains("hunt"));
+    }
 }

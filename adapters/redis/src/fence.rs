@@ -2,12 +2,13 @@ use tenure_core::Token;
 use tenure_dialects::redis::fence::{self, Offer};
 use tenure_store::{Admitting, FenceError, Fences};
 
-use crate::{RedisStore, converse::Begun};
+use crate::{conversation::Started, store::RedisStore};
 
 impl RedisStore {
     /// Sets `key` to `value` unless a token higher than `token` has been installed for `resource`.
     /// The check and the write are atomic. In a cluster, `key` must be in the hash slot of
-    /// `resource`, as `{orders}:total` is for `orders`.
+    /// `resource`, as `{orders}:total` is for `orders`. The URL option `prefix` applies to the fence,
+    /// but not to `key`.
     ///
     /// # Errors
     ///
@@ -21,23 +22,24 @@ impl RedisStore {
         value: &[u8],
     ) -> Result<(), FenceError> {
         let fence = Self::fence_key(resource);
-        self.offer(&fence, fence::write(&fence, token, key, value)).await
+        self.offer(fence::write(&fence, token, key, value)).await
     }
 
     /// Returns the key of the fence of `resource`, which is in the resource's hash slot. To use it
     /// in your own script, start with the check from
-    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE).
+    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE). With the URL option `prefix`, put the
+    /// prefix before this key.
     #[must_use]
     pub fn fence_key(resource: &[u8]) -> Vec<u8> {
         [fence::key_prefix(resource).as_bytes(), resource].concat()
     }
 
     async fn install_at(&self, fence: Vec<u8>, token: Token) -> Result<(), FenceError> {
-        self.offer(&fence, fence::install(&fence, token)).await
+        self.offer(fence::install(&fence, token)).await
     }
 
-    async fn offer(&self, fence: &[u8], begun: Begun<'_, Offer>) -> Result<(), FenceError> {
-        self.0.converse_in_time(fence, begun).await?.map_err(FenceError::from)
+    async fn offer(&self, started: Started<'_, Offer>) -> Result<(), FenceError> {
+        self.client().run_once(started).await?.map_err(FenceError::from)
     }
 }
 

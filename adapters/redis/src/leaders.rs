@@ -5,7 +5,7 @@ use tenure_dialects::redis::{
 };
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
-use crate::RedisStore;
+use crate::store::RedisStore;
 
 impl Leaders for RedisStore {
     fn proclaim<'a>(
@@ -17,8 +17,8 @@ impl Leaders for RedisStore {
         Box::pin(async move {
             let lock = lock.as_bytes();
             let key = key(lock);
-            let begun = leader::proclaim(lock, &key, leader, value);
-            let shown = self.0.converse_in_time(lock, begun).await?;
+            let started = leader::proclaim(lock, &key, leader, value);
+            let shown = self.client().run_once(started).await?;
             shown.then_some(()).ok_or_else(StoreError::deposed)
         })
     }
@@ -27,17 +27,17 @@ impl Leaders for RedisStore {
         Box::pin(async move {
             let lock = lock.as_bytes();
             let key = key(lock);
-            self.0.converse_in_time(lock, leader::look(lock, &key, Look)).await
+            self.client().run_once(leader::look(lock, &key, Look)).await
         })
     }
 }
 
-/// Where the leader of `lock` shows its value.
+/// Returns the key of the value of the leader of `lock`.
 pub(crate) fn key(lock: &[u8]) -> Vec<u8> {
     [leader::key_prefix(lock).as_bytes(), lock].concat()
 }
 
-/// Keeps the value, which a dialect cannot.
+/// Copies the leader's value, which the dialect only borrows.
 pub(crate) struct Look;
 
 impl Ask for Look {

@@ -1,87 +1,75 @@
-//! Locks that are handed on in the order of waiting.
-
-use std::sync::Arc;
+//! Executes the requests of locks with a FIFO queue.
 
 use tenure_core::{Failure, Promise, Reply, RequestKind};
-use tenure_dialects::redis::{
-    self as dialect, Layout, Word,
-    queue::{self, Client},
-};
+use tenure_dialects::redis::{self as dialect, Layout, Word, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
 
-use crate::{store::Shared, watchers::Watching};
+use crate::{client::Client, failure::is_permanent};
 
 const REFUSED_FOR_NOW: Failure = Failure::Refused { permanent: false, retry_after: None };
 
-/// A name to be called by.
-pub(crate) fn client() -> Result<Client, ConnectError> {
+/// Returns a new ID under which this store's waiters are notified.
+pub(crate) fn new_id() -> Result<queue::Client, ConnectError> {
     let mut bytes = [0; 8];
     getrandom::fill(&mut bytes).map_err(|error| {
-        let text = format!("the system gives no random bytes to name this client by: {error}");
+        let text = format!("cannot get random bytes for this client's ID: {error}");
         ConnectError::Unreachable(StoreError::not_sent(text))
     })?;
-    Ok(Client::from_bytes(bytes))
+    Ok(queue::Client::from_bytes(bytes))
 }
 
-impl Shared {
-    /// Does what a machine requests of a lock with a queue. Who waits is called by its nonce.
-    pub(crate) async fn queue(
-        self: &Arc<Self>,
-        client: Client,
-        call: Call<'_>,
-    ) -> Result<Answer, StoreError> {
-        self.listen_again();
-        let Call { request, time_left, notices, .. } = call;
-        if let RequestKind::Claim { nonce, .. } = request
-            && let Some((token, since)) = self.watchers.answer_call(nonce)
-        {
-            let promise = Promise::Term(queue::HANDED);
-            return Ok(Answer::shared(Reply::Granted { nonce, token, promise }, since));
-        }
-        let lock = call.lock.as_bytes();
-        let key = [queue::key_prefix(lock).as_bytes(), lock].concat();
-        let nonce = request.nonce();
-        let called = Word::from(nonce);
-        let called = called.as_bytes();
-        match request {
-            RequestKind::Enqueue { .. } => {
-                // Heard before it is in the queue, so that no call is missed.
-                let watching = Watching::begin(&self.watchers, called, nonce, notices);
-                self.nodes.listen(time_left).await?;
-                // Whoever gets no answer may be called all the same, until it asks to be let go.
-                watching.keep();
-            }
-            RequestKind::Release { .. } => self.watchers.remove(called, nonce),
-            RequestKind::Claim { .. }
-            | RequestKind::Renew { .. }
-            | RequestKind::Acquire { .. }
-            | RequestKind::Disconnect { .. }
-            | RequestKind::Watch { .. }
-            | RequestKind::Unwatch { .. }
-            | _ => {}
-        }
-        let start = || queue::start(self.layout, lock, &key, client, request);
-        let mut answer = self.converse(lock, start, time_left).await;
-        if let RequestKind::Renew { .. } | RequestKind::Release { .. } = request
-            && self.layout == Layout::Cluster
-            && answer.as_ref().is_err_and(|error| error.failure() == REFUSED_FOR_NOW)
-        {
-            // While a slot moves, a node refuses several keys of which it lacks one, as the queue where nobody
-            // waits. Whoever has the lock can do without it; whoever waits is gone only if the queue says so.
-            let alone = || dialect::start(self.layout, lock, request);
-            let alone = Box::pin(self.converse(lock, alone, time_left)).await;
-            if !matches!(alone, Ok(Reply::Gone)) {
-                answer = alone;
-            }
-        }
-        let waits = match (&answer, request) {
-            (Ok(Reply::Granted { .. } | Reply::Gone), _) => false,
-            (Err(error), RequestKind::Enqueue { .. }) => error.failure() == Failure::Unknown,
-            _ => true,
-        };
-        if !waits {
-            self.watchers.remove(called, nonce);
-        }
-        Ok(answer?.into())
+pub(crate) async fn execute(
+    client: &Client,
+    id: queue::Client,
+    call: Call<'_>,
+) -> Result<Answer, StoreError> {
+    client.resubscribe();
+    let Call { request, time_left, notices, .. } = call;
+    if let RequestKind::Claim { nonce, .. } = request
+        && let Some((token, since)) = client.wakeups.take_hand_off(nonce)
+    {
+        let promise = Promise::Term(queue::HANDED);
+        return Ok(Answer::shared(Reply::Granted { nonce, token, promise }, since));
     }
+    let lock = call.lock.as_bytes();
+    let key = [queue::key_prefix(lock).as_bytes(), lock].concat();
+    let (nonce, waiters) = (request.nonce(), &client.wakeups.waiters);
+    let waiter_key = Word::from(nonce);
+    let waiter_key = waiter_key.as_bytes();
+    if let RequestKind::Enqueue { .. } = request {
+        // Subscribe before enqueueing, so that no hand-off is missed.
+        let waiter = waiters.add(waiter_key, nonce, notices);
+        match client.nodes.listen(time_left).await {
+            Err(error) if !is_permanent(&error) => return Err(error),
+            // A waiter that may not subscribe polls.
+            Ok(()) | Err(_) => {}
+        }
+        // Even without a reply it may be in the queue, until it releases.
+        waiter.keep();
+    } else if let RequestKind::Release { .. } = request {
+        waiters.remove(waiter_key, nonce);
+    }
+    let start = || queue::start(client.layout, lock, &key, id, request);
+    let mut reply = client.run(start, time_left).await;
+    if let RequestKind::Renew { .. } | RequestKind::Release { .. } = request
+        && client.layout == Layout::Cluster
+        && reply.as_ref().is_err_and(|error| error.failure() == REFUSED_FOR_NOW)
+    {
+        // While a slot migrates, a node refuses a script if it lacks one of its keys, such as an
+        // empty queue. A holder does not need the queue. A waiter is gone only if the queue says so.
+        let start = || dialect::start(client.layout, lock, request);
+        let without_queue = Box::pin(client.run(start, time_left)).await;
+        if !matches!(without_queue, Ok(Reply::Gone)) {
+            reply = without_queue;
+        }
+    }
+    let waits = match (&reply, request) {
+        (Ok(Reply::Granted { .. } | Reply::Gone), _) => false,
+        (Err(error), RequestKind::Enqueue { .. }) => error.failure() == Failure::Unknown,
+        _ => true,
+    };
+    if !waits {
+        waiters.remove(waiter_key, nonce);
+    }
+    Ok(reply?.into())
 }

@@ -3,72 +3,65 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{
-    self as dialect, Layout,
-    renewals::{self as many, MOST, Step, renew_many},
+    self as dialect, Layout, Namespace,
+    renewals::{self as batch, MOST, Step, renew_many},
 };
 use tenure_store::{Renewal, Renewing, StoreError};
 
 use crate::{
-    converse::{answer, packed},
-    failure::trouble_at,
-    link::Link,
+    conversation::{self, Route as _, answer},
+    failure::{copy, trouble_error},
+    key_options::{KeyOptions, packed},
+    server::Server,
 };
 
-/// Renews many locks by one script, in a server that stands alone: a script may only touch keys of one hash
-/// slot.
-pub(crate) struct Renewals(Arc<Link>);
+/// Renews many locks with one script. It is not for a cluster, where a script's keys must be in one
+/// hash slot.
+pub(crate) struct Renewals {
+    pub(crate) server: Arc<Server>,
+    pub(crate) keys: KeyOptions,
+}
 
-/// `None`: it was not asked for and has to be, alone, so that the server says what is wrong with it.
-type Told = Option<Result<Reply, StoreError>>;
+/// `None` if the renewal was not executed. It is then sent alone, which also gives the reason.
+type Outcome = Option<Result<Reply, StoreError>>;
 
 impl Renewals {
-    pub(crate) const fn new(link: Arc<Link>) -> Self {
-        Self(link)
-    }
-
-    async fn renew_some(
+    async fn renew_chunk(
         &self,
         renewals: &[Renewal<'_>],
         time_left: Duration,
     ) -> Vec<Result<Reply, StoreError>> {
-        let told = match self.ask(renewals, time_left).await {
-            Ok(told) => told,
-            Err(error) => {
-                let copy = |_| Err(StoreError::new(error.failure(), error.to_string()));
-                return renewals.iter().map(copy).collect();
-            }
+        let outcomes = match self.send_batch(renewals, time_left).await {
+            Ok(Some(outcomes)) => outcomes,
+            Ok(None) => renewals.iter().map(|_| None).collect(),
+            Err(error) => return renewals.iter().map(|_| Err(copy(&error))).collect(),
         };
-        let alone = renewals.iter().zip(&told).filter(|(_, told)| told.is_none());
-        let alone = alone.map(|(renewal, _)| self.renew_one(renewal, time_left));
-        let mut alone = join_all(alone).await.into_iter();
-        told.into_iter().filter_map(|told| told.or_else(|| alone.next())).collect()
+        let singles = renewals.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_none());
+        let singles = singles.map(|(renewal, _)| self.renew_one(renewal, time_left));
+        let mut singles = join_all(singles).await.into_iter();
+        outcomes.into_iter().filter_map(|outcome| outcome.or_else(|| singles.next())).collect()
     }
 
-    async fn ask(
+    /// Returns `None` if the renewals do not make a batch.
+    async fn send_batch(
         &self,
         renewals: &[Renewal<'_>],
         time_left: Duration,
-    ) -> Result<Vec<Told>, StoreError> {
-        let alone = || renewals.iter().map(|_| None).collect();
-        let asked = renewals
-            .iter()
-            .map(|&Renewal { lock, nonce, term }| many::Renewal::new(lock.as_bytes(), nonce, term));
-        let Ok(asked) = asked.collect::<Result<Vec<_>, _>>() else { return Ok(alone()) };
-        if asked.len() < 2 {
-            return Ok(alone());
-        }
-        let (mut conversation, mut command) = renew_many(&asked);
-        let trouble = |trouble| trouble_at(self.0.address(), trouble);
+    ) -> Result<Option<Vec<Outcome>>, StoreError> {
+        let mut buffer = Vec::new();
+        let namespace = self.keys.namespace().ok().filter(|_| renewals.len() > 1);
+        let entries = namespace.and_then(|namespace| entries(renewals, namespace, &mut buffer));
+        let Some(entries) = entries else { return Ok(None) };
+        let (mut conversation, mut command) = renew_many(&entries);
         loop {
-            let connection = self.0.connection(Some(time_left)).await?;
-            let value = connection.ask(&packed(command.args()), Some(time_left)).await?;
-            let mut line = String::new();
-            match conversation.next(answer(&value, &mut line)) {
+            let reply = self.server.send(&packed(command.args()), Some(time_left)).await?;
+            let error = |trouble| trouble_error(self.server.address(), trouble, Some(&reply));
+            match conversation.next(answer(&reply, &mut String::new())) {
                 Step::Send(again) => command = again,
                 Step::Done(answers) => {
-                    let answers = answers.map_err(trouble)?;
-                    let told = |index| answers.get(index).map_err(trouble).transpose();
-                    return Ok((0..asked.len()).map(told).collect());
+                    let answers = answers.map_err(error)?;
+                    let outcome = |index| answers.get(index).map_err(error).transpose();
+                    return Ok(Some((0..entries.len()).map(outcome).collect()));
                 }
             }
         }
@@ -80,16 +73,33 @@ impl Renewals {
         time_left: Duration,
     ) -> Result<Reply, StoreError> {
         let request = RequestKind::Renew { nonce, term };
-        let begun = dialect::start(Layout::Standalone, lock.as_bytes(), request);
-        let answer = self.0.converse(begun, time_left).await?;
-        answer.map_err(|trouble| trouble_at(self.0.address(), trouble))
+        let start = || dialect::start(Layout::Standalone, lock.as_bytes(), request);
+        conversation::run(&*self.server, &self.keys, start, Some(time_left)).await
     }
+}
+
+/// Returns `None` if one of the renewals is invalid. `buffer` receives prefixed keys.
+fn entries<'a>(
+    renewals: &[Renewal<'a>],
+    namespace: Namespace<'_>,
+    buffer: &'a mut Vec<u8>,
+) -> Option<Vec<batch::Renewal<'a>>> {
+    let entries = renewals.iter().map(|&Renewal { lock, nonce, term }| {
+        batch::Renewal::new(lock.as_bytes(), nonce, term).ok()
+    });
+    let mut entries = entries.collect::<Option<Vec<_>>>()?;
+    buffer.resize(entries.iter().map(|entry| entry.buffer_len(&namespace)).sum(), 0);
+    let mut buffer = buffer.as_mut_slice();
+    for entry in &mut entries {
+        *entry = entry.in_namespace(&namespace, &mut buffer)?;
+    }
+    Some(entries)
 }
 
 impl tenure_store::Renewals for Renewals {
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         Box::pin(async move {
-            let chunks = renewals.chunks(MOST).map(|some| self.renew_some(some, time_left));
+            let chunks = renewals.chunks(MOST).map(|chunk| self.renew_chunk(chunk, time_left));
             join_all(chunks).await.into_iter().flatten().collect()
         })
     }

@@ -1,78 +1,65 @@
+//! Turns a server's settings into guarantees, warnings or a refusal.
+
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_dialects::redis::{
-    Layout, Script,
-    settings::{Concern, Settings},
-};
+use redis::cmd;
+use tenure_dialects::redis::settings::Concern;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
-use tokio::time::timeout;
 
 use crate::{
     address::Address,
-    failure::{no_answer, trouble_at},
-    link::{Connection, Link},
-    settings,
+    connection::Connection,
+    conversation::Route as _,
+    failure::{connect_error, error_in, server_error_with},
+    server::Server,
+    settings::Report,
 };
 
-/// How long the other nodes of a cluster have, so that one that is gone does not keep anybody from connecting.
-const SHORT_PATIENCE: Duration = Duration::from_secs(2);
+/// The timeout for the other nodes of a cluster, so that one that is down does not prevent connecting.
+const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the server what it is set up for, and leaves `scripts` with it on the way. The last is its name for
-/// itself, which no other has, if we may know.
-pub(crate) async fn self_check(
-    connection: &Connection,
-    scripts: &[Script],
-) -> Result<(Layout, Guarantees, Option<String>), ConnectError> {
-    let mut questions = settings::queries();
-    for script in scripts {
-        questions.cmd("SCRIPT").arg("LOAD").arg(script.source);
+pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
+    let refusal = |text| ConnectError::Unsafe(format!("{}: {text}", connection.address()));
+    let mut guarantees = judge(&connection.report).map_err(refusal)?;
+    if !connection.session.is_resp3() {
+        guarantees.findings.push(Finding::new(
+            "the server does not accept HELLO 3, so waiters get no wake-ups and only poll: enable \
+             the command for faster hand-offs",
+        ));
     }
-    let answers = connection.ask_all(&questions).await.map_err(ConnectError::Unreachable)?;
-    let (settings, info) = settings::read(&answers)
-        .map_err(|trouble| ConnectError::Unreachable(trouble_at(connection.address(), trouble)))?;
-    let (layout, guarantees) = judge(settings, info)?;
-    let run_id = field(info, "run_id").map(str::to_owned);
-    Ok((layout, guarantees, run_id))
+    Ok(guarantees)
 }
 
 /// Connects to a server and checks it.
 pub(crate) async fn check(
-    link: &Link,
-    scripts: &[Script],
-    patience: Duration,
-) -> Result<(Layout, Guarantees, Option<String>), ConnectError> {
-    let checked = timeout(patience, async {
-        let connection =
-            link.connection(Some(patience)).await.map_err(ConnectError::Unreachable)?;
-        self_check(&connection, scripts).await
-    });
-    checked
-        .await
-        .unwrap_or_else(|_| Err(ConnectError::Unreachable(no_answer(link.address(), patience))))
+    server: &Server,
+    limit: Duration,
+) -> Result<(Arc<Connection>, Guarantees), ConnectError> {
+    let connection = server.get(Some(limit)).await.map_err(connect_error)?;
+    let guarantees = guarantees_of(&connection)?;
+    Ok((connection, guarantees))
 }
 
-/// Lowers `all`, which one node of a cluster is worth, to what every one of `nodes` is worth. Replicas count:
-/// they may take over.
+/// Lowers `all` to the guarantees of the weakest of `nodes`. Replicas count, since they may take over.
 pub(crate) async fn check_cluster(
-    nodes: &[Arc<Link>],
-    scripts: &[Script],
+    nodes: &[Arc<Server>],
     all: &mut Guarantees,
 ) -> Result<(), ConnectError> {
     if nodes.is_empty() {
         all.fencing = Fencing::LostWithData;
-        let text = "CLUSTER SLOTS tells of no nodes, so the others could not be checked: allow \
+        let text = "CLUSTER SLOTS lists no nodes, so the others could not be checked: allow \
                     +cluster|slots if tokens must never go back";
         all.findings.push(Finding::new(text));
     }
-    let checks = join_all(nodes.iter().map(|node| check(node, scripts, SHORT_PATIENCE))).await;
+    let checks = join_all(nodes.iter().map(|node| check(node, NODE_TIMEOUT))).await;
     for (node, checked) in nodes.iter().zip(checks) {
-        lower(all, node.address(), checked.map(|(_, guarantees, _)| guarantees))?;
+        lower(all, node.address(), checked.map(|(_, guarantees)| guarantees))?;
     }
     Ok(())
 }
 
-/// Lowers `all` to what the server at `address` is worth, if it is worth less.
+/// Lowers `all` to the guarantees of the server at `address`.
 pub(crate) fn lower(
     all: &mut Guarantees,
     address: &Address,
@@ -87,15 +74,12 @@ pub(crate) fn lower(
             all.findings.push(Finding::new(text));
             return Ok(());
         }
-        Err(ConnectError::Unsafe(text)) => {
-            return Err(ConnectError::Unsafe(format!("{address}: {text}")));
-        }
         Err(error) => return Err(error),
     };
     all.fencing = all.fencing.min(guarantees.fencing);
     all.failover = all.failover.min(guarantees.failover);
     for finding in guarantees.findings {
-        // What the first node of a cluster said is not repeated for each.
+        // The findings of a cluster's first node are not repeated for the others.
         if !all.findings.contains(&finding) {
             all.findings.push(Finding::new(format!("{address}: {finding}")));
         }
@@ -103,42 +87,68 @@ pub(crate) fn lower(
     Ok(())
 }
 
-/// Turns the dialect's verdict into a refusal or into guarantees.
-fn judge(settings: Settings, info: &str) -> Result<(Layout, Guarantees), ConnectError> {
+/// A primary that was just promoted may show neither replicas nor Sentinels yet.
+pub(crate) fn allow_for_sentinels(guarantees: &mut Guarantees) {
+    let warned = |concern: Concern| {
+        guarantees.findings.iter().any(|finding| finding.text.starts_with(concern.text()))
+    };
+    if !warned(Concern::HasReplicas) && !warned(Concern::WatchedBySentinel) {
+        guarantees.findings.push(Finding::new(Concern::WatchedBySentinel.text()));
+    }
+    guarantees.failover = Failover::MayLose;
+}
+
+/// Checks that `tokens=clock` can work, and states its assumptions. Without the option, recommends it
+/// where tokens may go back. It never raises the guarantees.
+pub(crate) async fn check_tokens(
+    connection: &Connection,
+    clock_tokens: bool,
+    guarantees: &mut Guarantees,
+) -> Result<(), ConnectError> {
+    if clock_tokens {
+        let time = connection.session.send(&cmd("TIME"), None).await;
+        if let Some(line) = error_in(&time.map_err(ConnectError::Unreachable)?) {
+            let advice = "tokens=clock needs the command TIME: allow +time";
+            let advice =
+                (!line.starts_with("LOADING") && !line.starts_with("BUSY")).then_some(advice);
+            let error = server_error_with(connection.address(), &line, advice);
+            return Err(ConnectError::Unreachable(error));
+        }
+    }
+    if guarantees.fencing == Fencing::Durable && guarantees.failover != Failover::MayLose {
+        return Ok(());
+    }
+    guarantees.findings.push(Finding::new(if clock_tokens {
+        "with tokens=clock, tokens keep increasing after a flush, restart or failover only if every \
+         client uses the option and the server's clock is past the last token"
+    } else {
+        "if tokens go back, fences reject every new holder: add tokens=clock to the URL of every \
+         client, and tokens keep increasing after a flush, restart or failover as long as the \
+         server's clock is past the last token"
+    }));
+    Ok(())
+}
+
+/// Returns the guarantees, or the reason to refuse the server.
+fn judge(report: &Report) -> Result<Guarantees, String> {
+    let settings = report.settings;
     if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(ConnectError::Unsafe(describe(concern, info)));
+        return Err(report.describe(concern));
     }
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
     guarantees.findings =
-        settings.concerns().map(|concern| Finding::new(describe(concern, info))).collect();
-    Ok((settings.layout(), guarantees))
-}
-
-/// Adds the server's own values to the text of a concern.
-fn describe(concern: Concern, info: &str) -> String {
-    let (text, value) = (concern.text(), |name| field(info, name).unwrap_or("?").escape_debug());
-    #[expect(clippy::wildcard_enum_match_arm, reason = "most concerns need no value")]
-    let name = match concern {
-        Concern::Replica => {
-            return format!("{text}, {}:{}", value("master_host"), value("master_port"));
-        }
-        Concern::HasReplicas | Concern::ReplicasHidden => "connected_slaves",
-        Concern::UnknownEviction => "maxmemory_policy",
-        Concern::OldVersion => "redis_version",
-        _ => return text.to_owned(),
-    };
-    format!("{text} ({name} is {})", value(name))
-}
-
-fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+        settings.concerns().map(|concern| Finding::new(report.describe(concern))).collect();
+    Ok(guarantees)
 }
 
 #[cfg(test)]
 mod tests {
-    use tenure_dialects::redis::settings::Query;
+    use tenure_dialects::redis::{
+        Layout,
+        settings::{Query, Settings},
+    };
 
     use super::*;
 
@@ -156,7 +166,8 @@ mod tests {
         settings.read_text(Query::Info, info.as_bytes());
         settings.read_text(Query::AppendFsync, appendfsync.unwrap_or_default().as_bytes());
         settings.read_text(Query::Sentinels, sentinels.as_bytes());
-        judge(settings, info)
+        let guarantees = judge(&Report { settings, info: info.to_owned() });
+        Ok((settings.layout(), guarantees.map_err(ConnectError::Unsafe)?))
     }
 
     fn with(from: &str, to: &str) -> (Layout, Guarantees) {
@@ -222,7 +233,7 @@ mod tests {
     fn a_sentinel_is_refused() {
         let info = "redis_version:7.0.15\r\nredis_mode:sentinel\r\nsentinel_masters:1\r\n";
         let Err(ConnectError::Unsafe(text)) = assess(Some(info), None, Some(0)) else { panic!() };
-        assert!(text.contains("get-master-addr-by-name"), "{text}");
+        assert!(text.contains("redis+sentinel://"), "{text}");
     }
 
     #[test]

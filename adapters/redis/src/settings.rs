@@ -1,46 +1,87 @@
-//! Passes the client library's replies to the dialect, which judges a server's settings.
+//! Asks a server for its settings, and passes the replies to the dialect, which judges them.
 
-use redis::{Pipeline, Value};
-use tenure_dialects::redis::{
-    Trouble,
-    settings::{QUERIES, Query, Settings},
-};
+use redis::{Cmd, Pipeline, Value};
+use tenure_dialects::redis::settings::{Concern, QUERIES, Query, Settings};
 
-use crate::failure::line_of;
+use crate::failure::error_line;
 
-pub(crate) fn queries() -> Pipeline {
-    let mut pipeline = Pipeline::new();
-    for query in QUERIES {
-        pipeline.add_command(redis::Cmd::new()).arg(query.args());
-    }
-    pipeline
+/// What a server revealed when the connection was opened.
+pub(crate) struct Report {
+    pub(crate) settings: Settings,
+    /// The text of `INFO`, which may be empty.
+    pub(crate) info: String,
 }
 
-/// Reads the replies to [`queries`]. Also returns the text of `INFO`, which may be empty.
-pub(crate) fn read(replies: &[Value]) -> Result<(Settings, &str), Trouble> {
-    let (mut settings, mut info) = (Settings::default(), "");
-    for (&query, reply) in QUERIES.iter().zip(replies) {
-        let value = if let Value::ServerError(error) = reply {
-            settings.read_error(line_of(error).as_bytes())?;
-            None
-        } else if query == Query::Info {
-            info = text(reply).unwrap_or_default();
-            Some(reply)
-        } else if let Value::Map(pairs) = reply {
-            pairs.first().map(|(_, value)| value)
-        } else {
-            reply.as_sequence().and_then(|items| items.get(1))
-        };
-        if let Some(Value::Int(number)) = value {
-            settings.read_text(query, number.to_string().as_bytes());
-        } else if let Some(text) = value.and_then(text) {
-            settings.read_text(query, text.as_bytes());
+impl Report {
+    /// Adds the queries to `pipeline`.
+    pub(crate) fn ask(pipeline: &mut Pipeline, resp3: bool) {
+        for query in QUERIES {
+            pipeline.add_command(Cmd::new()).arg(query.args());
+        }
+        if resp3 {
+            pipeline.cmd("HELLO").arg(3);
         }
     }
-    Ok((settings, info))
+
+    /// Reads `replies`, which start with those to the queries. Fails with an error reply that makes
+    /// the check incomplete.
+    pub(crate) fn read(replies: &[Value]) -> Result<Self, String> {
+        let (mut settings, mut info) = (Settings::default(), "");
+        for (&query, reply) in QUERIES.iter().zip(replies) {
+            let value = if let Value::ServerError(error) = reply {
+                let line = error_line(error);
+                settings.read_error(line.as_bytes()).map_err(|_| line)?;
+                None
+            } else if query == Query::Info {
+                info = text(reply).unwrap_or_default();
+                Some(reply)
+            } else {
+                pairs(reply).next().map(|(_, value)| value)
+            };
+            if let Some(Value::Int(number)) = value {
+                settings.read_text(query, number.to_string().as_bytes());
+            } else if let Some(text) = value.and_then(text) {
+                settings.read_text(query, text.as_bytes());
+            }
+        }
+        for (name, value) in replies.get(QUERIES.len()).into_iter().flat_map(pairs) {
+            settings.read_hello(name.as_bytes(), text(value).unwrap_or_default().as_bytes());
+        }
+        Ok(Self { settings, info: info.to_owned() })
+    }
+
+    /// Returns a field of `INFO`.
+    pub(crate) fn field(&self, name: &str) -> Option<&str> {
+        self.info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+    }
+
+    /// Adds the server's own values to the text of a concern.
+    pub(crate) fn describe(&self, concern: Concern) -> String {
+        let (text, value) = (concern.text(), |name| self.field(name).unwrap_or("?").escape_debug());
+        #[expect(clippy::wildcard_enum_match_arm, reason = "most concerns need no value")]
+        let name = match concern {
+            Concern::Replica if !self.info.is_empty() => {
+                return format!("{text}, {}:{}", value("master_host"), value("master_port"));
+            }
+            Concern::Sentinel => {
+                return format!("{text}, or follow it with redis+sentinel://HOST:PORT/NAME");
+            }
+            Concern::HasReplicas | Concern::ReplicasHidden => "connected_slaves",
+            Concern::UnknownEviction => "maxmemory_policy",
+            Concern::OldVersion => "redis_version",
+            _ => return text.to_owned(),
+        };
+        format!("{text} ({name} is {})", value(name))
+    }
 }
 
-fn text(value: &Value) -> Option<&str> {
+/// Returns the entries of a RESP3 map, or of the flat array that stands for one in RESP2.
+pub(crate) fn pairs(value: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let pairs = value.as_map_iter().into_iter().flatten();
+    pairs.filter_map(|(name, value)| Some((text(name)?, value)))
+}
+
+pub(crate) fn text(value: &Value) -> Option<&str> {
     if let Value::BulkString(text) = value {
         str::from_utf8(text).ok()
     } else if let Value::VerbatimString { text, .. } | Value::SimpleString(text) = value {

@@ -1,28 +1,31 @@
-use std::{fmt, ops::ControlFlow, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Nonce, Reply, RequestKind, Waiting};
-use tenure_dialects::redis::{self as dialect, Ask, Layout, Script, Sight, Trouble, queue::Client};
+use tenure_core::Waiting;
+use tenure_dialects::redis::{self as dialect, Layout, Script, Sight, Trouble};
 use tenure_store::{
-    Answer, Call, ConnectError, Executing, Fairness, Fences, Finding, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, Profile, Store, StoreError,
+    Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection, Leaders,
+    LockName, Profile, Store, StoreError,
 };
-use tokio::{spawn, time::timeout};
+use tenure_support::{race_connect, timeouts};
+use tokio::time::timeout;
 
 use crate::{
-    address::Address,
-    converse::{self, Begun},
-    failure::{no_answer, trouble_at},
-    link::PATIENCE,
+    address::Endpoint,
+    client::Client,
+    conversation::Route as _,
+    failure::{combine, connect_error, trouble_error},
     nodes::Nodes,
     queue,
     renewals::Renewals,
-    self_check::{check_cluster, self_check},
+    self_check,
+    sentinel::Sentinels,
+    server::{Server, ServerConnector},
     url::Url,
-    watchers::{Watchers, Watching},
+    wakeups::Wakeups,
 };
 
-/// What a lock needs.
-const SCRIPTS: [Script; 6] = [
+/// The scripts that locks use.
+const SCRIPTS: &[Script] = &[
     Script::ACQUIRE,
     Script::RENEW,
     Script::RENEW_MANY,
@@ -31,30 +34,36 @@ const SCRIPTS: [Script; 6] = [
     Script::INSPECT,
 ];
 
-/// A store on one Redis or Valkey server, or on a cluster. Clones share their connections.
-#[derive(Clone)]
-pub struct RedisStore(pub(crate) Arc<Shared>);
+/// The delay before the next of several cluster nodes in a URL is tried as well.
+const CONNECT_STAGGER: Duration = Duration::from_millis(250);
 
-pub(crate) struct Shared {
-    pub(crate) nodes: Nodes,
-    /// Of a server that stands alone.
+/// A store on one Redis or Valkey server, on the primary that Sentinels name, or on a cluster. Clones
+/// share their connections.
+#[derive(Clone)]
+pub struct RedisStore(Arc<Shared>);
+
+struct Shared {
+    client: Client,
+    /// `None` in a cluster.
     renewals: Option<Arc<Renewals>>,
-    pub(crate) layout: Layout,
     guarantees: Guarantees,
     scope: String,
-    pub(crate) watchers: Arc<Watchers>,
-    /// Who we are in the queues, where locks have them.
-    pub(crate) client: Option<Client>,
+    /// This store's ID in queues, with `?queue=fair`.
+    queue_id: Option<dialect::queue::Client>,
 }
 
 impl RedisStore {
     /// Connects to the server and checks its settings. Must be called within a tokio runtime.
     ///
-    /// `url` is `redis://user:password@host:6379/0`, `rediss://…` for TLS, or
-    /// `unix:///path/to/socket`. Percent-encode `%`, `@`, `:`, `/`, `?` and `#` in a login.
+    /// `url` is `redis://user:password@host:6379/0`, `rediss://…` for TLS,
+    /// `redis+sentinel://host:26379,host:26379/NAME/0`, or `unix:///path/to/socket`. Percent-encode
+    /// `%`, `@`, `:`, `/`, `?` and `#` in a login. Without a password in it, `REDISCLI_AUTH` is used.
     ///
-    /// With `?queue=fair`, waiters acquire a lock in FIFO order. Without it they race, which is
-    /// cheaper when contention is rare.
+    /// | Option | Effect |
+    /// |---|---|
+    /// | `queue=fair` | Waiters acquire a lock in FIFO order. Without it they race, which is cheaper when contention is rare. |
+    /// | `prefix=TEXT` | Every key and channel starts with `TEXT`. The locks are separate from those under any other prefix, or none. |
+    /// | `tokens=clock` | A token is at least the server's time in microseconds, so tokens keep increasing after a loss of data, if every client uses the option and the server's clock is past the last token. |
     ///
     /// # Errors
     ///
@@ -62,129 +71,85 @@ impl RedisStore {
     ///   concerns encryption or which lock is taken.
     /// - [`ConnectError::Unreachable`] if the server refuses the login or does not answer in 5 s.
     /// - [`ConnectError::Unsafe`] if it or another node of its cluster may evict the token
-    ///   counter, or if it is a Sentinel, or a replica outside a cluster.
+    ///   counter, or if a `redis://` URL names a Sentinel, or a replica outside a cluster.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let url = Url::parse(url)?;
-        let address = Address::new(&url)?;
-        let shown = address.to_string();
-        let client = if url.fair { Some(queue::client()?) } else { None };
-        let checked = timeout(PATIENCE, Self::connect_to(address, client, url.findings)).await;
-        checked.unwrap_or_else(|_| {
-            let error = format!("{shown}: no answer within {PATIENCE:?}");
-            Err(ConnectError::Unreachable(StoreError::not_sent(error)))
+        let shown = url.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let limit = timeouts::DEFAULT;
+        timeout(limit, Self::connect_to(url)).await.unwrap_or_else(|_| {
+            let error = StoreError::not_sent(format!("{shown}: no reply within {limit:?}"));
+            Err(ConnectError::Unreachable(error))
         })
     }
 
-    async fn connect_to(
-        address: Address,
-        client: Option<Client>,
-        ignored_options: Vec<Finding>,
-    ) -> Result<Self, ConnectError> {
-        let watchers = Arc::new(Watchers::new(client));
-        let nodes = Nodes::new(address, Arc::clone(&watchers));
-        let connection = nodes.entry().connection(None).await.map_err(ConnectError::Unreachable)?;
-        let (layout, mut guarantees, _) = self_check(&connection, &SCRIPTS).await?;
-        if layout == Layout::Cluster {
-            let known = nodes.meet(&connection).await.map_err(ConnectError::Unreachable)?;
-            check_cluster(&known, &SCRIPTS, &mut guarantees).await?;
+    async fn connect_to(url: Url) -> Result<Self, ConnectError> {
+        let Url { servers, sentinels, keys, fair, findings } = url;
+        let queue_id = fair.then(queue::new_id).transpose()?;
+        let wakeups = Arc::new(Wakeups::new(keys.clone(), queue_id));
+        let attempts = servers.iter().map(|address| {
+            let mut connector =
+                ServerConnector::new(address.clone(), SCRIPTS, Arc::clone(&wakeups));
+            if let Endpoint::Primary(name) = &address.endpoint {
+                connector = connector.through(Sentinels::new(name, sentinels.clone()));
+            }
+            let server = Arc::new(Server::new(connector));
+            async move { server.get(None).await.map(|connection| (server, connection)) }
+        });
+        let connected = race_connect(attempts.collect::<Vec<_>>(), CONNECT_STAGGER).await;
+        let (server, connection) = connected.map_err(|errors| connect_error(combine(&errors)))?;
+
+        let layout = connection.report.settings.layout();
+        if servers.len() > 1 && layout != Layout::Cluster {
+            return Err(ConnectError::Invalid(format!(
+                "the URL names several hosts, but {} is not in a cluster: name only the primary, or \
+                 write redis+sentinel://HOST,HOST/NAME for Sentinels or redlock://HOST,HOST,HOST for \
+                 independent servers",
+                server.address()
+            )));
         }
-        if client.is_some() {
+        let mut guarantees = self_check::guarantees_of(&connection)?;
+        let nodes = Arc::new(Nodes::new(Arc::clone(&server)));
+        let mut place = server.address().scope();
+        if layout == Layout::Cluster {
+            let known = nodes.join_cluster(&connection).await.map_err(ConnectError::Unreachable)?;
+            self_check::check_cluster(&known, &mut guarantees).await?;
+            place = format!("the cluster of {}", server.address());
+        }
+        if !sentinels.is_empty() {
+            self_check::allow_for_sentinels(&mut guarantees);
+        }
+        self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees).await?;
+        if fair {
             guarantees.fairness = Fairness::Fifo;
         }
-        guarantees.findings.extend(ignored_options);
-        let scope = match layout {
-            Layout::Cluster => format!("the cluster of {}", nodes.address()),
-            Layout::Standalone | _ => nodes.address().scope(),
-        };
-        let renewals =
-            (layout == Layout::Standalone).then(|| Arc::new(Renewals::new(nodes.entry())));
-        Ok(Self(Arc::new(Shared { nodes, renewals, layout, guarantees, scope, watchers, client })))
-    }
-}
+        guarantees.findings.extend(findings);
 
-impl Shared {
-    async fn execute(self: &Arc<Self>, call: Call<'_>) -> Result<Answer, StoreError> {
-        self.listen_again();
-        if let RequestKind::Watch { nonce } = call.request {
-            return Ok(self.watch(&call, nonce).await?.into());
-        }
-        if let RequestKind::Unwatch { nonce } = call.request {
-            self.watchers.remove(call.lock.as_bytes(), nonce);
-        }
-        let lock = call.lock.as_bytes();
-        let start = || dialect::start(self.layout, lock, call.request);
-        Ok(self.converse(lock, start, call.time_left).await?.into())
+        let scope = keys.scope(place);
+        let renewals = (layout == Layout::Standalone)
+            .then(|| Arc::new(Renewals { server, keys: keys.clone() }));
+        let client = Client { nodes, layout, keys, wakeups };
+        Ok(Self(Arc::new(Shared { client, renewals, guarantees, scope, queue_id })))
     }
 
-    /// The subscription is the connection's; only who to wake is the lock's. In a cluster every node
-    /// passes on what is published at any.
-    async fn watch(&self, call: &Call<'_>, nonce: Nonce) -> Result<Reply, StoreError> {
-        let Call { lock, notices, .. } = *call;
-        let watching = Watching::begin(&self.watchers, lock.as_bytes(), nonce, notices);
-        self.nodes.listen(call.time_left).await?;
-        watching.keep();
-        Ok(Reply::Watching)
+    pub(crate) fn client(&self) -> &Client {
+        &self.0.client
     }
 
-    /// Who waits in a cluster may ask one node and hear through another, and would not notice that this hung up.
-    pub(crate) fn listen_again(self: &Arc<Self>) {
-        if self.layout == Layout::Cluster && !self.watchers.is_empty() && self.nodes.is_deaf() {
-            let shared = Arc::clone(self);
-            spawn(async move { timeout(PATIENCE, shared.nodes.listen(None)).await });
-        }
-    }
-
-    async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        let lock = lock.as_bytes();
-        match self.converse_in_time(lock, dialect::inspect(lock)).await? {
+    async fn look_at(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+        match self.client().run_once(dialect::inspect(lock.as_bytes())).await? {
             Sight::Free => Ok(Inspection::Free),
             Sight::Held { token, remaining, .. } => {
                 Ok(Inspection::Held { token, remaining, holder: None })
             }
-            _ => Err(self.trouble(Trouble::Garbled)),
+            _ => Err(trouble_error(self.client().nodes.address(), Trouble::Garbled, None)),
         }
-    }
-
-    /// For who has no machine to set a limit.
-    pub(crate) async fn converse_in_time<'a, A: Ask>(
-        &self,
-        key: &[u8],
-        begun: Begun<'a, A>,
-    ) -> Result<A::Reply, StoreError> {
-        let asked = self.converse(key, || begun, Some(PATIENCE));
-        let answer = timeout(PATIENCE, asked).await;
-        answer.unwrap_or_else(|_| Err(no_answer(self.nodes.address(), PATIENCE)))
-    }
-
-    /// The conversation is started in here: it is large, and an argument is copied with every future around it.
-    pub(crate) async fn converse<'a, A: Ask>(
-        &self,
-        key: &[u8],
-        start: impl FnOnce() -> Begun<'a, A>,
-        time_left: Option<Duration>,
-    ) -> Result<A::Reply, StoreError> {
-        let (mut conversation, step) = start();
-        let mut next = converse::first(step);
-        loop {
-            let command = match next {
-                ControlFlow::Continue(command) => command,
-                ControlFlow::Break(outcome) => {
-                    return outcome.map_err(|trouble| self.trouble(trouble));
-                }
-            };
-            let value = self.nodes.ask(key, &command, time_left).await?;
-            next = converse::next(&mut conversation, &value);
-        }
-    }
-
-    fn trouble(&self, trouble: Trouble) -> StoreError {
-        trouble_at(self.nodes.address(), trouble)
     }
 }
 
 impl Store for RedisStore {
     fn profile(&self) -> Profile {
-        let waiting = if self.0.client.is_some() { Waiting::Queue } else { Waiting::PollAndWatch };
+        let waiting =
+            if self.0.queue_id.is_some() { Waiting::Queue } else { Waiting::PollAndWatch };
         Profile::new(waiting, Duration::from_millis(1))
     }
 
@@ -197,14 +162,14 @@ impl Store for RedisStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        match self.0.client {
-            Some(client) => Box::pin(self.0.queue(client, call)),
-            None => Box::pin(self.0.execute(call)),
+        match self.0.queue_id {
+            Some(id) => Box::pin(queue::execute(self.client(), id, call)),
+            None => Box::pin(self.client().execute(call)),
         }
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        Box::pin(self.0.inspect(lock))
+        Box::pin(self.look_at(lock))
     }
 
     fn fences(&self) -> Option<&dyn Fences> {
@@ -222,12 +187,12 @@ impl Store for RedisStore {
 
 impl fmt::Debug for RedisStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { nodes, layout, guarantees, watchers, .. } = &*self.0;
+        let Shared { client, guarantees, .. } = &*self.0;
         f.debug_struct("RedisStore")
-            .field("nodes", nodes)
-            .field("layout", layout)
+            .field("nodes", &client.nodes)
+            .field("layout", &client.layout)
             .field("guarantees", guarantees)
-            .field("watchers", watchers)
+            .field("waiters", &client.wakeups.waiters)
             .finish_non_exhaustive()
     }
 }

@@ -4,9 +4,10 @@ use futures_util::future::join_all;
 use tenure_core::Nonce;
 use tenure_dialects::redis::quorum::{self, Member, Standing, quorum_of};
 use tenure_store::{ConnectError, StoreError};
+use tenure_support::timeouts;
 
-use super::{majority, named_twice, node::Node};
-use crate::{failure::no_answer, link::PATIENCE};
+use super::node::Node;
+use crate::failure::{combine, copy};
 
 /// How often the servers are looked at: after each of two steps, and once more for a client that was
 /// faster.
@@ -19,25 +20,25 @@ pub(super) struct Formed {
     pub(super) seated: Vec<Option<Nonce>>,
 }
 
-/// Finds the quorum that the servers are, or makes them one. Only those are asked that were `answering`
-/// a moment ago.
-pub(super) async fn gather(nodes: &[Node], answering: &[bool]) -> Result<Formed, ConnectError> {
-    let census = async |(node, answering): (&Node, &bool)| {
-        if *answering {
-            node.census(PATIENCE).await
-        } else {
-            Err(no_answer(node.address(), PATIENCE))
-        }
+/// Finds the quorum that the servers are, or makes them one. A server that has one of the
+/// `connect_errors` is not asked again.
+pub(super) async fn gather(
+    nodes: &[Node],
+    connect_errors: &[Option<StoreError>],
+) -> Result<Formed, ConnectError> {
+    let census = async |(node, error): (&Node, &Option<StoreError>)| match error {
+        None => node.census(timeouts::DEFAULT).await,
+        Some(error) => Err(copy(error)),
     };
     for _ in 0..LOOKS {
-        let censuses = join_all(nodes.iter().zip(answering).map(census)).await;
-        let mut silent = None;
+        let censuses = join_all(nodes.iter().zip(connect_errors).map(census)).await;
+        let mut errors = Vec::new();
         let standings: Vec<_> = censuses
             .into_iter()
-            .map(|census| census.map_err(|error| silent = Some(error)).ok())
+            .map(|census| census.map_err(|error| errors.push(error)).ok())
             .map(|census| census.map(|census| census.standing))
             .collect();
-        match next_step(&standings, silent)? {
+        match next_step(&standings, (!errors.is_empty()).then(|| combine(&errors)))? {
             Next::Use(formed) => return Ok(formed),
             Next::Mark => {
                 for (node, standing) in nodes.iter().zip(standings) {
@@ -60,6 +61,17 @@ pub(super) async fn gather(nodes: &[Node], answering: &[bool]) -> Result<Formed,
         "others are changing this quorum at the same time: connect again when they have ended"
             .into(),
     ))
+}
+
+/// More than half.
+pub(super) const fn majority(nodes: usize) -> usize {
+    nodes / 2 + 1
+}
+
+/// Such a server would have several votes (S25).
+pub(super) fn named_twice() -> ConnectError {
+    let text = "two of the addresses lead to the same server: name each server once";
+    ConnectError::Invalid(text.into())
 }
 
 /// An id that nothing else has.
@@ -105,8 +117,8 @@ pub(super) fn next_step(
     if members.iter().any(|member| member.quorum != quorum) {
         return Err(ConnectError::Unsafe(format!(
             "these servers vote in different quorums: name the same ones everywhere, and delete the \
-             key {} on those that came from another; or, when no lock is held, on all of them to begin \
-             anew, with tokens from 1",
+             key {} (after the prefix, if any) on those that came from another; or, when no lock is \
+             held, on all of them to start again, with tokens from 1",
             quorum::NODE
         )));
     }
@@ -130,7 +142,8 @@ pub(super) fn next_step(
             ConnectError::Unsafe(format!(
                 "only {voters} of the {size} servers know that they are of this quorum: the others have \
                  lost their data, and with them the highest token may be lost; when no lock is held, \
-                 delete the key {} on all of them to begin anew, with tokens from 1",
+                 delete the key {} (after the prefix, if any) on all of them to start again, with \
+                 tokens from 1",
                 quorum::NODE
             ))
         },

@@ -2,7 +2,11 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_core::Leader;
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
-use super::{Redlock, Shared, majority};
+use super::{
+    forming::majority,
+    node::Node,
+    store::{Redlock, Shared},
+};
 
 /// A value is published once a majority of the servers has accepted it from the lock's holder.
 impl Leaders for Redlock {
@@ -32,8 +36,7 @@ impl Shared {
     ) -> Result<bool, StoreError> {
         // The lock has no token on a node, so the value has it.
         let value = [leader.token.to_string().as_bytes(), b" ", value].concat();
-        let proclaim =
-            async |node: &super::Node| node.proclaim(lock.as_bytes(), leader, &value).await;
+        let proclaim = async |node: &Node| node.proclaim(lock.as_bytes(), leader, &value).await;
         let (mut taken, mut refused, mut failed) = (0, 0, None);
         let mut answers: FuturesUnordered<_> = self.nodes.iter().map(proclaim).collect();
         while let Some(answer) = answers.next().await {

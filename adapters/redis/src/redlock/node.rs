@@ -2,105 +2,101 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Leader, NodeReply, NodeRequest, Nonce};
 use tenure_dialects::redis::{
-    self as dialect, Ask, Layout, Script, Sight, Trouble, leader,
+    self as dialect, Ask, Layout, Script, Sight, leader,
     quorum::{self, Census, Change},
 };
 use tenure_store::{ConnectError, Guarantees, Shown, StoreError};
-use tokio::time::timeout;
+use tenure_support::timeouts;
 
 use crate::{
     address::Address,
-    converse::Begun,
-    failure::{no_answer, trouble_at},
+    conversation::{self, Route as _, Started},
+    key_options::KeyOptions,
     leaders::{Look, key},
-    link::{Link, PATIENCE},
-    self_check::check,
+    self_check,
+    server::{Server, ServerConnector},
 };
 
-/// What a lock needs on a node.
-const SCRIPTS: [Script; 6] =
-    [Script::LOCK, Script::RAISE, Script::RENEW, Script::RELEASE, Script::CENSUS, Script::INSPECT];
+/// The scripts that locks use on a node.
+const SCRIPTS: &[Script] =
+    &[Script::LOCK, Script::RAISE, Script::RENEW, Script::RELEASE, Script::CENSUS, Script::INSPECT];
 
 /// One server of a quorum.
 pub(super) struct Node {
-    link: Link,
+    server: Server,
+    keys: KeyOptions,
 }
 
 impl Node {
-    pub(super) fn new(address: Address) -> Self {
-        Self { link: Link::new(address, Arc::default()) }
+    pub(super) fn new(address: Address, keys: KeyOptions) -> Self {
+        let server = Server::new(ServerConnector::new(address, SCRIPTS, Arc::default()));
+        Self { server, keys: keys.for_quorum() }
     }
 
     pub(super) fn address(&self) -> &Address {
-        self.link.address()
+        self.server.address()
     }
 
-    /// Asks for what a quorum requests; `Ok(Err(_))`: what the server answered is no reply.
-    pub(super) async fn ask(
+    pub(super) fn scope(&self) -> String {
+        self.keys.scope(self.address().scope())
+    }
+
+    /// Sends a quorum's request to the server, which must be the node `id`.
+    pub(super) async fn request(
         &self,
         id: Nonce,
         lock: &[u8],
         request: NodeRequest,
         time_left: Duration,
-    ) -> Result<Result<NodeReply, Trouble>, StoreError> {
-        self.link.converse(quorum::start(id, lock, request), time_left).await
+    ) -> Result<NodeReply, StoreError> {
+        let start = || quorum::start(id, lock, request);
+        conversation::run(&self.server, &self.keys, start, Some(time_left)).await
     }
 
-    /// What the server is set up for, and its name for itself.
+    /// Connects, and returns the server's guarantees and its `run_id`.
     pub(super) async fn check(&self) -> Result<(Guarantees, Option<String>), ConnectError> {
-        match check(&self.link, &SCRIPTS, PATIENCE).await? {
-            (Layout::Standalone, guarantees, run_id) => Ok((guarantees, run_id)),
-            _ => Err(ConnectError::Unsafe(
-                "this server is in a cluster, whose nodes are not independent: name servers that \
-                 stand alone"
-                    .into(),
-            )),
+        let (connection, guarantees) = self_check::check(&self.server, timeouts::DEFAULT).await?;
+        if connection.report.settings.layout() != Layout::Standalone {
+            return Err(ConnectError::Unsafe(format!(
+                "{}: this server is in a cluster, whose nodes are not independent: name standalone \
+                 servers",
+                self.address()
+            )));
         }
+        Ok((guarantees, connection.report.field("run_id").map(str::to_owned)))
     }
 
-    /// Which node it is, of which quorum.
+    /// Reads the server's membership.
     pub(super) async fn census(&self, time_left: Duration) -> Result<Census, StoreError> {
-        self.ask_once(quorum::census(), time_left).await
+        conversation::run_within(&self.server, &self.keys, quorum::census(), time_left).await
     }
 
-    /// Changes that.
-    pub(super) async fn change(&self, begun: Begun<'_, Change>) -> Result<bool, ConnectError> {
-        self.ask_once(begun, PATIENCE).await.map_err(ConnectError::Unreachable)
+    /// Changes the server's membership.
+    pub(super) async fn change(&self, change: Started<'_, Change>) -> Result<bool, ConnectError> {
+        self.run_once(change).await.map_err(ConnectError::Unreachable)
     }
 
-    /// Looks at a lock.
     pub(super) async fn inspect(&self, lock: &[u8]) -> Result<Sight, StoreError> {
-        self.ask_once(dialect::inspect(lock), PATIENCE).await
+        self.run_once(dialect::inspect(lock)).await
     }
 
-    /// Shows a leader's value, if it has the lock here.
+    /// Publishes a leader's value, if the leader holds the lock on this server.
     pub(super) async fn proclaim(
         &self,
         lock: &[u8],
         leader: Leader,
         value: &[u8],
     ) -> Result<bool, StoreError> {
-        self.ask_once(leader::proclaim(lock, &key(lock), leader, value), PATIENCE).await
+        self.run_once(leader::proclaim(lock, &key(lock), leader, value)).await
     }
 
-    /// Who has the lock here and shows a value.
+    /// Reads the leader and its value on this server.
     pub(super) async fn look(&self, lock: &[u8]) -> Result<Option<Shown>, StoreError> {
-        self.ask_once(leader::look(lock, &key(lock), Look), PATIENCE).await
+        self.run_once(leader::look(lock, &key(lock), Look)).await
     }
 
-    async fn ask_once<A: Ask>(
-        &self,
-        begun: Begun<'_, A>,
-        time_left: Duration,
-    ) -> Result<A::Reply, StoreError> {
-        match timeout(time_left, self.link.converse(begun, time_left)).await {
-            Ok(answer) => answer?.map_err(|trouble| self.trouble(trouble)),
-            Err(_) => Err(no_answer(self.address(), time_left)),
-        }
-    }
-
-    pub(super) fn trouble(&self, trouble: Trouble) -> StoreError {
-        trouble_at(self.address(), trouble)
+    async fn run_once<A: Ask>(&self, started: Started<'_, A>) -> Result<A::Reply, StoreError> {
+        conversation::run_within(&self.server, &self.keys, started, timeouts::DEFAULT).await
     }
 }
 

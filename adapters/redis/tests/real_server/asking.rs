@@ -36,6 +36,10 @@ pub(crate) const fn release(byte: u8) -> RequestKind {
     RequestKind::Release { nonce: nonce(byte) }
 }
 
+pub(crate) const fn enqueue(byte: u8) -> RequestKind {
+    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+}
+
 pub(crate) const fn watch(byte: u8) -> RequestKind {
     RequestKind::Watch { nonce: nonce(byte) }
 }
@@ -77,6 +81,33 @@ pub(crate) async fn url_with_the_rights_of_the_readme(server: &Server) -> String
         server.raw::<()>(&line.split_whitespace().collect::<Vec<_>>()).await;
     }
     format!("redis://app:password@127.0.0.1:{}", server.port())
+}
+
+/// Sends a request whose wake-ups go to `notices`.
+pub(crate) async fn ask_with(
+    store: &RedisStore,
+    lock: &LockName,
+    request: RequestKind,
+    notices: &Notices,
+) -> Reply {
+    store.execute(Call { lock, request, time_left: Some(TERM), notices }).await.unwrap().reply
+}
+
+/// Acquires and releases a free lock, and returns the token.
+pub(crate) async fn next_token(store: &RedisStore, lock: &LockName) -> u64 {
+    let reply = ask(store, lock, acquire(200)).await.unwrap();
+    let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+    assert_eq!(ask(store, lock, release(200)).await.unwrap(), Reply::Released);
+    token.get()
+}
+
+pub(crate) async fn connect(url: impl AsRef<str>) -> RedisStore {
+    RedisStore::connect(url.as_ref()).await.unwrap()
+}
+
+/// Runs a command whose arguments contain no spaces.
+pub(crate) async fn run(server: &Server, command: &str) {
+    server.raw::<()>(&command.split_whitespace().collect::<Vec<_>>()).await;
 }
 
 /// One request, with a generous limit.

@@ -258,8 +258,9 @@ async fn the_self_check_tells_what_the_server_is_worth() {
 
     let volatile = Server::start(&["--maxmemory-policy", "volatile-ttl"]);
     let findings = volatile.store().await.guarantees().findings.clone();
-    let [eviction, persistence] = findings.as_slice() else { panic!("{findings:?}") };
+    let [eviction, persistence, tokens] = findings.as_slice() else { panic!("{findings:?}") };
     assert!(eviction.text.contains("volatile-ttl"), "{eviction}");
+    assert!(tokens.text.contains("add tokens=clock"), "{tokens}");
     assert!(persistence.text.contains("no append-only file"), "{persistence}");
 }
 
@@ -294,7 +295,7 @@ async fn a_server_that_a_replica_may_take_the_place_of_is_found() {
     tokio::time::timeout(Duration::from_secs(60), follows).await.unwrap();
     let store = server.store().await;
     assert_eq!(store.guarantees().failover, Failover::MayLose);
-    let [finding] = store.guarantees().findings.as_slice() else { panic!("{store:?}") };
+    let [finding, _tokens] = store.guarantees().findings.as_slice() else { panic!("{store:?}") };
     assert!(finding.text.contains("connected_slaves is 1"), "{finding}");
     assert!(finding.text.contains("RedLock"), "{finding}");
     let refused = Lock::builder(store, "nightly").require(Failover::Impossible).build();
@@ -340,14 +341,14 @@ async fn a_server_that_a_sentinel_watches_is_found_and_the_sentinel_refused() {
     tokio::time::timeout(Duration::from_secs(60), watched).await.unwrap();
     let store = server.store().await;
     assert_eq!(store.guarantees().failover, Failover::MayLose);
-    let [finding] = store.guarantees().findings.as_slice() else { panic!("{store:?}") };
+    let [finding, _tokens] = store.guarantees().findings.as_slice() else { panic!("{store:?}") };
     assert!(finding.text.contains("a Sentinel watches this server"), "{finding}");
 
     let url = format!("redis://127.0.0.1:{}", sentinel.port());
     let Err(ConnectError::Unsafe(text)) = RedisStore::connect(&url).await else {
         panic!("a Sentinel was accepted");
     };
-    assert!(text.contains("get-master-addr-by-name"), "{text}");
+    assert!(text.contains("redis+sentinel://"), "{text}");
 }
 
 #[tokio::test]

@@ -2,14 +2,19 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
 mod asking;
+mod clock_tokens;
 mod cluster;
 mod connection;
 mod crowd;
+mod disabled_commands;
+mod errors;
 mod fence;
 mod leaders;
 mod lease;
+mod prefix;
 mod queue;
 mod renewals;
+mod sentinel;
 #[path = "../support/mod.rs"]
 mod support;
 mod tls;

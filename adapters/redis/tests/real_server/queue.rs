@@ -14,10 +14,6 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::{asking::*, support::Server};
 
-const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
-}
-
 const fn claim(byte: u8) -> RequestKind {
     RequestKind::Claim { nonce: nonce(byte), term: TERM }
 }
@@ -233,15 +229,17 @@ async fn nothing_is_left_behind() {
 }
 
 #[tokio::test]
-async fn who_may_not_be_called_is_told_so() {
+async fn a_waiter_that_may_not_subscribe_gets_the_lock_by_polling() {
     let server = Server::start(&[]);
     let rules = ["ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "resetchannels"];
     server.raw::<()>(&rules).await;
     let url = format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port());
     let store = RedisStore::connect(&url).await.unwrap();
-    let error = ask(&store, &name("nightly"), enqueue(1)).await.unwrap_err();
-    assert_eq!(error.failure(), REFUSED, "{error}");
-    assert!(!server.raw::<bool>(&["EXISTS", "nightly"]).await);
+    let lock = name("nightly");
+    assert_eq!(ask(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
+    wait(&store, &lock, 2, &deaf()).await;
+    ask(&store, &lock, release(1)).await.unwrap();
+    assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), claimed(2, 2));
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use tenure_core::Reply;
 use tenure_redis::RedisStore;
 use tenure_servers::{Server, redis};
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, ErrorKind, Store as _};
 
 use crate::asking::*;
 
@@ -52,7 +52,7 @@ impl Certificates {
 
 fn unreachable(outcome: Result<RedisStore, ConnectError>) -> String {
     match outcome {
-        Err(ConnectError::Unreachable(error)) => error.to_string(),
+        Err(ConnectError::Unreachable(error)) => format!("{}: {error}", error.kind()),
         other => panic!("something else than the certificate is wrong: {other:?}"),
     }
 }
@@ -70,7 +70,7 @@ async fn only_a_trusted_certificate_is_accepted() {
     let server = certificates.server("no");
     let url = format!("rediss://localhost:{}", server.peer_port());
     let error = unreachable(RedisStore::connect(&url).await);
-    assert!(error.contains("certificate"), "{error}");
+    assert!(error.starts_with("tls: ") && error.contains("cacert=FILE"), "{error}");
 
     // Which certificates a host trusts is read from the environment, which a process with threads
     // cannot change.
@@ -99,6 +99,59 @@ async fn both_sides_show_a_certificate() {
     let reply = ask(&store, &name("nightly"), acquire(1)).await;
     assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
 
-    unreachable(RedisStore::connect(&format!("{url}?cacert={authority}")).await);
+    let error = unreachable(RedisStore::connect(&format!("{url}?cacert={authority}")).await);
+    assert!(error.contains("client certificate"), "{error}");
     unreachable(RedisStore::connect(&shown(&others)).await);
+}
+
+#[tokio::test]
+async fn the_tls_options_of_other_clients_are_honoured() {
+    let certificates = Certificates::new(&["localhost"]);
+    let server = certificates.server("no");
+    let (port, authority) = (server.peer_port(), certificates.path("authority.pem"));
+    let by_address = format!("rediss://127.0.0.1:{port}?ssl_ca_certs={authority}");
+    for (url, warns) in [
+        (format!("redis://localhost:{port}?ssl=True&ssl_ca_certs={authority}"), false),
+        (format!("rediss://localhost:{port}?ssl_cert_reqs=none"), true),
+        (format!("{by_address}&ssl_check_hostname=false"), true),
+    ] {
+        let store = connect(&url).await;
+        let findings = &store.guarantees().findings;
+        assert_eq!(findings.iter().any(|finding| finding.text.contains("pose as")), warns, "{url}");
+    }
+    for url in [by_address, format!("rediss://localhost:{port}?ssl_check_hostname=false")] {
+        assert_eq!(RedisStore::connect(&url).await.unwrap_err().kind(), ErrorKind::Tls, "{url}");
+    }
+}
+
+#[tokio::test]
+async fn a_port_of_the_wrong_kind_is_explained() {
+    let certificates = Certificates::new(&["localhost"]);
+    let server = certificates.server("no");
+    for (url, remedy) in [
+        (format!("redis://localhost:{}", server.peer_port()), "rediss://"),
+        (format!("rediss://localhost:{}", server.port()), "use TLS on this port"),
+    ] {
+        let error = unreachable(RedisStore::connect(&url).await);
+        assert!(error.starts_with("tls: ") && error.contains(remedy), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn sentinels_and_their_primary_can_use_tls() {
+    let certificates = Certificates::new(&["localhost", "127.0.0.1"]);
+    let [cert, key, authority] =
+        ["127.0.0.1.pem", "127.0.0.1.key", "authority.pem"].map(|file| certificates.path(file));
+    let files = ["--tls-cert-file", &cert, "--tls-key-file", &key, "--tls-auth-clients", "no"];
+    let primary = redis::start_tls(&files).unwrap();
+    let settings = format!(
+        "tls-port PEER_PORT\ntls-cert-file {cert}\ntls-key-file {key}\ntls-ca-cert-file {authority}\n\
+         tls-auth-clients no\ntls-replication yes"
+    );
+    let sentinel = redis::start_sentinel_with(primary.peer_port(), &settings).unwrap();
+    for (port, option) in [(sentinel.peer_port(), ""), (sentinel.port(), "&sentinel_tls=false")] {
+        let url = format!("rediss+sentinel://127.0.0.1:{port}/watched?cacert={authority}{option}");
+        next_token(&connect(url).await, &name("nightly")).await;
+    }
+    assert_eq!(redis::cli(&primary, &["GET", "__tenure:1:token"]).unwrap(), "2");
 }

@@ -110,7 +110,7 @@ async fn nobody_is_readmitted_on_the_word_of_a_minority() {
         Redlock::connect(servers.urls()).await.map(drop),
     ] {
         let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
-        assert!(text.contains("to begin anew"), "{text}");
+        assert!(text.contains("to start again"), "{text}");
     }
     let refused = store.readmit("redis://127.0.0.1:1", SHORT).await;
     assert!(matches!(refused, Err(ConnectError::Invalid(_))), "{refused:?}");

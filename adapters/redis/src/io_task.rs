@@ -1,5 +1,7 @@
-//! What moves the bytes of a connection: a task, but a request that comes alone is written by who sends it. To wake
-//! the task, on another thread perhaps, takes about as long as a server nearby needs for the answer.
+//! The task that reads and writes a connection.
+//!
+//! On plain TCP, a request that comes alone is written by its sender. Waking the task, perhaps on another
+//! thread, takes about as long as a nearby server needs to reply.
 
 use std::{
     future::poll_fn,
@@ -19,51 +21,68 @@ use futures_util::{
 };
 use redis::{AsyncConnectionConfig, RedisConnectionInfo, RedisResult, aio::MultiplexedConnection};
 use tokio::{
-    io::{AsyncRead, ReadBuf, join},
+    io::{AsyncRead, AsyncWrite, ReadBuf, join},
     net::{TcpStream, tcp::OwnedReadHalf},
     spawn,
     sync::Semaphore,
     task::{AbortHandle, coop::unconstrained},
 };
 
-/// Runs the driver, the future in which the client library writes and reads. Dropped, it closes the connection.
-pub(crate) struct Carrier {
-    /// It is the task's, and ends with it.
+/// Polls the driver, the future in which the client library does its I/O. Dropping it closes the
+/// connection.
+pub(crate) struct IoTask {
+    /// Owned by the task, so that it ends with it.
     driver: Weak<Mutex<Fuse<BoxFuture<'static, ()>>>>,
-    bell: Arc<Bell>,
+    wakers: Arc<Wakers>,
     task: AbortHandle,
-    /// One request at a time is written by its sender. Those that come before its answer the task writes together.
-    alone: Semaphore,
+    /// One request at a time is written by its sender. The task writes those that arrive before its
+    /// reply together.
+    direct_write: Semaphore,
 }
 
-impl Carrier {
-    /// Logs in, and starts the task.
+impl IoTask {
+    /// Logs in and starts the task, which does all I/O.
     pub(crate) async fn start(
+        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        settings: &RedisConnectionInfo,
+        config: AsyncConnectionConfig,
+    ) -> RedisResult<(MultiplexedConnection, Self)> {
+        let (commands, driver) =
+            MultiplexedConnection::new_with_config(settings, stream, config).await?;
+        Ok((commands, Self::spawn(driver.boxed(), Arc::default(), 0)))
+    }
+
+    /// Like [`start`](Self::start), but senders may write their own requests.
+    pub(crate) async fn start_tcp(
         stream: TcpStream,
         settings: &RedisConnectionInfo,
         config: AsyncConnectionConfig,
     ) -> RedisResult<(MultiplexedConnection, Self)> {
-        let bell = Arc::<Bell>::default();
+        let wakers = Arc::<Wakers>::default();
         let (half, writer) = stream.into_split();
-        let stream = join(Reader { half, bell: Arc::clone(&bell) }, writer);
+        let stream = join(Reader { half, wakers: Arc::clone(&wakers) }, writer);
         let (commands, driver) =
             MultiplexedConnection::new_with_config(settings, stream, config).await?;
-        let driver = Arc::new(Mutex::new(driver.boxed().fuse()));
-        let (lent, heard) = (Arc::downgrade(&driver), Arc::clone(&bell));
-        let waker = Waker::from(Arc::clone(&bell));
+        Ok((commands, Self::spawn(driver.boxed(), wakers, 1)))
+    }
+
+    fn spawn(driver: BoxFuture<'static, ()>, wakers: Arc<Wakers>, direct_writes: usize) -> Self {
+        let driver = Arc::new(Mutex::new(driver.fuse()));
+        let (weak, task_wakers) = (Arc::downgrade(&driver), Arc::clone(&wakers));
+        let waker = Waker::from(Arc::clone(&wakers));
         let task = spawn(poll_fn(move |cx| {
-            heard.task.register(cx.waker());
+            task_wakers.task.register(cx.waker());
             let Ok(mut driver) = driver.lock() else { return Poll::Ready(()) };
             driver.poll_unpin(&mut Context::from_waker(&waker))
         }));
-        let (task, alone) = (task.abort_handle(), Semaphore::new(1));
-        Ok((commands, Self { driver: lent, bell, task, alone }))
+        let (task, direct_write) = (task.abort_handle(), Semaphore::new(direct_writes));
+        Self { driver: weak, wakers, task, direct_write }
     }
 
     /// Awaits a request of this connection.
-    pub(crate) async fn carry<F: Future>(&self, mut request: Pin<&mut F>) -> F::Output {
-        let alone = self.alone.try_acquire().ok();
-        let mut unsent = alone.as_ref();
+    pub(crate) async fn run<F: Future>(&self, mut request: Pin<&mut F>) -> F::Output {
+        let permit = self.direct_write.try_acquire().ok();
+        let mut unsent = permit.as_ref();
         poll_fn(|cx| match unsent.take() {
             Some(_) => self.send(request.as_mut(), cx),
             None => request.as_mut().poll(cx),
@@ -71,58 +90,69 @@ impl Carrier {
         .await
     }
 
-    /// The first poll of a request hands it to the driver, and the driver's next one writes it.
+    /// Closes the connection.
+    pub(crate) fn stop(&self) {
+        self.task.abort();
+    }
+
+    /// Returns whether the connection has closed, or its runtime has shut down.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.task.is_finished()
+    }
+
+    /// The first poll of a request hands it to the driver, and the driver's next poll writes it.
     fn send<F: Future>(&self, request: Pin<&mut F>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let Some(driver) = self.driver.upgrade() else { return request.poll(cx) };
         let Ok(mut driver) = driver.try_lock() else { return request.poll(cx) };
-        self.bell.muted.swap(true, Ordering::Relaxed);
+        self.wakers.muted.swap(true, Ordering::Relaxed);
         let polled = request.poll(cx);
-        self.bell.muted.swap(false, Ordering::Acquire);
+        self.wakers.muted.swap(false, Ordering::Acquire);
 
-        let waker = Waker::from(Arc::clone(&self.bell));
-        self.bell.sending.store(true, Ordering::Relaxed);
-        // Put off for the sender's budget, it would be woken only when the sender's thread yields.
+        let waker = Waker::from(Arc::clone(&self.wakers));
+        self.wakers.sending.store(true, Ordering::Relaxed);
+        // If the sender's budget deferred it, it would be woken only when the sender's thread yields.
         if unconstrained(&mut *driver).poll_unpin(&mut Context::from_waker(&waker)).is_ready() {
-            self.task.abort();
+            self.stop();
         }
-        self.bell.sending.store(false, Ordering::Relaxed);
-        self.bell.sender.register(cx.waker());
+        self.wakers.sending.store(false, Ordering::Relaxed);
+        self.wakers.sender.register(cx.waker());
         polled
     }
 }
 
-impl Drop for Carrier {
+impl Drop for IoTask {
     fn drop(&mut self) {
-        self.task.abort();
+        self.stop();
     }
 }
 
-/// The driver's waker, whoever polled it: answers must not depend on a sender, who may never poll again.
+/// The driver's waker, whichever task polled it. Replies must not depend on a sender, which may never
+/// be polled again.
 #[derive(Default)]
-struct Bell {
+struct Wakers {
     task: AtomicWaker,
-    /// Woken as soon as there is something to read: a thread takes longer to get up than its answer to be read.
+    /// Woken as soon as the socket is readable: waking a thread takes longer than reading its reply.
     sender: AtomicWaker,
     /// A sender is about to poll the driver anyway.
     muted: AtomicBool,
-    /// A sender polls it.
+    /// A sender is polling the driver.
     sending: AtomicBool,
 }
 
-impl Wake for Bell {
+impl Wake for Wakers {
     fn wake(self: Arc<Self>) {
-        // Written, not only read: who ends the muting then sees whatever this was rung for.
+        // A write, not a load, so that the sender that unmutes sees the cause of this wake-up.
         if !self.muted.fetch_or(false, Ordering::Release) {
             self.task.wake();
         }
     }
 }
 
-/// Leaves all reading to the task. A sender has its machine locked, and a server that never stops talking would keep
-/// it from its deadline.
+/// Leaves all reading to the task. A sender has its state machine locked, and a server that never stops
+/// sending would make it miss its deadline.
 struct Reader {
     half: OwnedReadHalf,
-    bell: Arc<Bell>,
+    wakers: Arc<Wakers>,
 }
 
 impl AsyncRead for Reader {
@@ -132,11 +162,11 @@ impl AsyncRead for Reader {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(self.half.as_ref().poll_read_ready(cx))?;
-        if self.bell.sending.load(Ordering::Relaxed) {
-            self.bell.task.wake();
+        if self.wakers.sending.load(Ordering::Relaxed) {
+            self.wakers.task.wake();
             return Poll::Pending;
         }
-        self.bell.sender.wake();
+        self.wakers.sender.wake();
         Pin::new(&mut self.half).poll_read(cx, buffer)
     }
 }
@@ -163,10 +193,10 @@ mod tests {
     use super::*;
 
     const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const TIMEOUT: Duration = Duration::from_secs(30);
 
     /// The tests have one thread, so the task runs only while they await something.
-    struct Client(MultiplexedConnection, Carrier);
+    struct Client(MultiplexedConnection, IoTask);
 
     impl Client {
         async fn and_server() -> (Self, net::TcpStream) {
@@ -174,20 +204,20 @@ mod tests {
             let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
             stream.set_nodelay(true).unwrap();
             let (server, _) = listener.accept().unwrap();
-            server.set_read_timeout(Some(PATIENCE)).unwrap();
+            server.set_read_timeout(Some(TIMEOUT)).unwrap();
             let settings = RedisConnectionInfo::default().set_skip_set_lib_name();
             let config = AsyncConnectionConfig::new().set_response_timeout(None);
-            let (commands, carrier) = Carrier::start(stream, &settings, config).await.unwrap();
+            let (commands, io_task) = IoTask::start_tcp(stream, &settings, config).await.unwrap();
             yield_now().await;
-            (Self(commands, carrier), server)
+            (Self(commands, io_task), server)
         }
 
         async fn ping(&self) -> RedisResult<Value> {
-            self.1.carry(pin!(self.0.clone().send_packed_command(&cmd("PING")))).await
+            self.1.run(pin!(self.0.clone().send_packed_command(&cmd("PING")))).await
         }
     }
 
-    fn heard(server: &mut net::TcpStream) -> Vec<u8> {
+    fn received(server: &mut net::TcpStream) -> Vec<u8> {
         let mut bytes = [0; 64];
         let count = server.read(&mut bytes).unwrap();
         bytes[..count].to_vec()
@@ -198,11 +228,11 @@ mod tests {
         let (client, mut server) = Client::and_server().await;
         let (mut first, mut second) = (pin!(client.ping()), pin!(client.ping()));
         assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
-        assert_eq!(heard(&mut server), PING);
+        assert_eq!(received(&mut server), PING);
         yield_now().await;
-        assert_eq!(heard(&mut server), PING);
+        assert_eq!(received(&mut server), PING);
         server.write_all(b":1\r\n:2\r\n").unwrap();
-        assert_eq!(timeout(PATIENCE, second).await, Ok(Ok(Value::Int(2))));
+        assert_eq!(timeout(TIMEOUT, second).await, Ok(Ok(Value::Int(2))));
     }
 
     #[tokio::test]
@@ -212,13 +242,13 @@ mod tests {
         let mut first = pin!(commands.send_packed_command(&ping));
         assert!(poll!(&mut first).is_pending());
         yield_now().await;
-        client.1.bell.muted.store(true, Ordering::Relaxed);
+        client.1.wakers.muted.store(true, Ordering::Relaxed);
         server.write_all(b":1\r\n").unwrap();
         yield_now().await;
 
         assert!(poll!(pin!(client.ping())).is_pending());
         assert!(poll!(&mut first).is_pending(), "the sender has read it");
-        assert_eq!(timeout(PATIENCE, first).await, Ok(Ok(Value::Int(1))));
+        assert_eq!(timeout(TIMEOUT, first).await, Ok(Ok(Value::Int(1))));
     }
 
     #[tokio::test]
@@ -233,15 +263,15 @@ mod tests {
             }
             asked.await
         });
-        assert!(poll!(pin!(client.1.carry(request))).is_pending());
-        assert_eq!(heard(&mut server), PING);
+        assert!(poll!(pin!(client.1.run(request))).is_pending());
+        assert_eq!(received(&mut server), PING);
     }
 
     #[tokio::test]
     async fn dropped_it_hangs_up() {
-        let (Client(_commands, carrier), mut server) = Client::and_server().await;
-        drop(carrier);
+        let (Client(_commands, io_task), mut server) = Client::and_server().await;
+        drop(io_task);
         yield_now().await;
-        assert_eq!(heard(&mut server), b"");
+        assert_eq!(received(&mut server), b"");
     }
 }

@@ -1,0 +1,128 @@
+//! A connection to a server that keeps locks.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use redis::{Pipeline, Value};
+use tenure_dialects::redis::{ErrorReply, Script, settings::Concern};
+use tenure_store::{ErrorKind, StoreError};
+use tokio::{sync::OnceCell, task::JoinSet, time::Instant};
+
+use crate::{
+    address::Address,
+    failure::{before_request, copy, error_in, is_permanent, server_error},
+    fallback::{Fallbacks, Request},
+    session::Session,
+    settings::Report,
+};
+
+/// A primary that becomes a replica keeps its connections, while its name may lead to the new one. A
+/// connection is therefore replaced after `READONLY`, but not more often than this.
+const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) struct Connection {
+    pub(crate) session: Arc<Session>,
+    pub(crate) report: Report,
+    /// Tasks that end with the connection.
+    pub(crate) tasks: JoinSet<()>,
+    fallbacks: Fallbacks,
+    opened: Instant,
+    new: AtomicBool,
+    /// The error is a permanent refusal, which is not asked for again.
+    subscription: OnceCell<Result<(), StoreError>>,
+}
+
+impl Connection {
+    /// Selects the database, reads the settings and loads `scripts`, in one round trip.
+    ///
+    /// Every connection refuses a server that may evict the token counter, because after a restart or
+    /// a failover the same address can lead to other settings.
+    pub(crate) async fn prepare(session: Session, scripts: &[Script]) -> Result<Self, StoreError> {
+        let address = session.address();
+        let mut pipeline = Pipeline::new();
+        let selects = address.database != 0;
+        if selects {
+            pipeline.cmd("SELECT").arg(address.database);
+        }
+        Report::ask(&mut pipeline, session.is_resp3());
+        for (name, value) in [("LIB-NAME", "tenure"), ("LIB-VER", env!("CARGO_PKG_VERSION"))] {
+            pipeline.cmd("CLIENT").arg("SETINFO").arg(name).arg(value);
+        }
+        for script in scripts {
+            pipeline.cmd("SCRIPT").arg("LOAD").arg(script.source);
+        }
+        let replies = session.send_all(&pipeline, None).await.map_err(before_request)?;
+        let (selected, replies) = replies.split_at_checked(selects.into()).unwrap_or_default();
+        let report = selected.iter().find_map(error_in).map_or_else(|| Report::read(replies), Err);
+        let report = report.map_err(|line| before_request(server_error(address, &line)))?;
+
+        let evicts = |concern: &Concern| {
+            matches!(concern, Concern::EvictsCounter(_) | Concern::UnknownEviction)
+        };
+        if let Some(concern) = report.settings.concerns().find(evicts) {
+            let text = format!("{address}: {}", report.describe(concern));
+            return Err(StoreError::not_sent(text).with_kind(ErrorKind::UnsafeSettings));
+        }
+        Ok(Self {
+            session: Arc::new(session),
+            report,
+            tasks: JoinSet::new(),
+            fallbacks: Fallbacks::default(),
+            opened: Instant::now(),
+            new: AtomicBool::new(true),
+            subscription: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn address(&self) -> &Address {
+        self.session.address()
+    }
+
+    /// Runs a script and returns its reply, which may be an error reply.
+    ///
+    /// # Errors
+    ///
+    /// The server may have executed the script. The connection is no longer healthy.
+    pub(crate) async fn run(&self, request: Request<'_>) -> Result<Value, StoreError> {
+        let mut reply = None;
+        if !self.fallbacks.are_needed() {
+            reply = Some(request.send(&self.session).await?);
+        }
+        let reply = match reply {
+            Some(reply) if !self.fallbacks.learn(&reply) => reply,
+            Some(_) | None => Box::pin(self.fallbacks.send(&self.session, request)).await?,
+        };
+        if error_in(&reply)
+            .is_some_and(|line| ErrorReply::read(line.as_bytes()).code() == "READONLY")
+            && self.opened.elapsed() > MIN_RECONNECT_INTERVAL
+        {
+            self.session.retire();
+        }
+        Ok(reply)
+    }
+
+    /// Returns `true` only for the first call.
+    pub(crate) fn take_new(&self) -> bool {
+        self.new.swap(false, Ordering::Relaxed)
+    }
+
+    /// Subscribes to `channel`, unless that was done or permanently refused before.
+    pub(crate) async fn subscribe(&self, channel: &[u8]) -> Result<(), StoreError> {
+        let subscribe = || async {
+            match self.session.subscribe(channel).await {
+                Err(error) if !is_permanent(&error) => Err(error),
+                settled => Ok(settled),
+            }
+        };
+        self.subscription.get_or_try_init(subscribe).await?.as_ref().copied().map_err(copy)
+    }
+
+    pub(crate) fn needs_subscription(&self) -> bool {
+        !self.subscription.initialized()
+    }
+}

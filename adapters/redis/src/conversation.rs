@@ -1,0 +1,89 @@
+//! Runs a dialect's multi-step request over the client library.
+
+use std::{ops::ControlFlow, time::Duration};
+
+use redis::{Cmd, Value};
+use tenure_dialects::redis::{Answer, Ask, Conversation, Step, Trouble};
+use tenure_store::StoreError;
+use tokio::time::timeout;
+
+use crate::{
+    address::Address,
+    failure::{error_line, timed_out, trouble_error},
+    key_options::KeyOptions,
+};
+
+/// A conversation and its first step.
+pub(crate) type Started<'a, A> = (Conversation<'a, A>, Step<'a, <A as Ask>::Reply>);
+
+/// Where scripts are sent: one server, or a cluster.
+pub(crate) trait Route: Sync {
+    /// Returns the address to name in errors.
+    fn address(&self) -> &Address;
+
+    /// Sends a script and returns its reply, which may be an error reply.
+    fn send(
+        &self,
+        command: &Cmd,
+        time_left: Option<Duration>,
+    ) -> impl Future<Output = Result<Value, StoreError>> + Send;
+}
+
+/// Runs a conversation to its end. The caller enforces `time_left`.
+///
+/// It takes a closure because a conversation is large, and an argument would be copied into every
+/// enclosing future.
+pub(crate) async fn run<'a, A: Ask>(
+    route: &impl Route,
+    keys: &KeyOptions,
+    start: impl FnOnce() -> Started<'a, A>,
+    time_left: Option<Duration>,
+) -> Result<A::Reply, StoreError> {
+    let (mut conversation, step) = start();
+    let (mut next, mut reply) = (pack(keys, step), None);
+    loop {
+        let command = match next {
+            ControlFlow::Continue(command) => command,
+            ControlFlow::Break(outcome) => {
+                return outcome
+                    .map_err(|trouble| trouble_error(route.address(), trouble, reply.as_ref()));
+            }
+        };
+        let value = reply.insert(route.send(&command, time_left).await?);
+        next = pack(keys, conversation.next(answer(value, &mut String::new())));
+    }
+}
+
+/// Like [`run`], for a request that no state machine times.
+pub(crate) async fn run_within<A: Ask>(
+    route: &impl Route,
+    keys: &KeyOptions,
+    started: Started<'_, A>,
+    limit: Duration,
+) -> Result<A::Reply, StoreError> {
+    let outcome = timeout(limit, run(route, keys, || started, Some(limit))).await;
+    outcome.unwrap_or_else(|_| Err(timed_out(route.address(), limit)))
+}
+
+/// Converts a reply for the dialect. `line` receives the text of an error.
+pub(crate) fn answer<'v>(value: &'v Value, line: &'v mut String) -> Answer<'v> {
+    if let Value::BulkString(text) = value {
+        Answer::Text(text)
+    } else if let Value::ServerError(error) = value {
+        *line = error_line(error);
+        Answer::Error(line.as_bytes())
+    } else {
+        Answer::Other
+    }
+}
+
+/// A [`Step`] is too large to keep across an `await`.
+fn pack<R>(keys: &KeyOptions, step: Step<'_, R>) -> ControlFlow<Result<R, Trouble>, Cmd> {
+    match step {
+        Step::Send(command) => match keys.pack(&command) {
+            Ok(command) => ControlFlow::Continue(command),
+            Err(trouble) => ControlFlow::Break(Err(trouble)),
+        },
+        Step::Done(outcome) => ControlFlow::Break(outcome),
+    }
+}

@@ -1,0 +1,359 @@
+use std::{
+    collections::HashSet,
+    fmt,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use tenure_core::{NodeReply, NodeRequest, Nonce, Token, Waiting};
+use tenure_dialects::redis::{
+    Sight, Trouble,
+    quorum::{self, Census, Member, Standing},
+};
+use tenure_store::{
+    Asking, Call, ConnectError, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, NodeCall, Nodes, Profile, Store, StoreError, Tenancy,
+};
+use tenure_support::{locked, timeouts};
+use tokio::time::sleep;
+
+use super::{
+    forming::{Formed, Next, fresh, gather, majority, named_twice, next_step},
+    node::Node,
+};
+use crate::{failure::copy, self_check::lower, url::Url};
+
+/// A store that holds each lock on a majority of up to nine independent Redis servers (RedLock),
+/// with fencing tokens. Clones share one connection to each server.
+///
+/// A lock survives the loss of any minority of the servers. Each must be a standalone primary. A
+/// server that has lost its data stops voting until it is [readmitted](Self::readmit).
+#[derive(Clone)]
+pub struct Redlock(pub(super) Arc<Shared>);
+
+pub(super) struct Shared {
+    pub(super) nodes: Vec<Node>,
+    /// Which node each of them is; `None` until it was asked, and after it refused to be that one.
+    ids: Mutex<Vec<Option<Nonce>>>,
+    quorum: Nonce,
+    guarantees: Guarantees,
+    scope: String,
+}
+
+impl Redlock {
+    /// Connects to the servers and checks their settings. The URLs are those of
+    /// [`RedisStore::connect`](crate::RedisStore::connect). Every client must name the same
+    /// servers, preferably in the same order, because waiters poll the first one.
+    ///
+    /// The first connection forms the quorum and needs every server. Later, a majority is enough.
+    ///
+    /// # Errors
+    ///
+    /// - [`ConnectError::Invalid`] for a malformed URL, `queue=fair` or `tokens=clock`, no servers
+    ///   or more than nine, a server named twice, or servers of a quorum of another size.
+    /// - [`ConnectError::Unreachable`] if no majority answers within 5 s.
+    /// - [`ConnectError::Unsafe`] if a server may evict its counters, is a replica or is in a
+    ///   cluster, if the servers belong to different quorums, or if a majority has lost its data.
+    pub async fn connect(
+        urls: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<Self, ConnectError> {
+        let urls = urls.into_iter().map(|url| Url::parse(url.as_ref()));
+        let urls = urls.collect::<Result<Vec<_>, _>>()?;
+        if urls.iter().any(|url| url.servers.len() > 1 || !url.sentinels.is_empty()) {
+            let text = "each URL of a RedLock names one standalone server, without Sentinels";
+            return Err(ConnectError::Invalid(text.into()));
+        }
+        Self::connect_to(urls).await
+    }
+
+    /// Connects to the servers of one URL, `redlock://user:password@one,two:6380,three/0`, or
+    /// `redlocks://…` for TLS. They share the login, the database and the options.
+    ///
+    /// # Errors
+    ///
+    /// As [`connect`](Self::connect).
+    pub async fn connect_url(url: &str) -> Result<Self, ConnectError> {
+        Self::connect_to(vec![Url::parse_redlock(url)?]).await
+    }
+
+    async fn connect_to(urls: Vec<Url>) -> Result<Self, ConnectError> {
+        let (mut nodes, mut url_findings) = (Vec::new(), Vec::new());
+        for url in urls {
+            if url.fair {
+                let text = "a RedLock has no queue: leave out ?queue=fair";
+                return Err(ConnectError::Invalid(text.into()));
+            }
+            if url.keys.clock_tokens() {
+                let text = "a RedLock takes its tokens from a majority of its servers, not from a \
+                            clock: leave out ?tokens=clock";
+                return Err(ConnectError::Invalid(text.into()));
+            }
+            nodes.extend(url.servers.into_iter().map(|server| Node::new(server, url.keys.clone())));
+            url_findings.extend(url.findings);
+        }
+        if !(1..=9).contains(&nodes.len()) {
+            let text = format!("a quorum has 1 to 9 servers, not {}", nodes.len());
+            return Err(ConnectError::Invalid(text));
+        }
+        let (mut guarantees, errors) = check(&nodes).await?;
+        for finding in url_findings {
+            if !guarantees.findings.contains(&finding) {
+                guarantees.findings.push(finding);
+            }
+        }
+        let scopes: Vec<_> = nodes.iter().map(Node::scope).collect();
+        let scope = format!("a majority of: {}", scopes.join(", "));
+        let Formed { quorum, seated } = gather(&nodes, &errors).await?;
+        Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(seated), quorum, guarantees, scope })))
+    }
+
+    /// Restores the vote of a server that lost its data, was replaced, or was restored from a
+    /// backup. `url` is its address as given to [`connect`](Self::connect). A replaced server must
+    /// never come back.
+    ///
+    /// The call removes the server's vote, waits out `longest_term` (the longest TTL that any
+    /// client uses), and sets the server's counters above those of a majority of the others.
+    /// If it is cancelled, the server does not vote until a later call completes.
+    ///
+    /// # Errors
+    ///
+    /// - [`ConnectError::Invalid`] if `url` is not one of the servers.
+    /// - [`ConnectError::Unreachable`] if it, or a majority among the others, does not answer.
+    /// - [`ConnectError::Unsafe`] if too few of the others vote, or another client changed the
+    ///   server in the meantime.
+    pub async fn readmit(&self, url: &str, longest_term: Duration) -> Result<(), ConnectError> {
+        let address =
+            Url::parse(url)?.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        let Shared { nodes, quorum, .. } = &*self.0;
+        let Some(index) = nodes.iter().position(|node| node.address().to_string() == address)
+        else {
+            return Err(ConnectError::Invalid(format!("{address} is not a server of this quorum")));
+        };
+        let Some(node) = nodes.get(index) else { return Ok(()) };
+        self.highest_beside(node).await?;
+        let change = |done: bool| {
+            let text = format!("{address}: somebody else changed it meanwhile: begin again");
+            if done { Ok(()) } else { Err(ConnectError::Unsafe(text)) }
+        };
+
+        self.0.forget(index);
+        match node.census(timeouts::DEFAULT).await.map_err(ConnectError::Unreachable)?.standing {
+            Standing::Vacant => {}
+            Standing::Forming(id) | Standing::Seated(Member { node: id, .. }) => {
+                change(node.change(quorum::unseat(id)).await?)?;
+            }
+        }
+        let id = fresh()?;
+        change(node.change(quorum::form(id)).await?)?;
+        // The tenth is for clocks that differ in rate.
+        sleep(longest_term + longest_term / 10).await;
+
+        let floor = self.highest_beside(node).await?.map(|highest| {
+            // Equal would do too, since a node accepts only what is above; this is easier to see.
+            Token::new(highest.get() + 1).unwrap_or(Token::MAX)
+        });
+        let size = self.count();
+        change(node.change(quorum::seat(Member::new(id, *quorum, size), floor)).await?)
+    }
+
+    /// The highest counter of the other nodes that vote, which must be a majority of all.
+    async fn highest_beside(&self, node: &Node) -> Result<Option<Token>, ConnectError> {
+        let Shared { nodes, quorum, .. } = &*self.0;
+        let censuses = join_all(nodes.iter().map(|node| node.census(timeouts::DEFAULT))).await;
+        let standings: Vec<_> =
+            censuses.iter().map(|census| Some(census.as_ref().ok()?.standing)).collect();
+        let (mut voters, mut highest, mut silent) = (0, None, None);
+        for (other, census) in nodes.iter().zip(censuses) {
+            match census {
+                Ok(Census { standing: Standing::Seated(member), highest: theirs, .. })
+                    if member.quorum == *quorum && !std::ptr::eq(other, node) =>
+                {
+                    voters += 1;
+                    highest = highest.max(theirs);
+                }
+                Ok(_) => {}
+                Err(error) => silent = Some(error),
+            }
+        }
+        if voters >= majority(nodes.len()) {
+            return Ok(highest);
+        }
+        if let Some(error) = silent {
+            return Err(ConnectError::Unreachable(error));
+        }
+        // If too few vote of all, it says how to start again.
+        Err(ConnectError::Unsafe(match next_step(&standings, None)? {
+            Next::Use(formed) if formed.quorum == *quorum => format!(
+                "only {voters} of the other servers vote, and it takes {} to know the highest token: \
+                 readmit others first",
+                majority(nodes.len())
+            ),
+            Next::Use(_) | Next::Mark | Next::Seat(_) => {
+                "all servers have lost their data: connect again".into()
+            }
+        }))
+    }
+}
+
+impl Shared {
+    async fn ask(&self, call: NodeCall<'_>) -> Result<NodeReply, StoreError> {
+        let NodeCall { node, lock, request, time_left } = call;
+        let index = usize::from(node);
+        let Some(node) = self.nodes.get(index) else {
+            return Err(StoreError::refused(format!("there is no node {index}")));
+        };
+        let known = locked(&self.ids).get(index).copied().flatten();
+        let votes = matches!(request, NodeRequest::Lock { .. } | NodeRequest::Raise { .. });
+        let id = match known {
+            Some(id) => id,
+            None if votes => self.recognise(index, node, time_left).await?,
+            // All else names a nonce, which no other server has.
+            None => Nonce::from_bytes([0; 16]),
+        };
+        let reply = node.request(id, lock.as_bytes(), request, time_left).await;
+        if reply.as_ref().is_err_and(|error| error.code() == Some("TENURENODE")) {
+            self.forget(index);
+        }
+        reply
+    }
+
+    /// Finds out which node it is that was silent so far, or refused to be the one that it was.
+    async fn recognise(
+        &self,
+        index: usize,
+        node: &Node,
+        time_left: Duration,
+    ) -> Result<Nonce, StoreError> {
+        let standing = node.census(time_left).await?.standing;
+        let address = node.address();
+        let refused = |why| Err(StoreError::refused(format!("{address} {why}")));
+        let Standing::Seated(member) = standing else {
+            return refused(
+                "does not vote: it has lost its data, or is another server: readmit it, or connect \
+                 again if all servers have lost theirs",
+            );
+        };
+        if member.quorum != self.quorum || usize::from(member.nodes) != self.nodes.len() {
+            return refused(
+                "votes in another quorum: connect again if all servers have lost their data and \
+                 started again, else correct the address or readmit it",
+            );
+        }
+        let mut ids = locked(&self.ids);
+        if ids.iter().enumerate().any(|(other, id)| other != index && *id == Some(member.node)) {
+            return refused("is another of the servers that were named: correct the address");
+        }
+        if let Some(id) = ids.get_mut(index) {
+            *id = Some(member.node);
+        }
+        Ok(member.node)
+    }
+
+    fn forget(&self, index: usize) {
+        if let Some(id) = locked(&self.ids).get_mut(index) {
+            *id = None;
+        }
+    }
+
+    async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+        let majority = majority(self.nodes.len());
+        // A term without an end is the longest.
+        let (mut held, mut least, mut free, mut failed) = (0, Duration::MAX, 0, None);
+        let sights = self.nodes.iter().map(|node| node.inspect(lock.as_bytes()));
+        let mut sights: FuturesUnordered<_> = sights.collect();
+        while let Some(sight) = sights.next().await {
+            match sight {
+                Ok(Sight::Held { remaining, .. }) => {
+                    held += 1;
+                    least = least.min(remaining.unwrap_or(Duration::MAX));
+                }
+                Ok(Sight::Free) => free += 1,
+                Ok(_) => failed = Some(StoreError::unknown(Trouble::Garbled)),
+                Err(error) => failed = Some(error),
+            }
+            if held == majority {
+                let remaining = (least < Duration::MAX).then_some(least);
+                return Ok(Inspection::Held { token: None, remaining, holder: None });
+            }
+            if self.nodes.len() - free < majority {
+                return Ok(Inspection::Free);
+            }
+        }
+        failed.map_or(Ok(Inspection::Free), Err)
+    }
+}
+
+/// Returns the guarantees of the weakest server, and the error of each that could not be reached.
+async fn check(nodes: &[Node]) -> Result<(Guarantees, Vec<Option<StoreError>>), ConnectError> {
+    let mut all = Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
+    let checks = join_all(nodes.iter().map(Node::check)).await;
+    let error = |checked: &Result<_, _>| match checked {
+        Err(ConnectError::Unreachable(error)) => Some(copy(error)),
+        Ok(_) | Err(_) => None,
+    };
+    let errors = checks.iter().map(error).collect();
+    let mut run_ids = HashSet::new();
+    for (node, checked) in nodes.iter().zip(checks) {
+        // Its databases are marked each for itself, but live and die together.
+        if let Ok((_, Some(run_id))) = &checked
+            && !run_ids.insert(run_id.clone())
+        {
+            return Err(named_twice());
+        }
+        lower(&mut all, node.address(), checked.map(|(guarantees, _)| guarantees))?;
+    }
+    Ok((all, errors))
+}
+
+impl Store for Redlock {
+    fn profile(&self) -> Profile {
+        Profile::new(Waiting::Poll, Duration::from_millis(1))
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.0.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        Some(&self.0.scope)
+    }
+
+    fn execute<'a>(&'a self, _: Call<'a>) -> Executing<'a> {
+        let text = "a quorum is asked node by node: drive it by a Quorum and its nodes";
+        Box::pin(std::future::ready(Err(StoreError::refused(text))))
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        Box::pin(self.0.inspect(lock))
+    }
+
+    fn nodes(&self) -> Option<&dyn Nodes> {
+        Some(self)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+}
+
+impl Nodes for Redlock {
+    fn count(&self) -> u8 {
+        u8::try_from(self.0.nodes.len()).unwrap_or(u8::MAX)
+    }
+
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+        Box::pin(self.0.ask(call))
+    }
+}
+
+impl fmt::Debug for Redlock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Shared { nodes, ids: _, quorum, guarantees, scope: _ } = &*self.0;
+        f.debug_struct("Redlock")
+            .field("nodes", nodes)
+            .field("quorum", quorum)
+            .field("guarantees", guarantees)
+            .finish()
+    }
+}

@@ -1,0 +1,164 @@
+//! Finds the primary through Sentinels, and notices when they replace it.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use redis::{Pipeline, Value};
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::{Connector, Reconnecting};
+use tokio::{sync::Notify, time::timeout};
+
+use crate::{
+    address::Address,
+    failure::{before_request, combine, error_in, server_error_with, timed_out},
+    session::{Listener, Session},
+    settings::{pairs, text},
+};
+
+/// The timeout for one Sentinel, which leaves time to connect to the primary.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the other Sentinels may take after the first has answered.
+const GRACE: Duration = Duration::from_millis(200);
+/// Sentinels also announce a switch, but only once the replicas follow, and a message can be lost.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) struct Sentinels {
+    name: String,
+    sentinels: Vec<Reconnecting<Sentinel>>,
+}
+
+/// One Sentinel's answer.
+pub(crate) struct Primary {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    /// Rises with each failover. `None` if the Sentinel does not reveal it.
+    epoch: Option<u64>,
+    /// The index of the Sentinel.
+    source: usize,
+}
+
+struct Sentinel {
+    address: Address,
+    switched: Arc<Notify>,
+}
+
+impl Sentinels {
+    pub(crate) fn new(name: &str, addresses: Vec<Address>) -> Self {
+        let sentinel = |address| Reconnecting::new(Sentinel { address, switched: Arc::default() });
+        Self { name: name.to_owned(), sentinels: addresses.into_iter().map(sentinel).collect() }
+    }
+
+    /// Asks all Sentinels, and takes the newest answer: one that is cut off from the others still
+    /// names the old primary, which may still accept writes.
+    pub(crate) async fn primary(&self) -> Result<Primary, StoreError> {
+        let answers =
+            self.sentinels.iter().enumerate().map(|(at, sentinel)| self.ask(at, sentinel));
+        let mut answers: FuturesUnordered<_> = answers.collect();
+        let mut errors = Vec::new();
+        let mut newest = loop {
+            match answers.next().await {
+                Some(Ok(primary)) => break primary,
+                Some(Err(error)) => errors.push(error),
+                None => return Err(combine(&errors)),
+            }
+        };
+        let others = async {
+            while let Some(answer) = answers.next().await {
+                if let Some(primary) = answer.ok().filter(|primary| primary.epoch > newest.epoch) {
+                    newest = primary;
+                }
+            }
+        };
+        let _ = timeout(GRACE, others).await;
+        Ok(newest)
+    }
+
+    /// Waits until a Sentinel reports that another server has replaced `current`.
+    pub(crate) async fn successor(&self, current: &Primary) -> Primary {
+        let watches = self.sentinels.iter().enumerate().map(|(at, sentinel)| async move {
+            loop {
+                let _ = timeout(POLL_INTERVAL, sentinel.connector().switched.notified()).await;
+                match self.ask(at, sentinel).await {
+                    Ok(primary) if primary.replaces(current) => return primary,
+                    Ok(_) | Err(_) => {}
+                }
+            }
+        });
+        match watches.collect::<FuturesUnordered<_>>().next().await {
+            Some(primary) => primary,
+            None => std::future::pending().await,
+        }
+    }
+
+    async fn ask(
+        &self,
+        source: usize,
+        sentinel: &Reconnecting<Sentinel>,
+    ) -> Result<Primary, StoreError> {
+        let (address, name) = (&sentinel.connector().address, &self.name);
+        // In this order, a failover between the two cannot give the old address the new epoch.
+        let mut queries = Pipeline::new();
+        queries.cmd("SENTINEL").arg("MASTER").arg(name);
+        queries.cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name);
+        let session = sentinel.get_within(TIMEOUT).await?;
+        let replies = timeout(TIMEOUT, session.send_all(&queries, Some(TIMEOUT))).await;
+        let replies = replies.unwrap_or_else(|_| Err(timed_out(address, TIMEOUT)));
+        let replies = replies.map_err(before_request)?;
+        let [state, location] = [0, 1].map(|index| replies.get(index).unwrap_or(&Value::Nil));
+
+        if let Some(line) = error_in(location) {
+            if !line.starts_with("ERR unknown command") {
+                return Err(before_request(server_error_with(address, &line, None)));
+            }
+            let advice = "this is not a Sentinel: name the Sentinels' ports, or write redis://";
+            let error = server_error_with(address, &line, Some(advice));
+            return Err(error.with_kind(ErrorKind::InvalidAddress));
+        }
+        let place = match location.as_sequence() {
+            Some([host, port]) => text(host).zip(text(port).and_then(|port| port.parse().ok())),
+            _ => None,
+        };
+        let Some((host, port)) = place else {
+            let text = format!(
+                "{address}: the Sentinel monitors no primary named {name:?}: SENTINEL MASTERS lists \
+                 the names"
+            );
+            return Err(StoreError::refused(text).with_kind(ErrorKind::InvalidAddress));
+        };
+        let epoch = pairs(state).find(|(field, _)| *field == "config-epoch");
+        let epoch = epoch.and_then(|(_, epoch)| text(epoch)?.parse().ok());
+        Ok(Primary { host: host.to_owned(), port, epoch, source })
+    }
+}
+
+impl Primary {
+    /// A Sentinel that lags behind does not count, unless the epochs are hidden.
+    fn replaces(&self, current: &Self) -> bool {
+        let newer = self.epoch.is_none() || self.epoch > current.epoch;
+        (&self.host, self.port) != (&current.host, current.port)
+            && (newer || self.source == current.source)
+    }
+}
+
+impl Connector for Sentinel {
+    type Connection = Session;
+
+    async fn connect(&self) -> Result<Session, StoreError> {
+        let switched = Arc::clone(&self.switched);
+        let listener: Listener = Arc::new(move |_, _| switched.notify_one());
+        let session = Session::open(&self.address, &listener, true).await?;
+        // Polling covers a user who may not subscribe.
+        let _ = session.subscribe(b"+switch-master").await;
+        Ok(session)
+    }
+
+    fn is_healthy(session: &Session) -> bool {
+        session.is_healthy()
+    }
+}
+
+impl fmt::Display for Sentinel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the Sentinel {}", self.address)
+    }
+}

@@ -1,0 +1,143 @@
+//! One server, or the primary that Sentinels name, with its current connection.
+
+use std::{
+    fmt,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use futures_util::future::{Either, select};
+use redis::{Cmd, Value};
+use tenure_dialects::redis::{Script, settings::Concern};
+use tenure_store::StoreError;
+use tenure_support::{Connector, Reconnecting};
+
+use crate::{
+    address::Address,
+    connection::Connection,
+    conversation::Route,
+    fallback::Request,
+    sentinel::Sentinels,
+    session::{Listener, Session},
+    wakeups::Wakeups,
+};
+
+pub(crate) type Server = Reconnecting<ServerConnector>;
+
+pub(crate) struct ServerConnector {
+    address: Address,
+    sentinels: Option<Arc<Sentinels>>,
+    scripts: &'static [Script],
+    wakeups: Arc<Wakeups>,
+    /// Wake-ups were received through this server, so a new connection subscribes again.
+    listens: AtomicBool,
+    connected_before: AtomicBool,
+}
+
+impl ServerConnector {
+    /// `scripts` are loaded by each new connection.
+    pub(crate) fn new(address: Address, scripts: &'static [Script], wakeups: Arc<Wakeups>) -> Self {
+        let (listens, connected_before) = (false.into(), false.into());
+        Self { address, sentinels: None, scripts, wakeups, listens, connected_before }
+    }
+
+    pub(crate) fn through(self, sentinels: Sentinels) -> Self {
+        Self { sentinels: Some(Arc::new(sentinels)), ..self }
+    }
+
+    /// Returns a connector for another node of the same cluster.
+    pub(crate) fn sibling(&self, address: Address) -> Self {
+        Self::new(address, self.scripts, Arc::clone(&self.wakeups))
+    }
+
+    /// Receives wake-ups on `connection`, and on the connections that replace it.
+    pub(crate) async fn listen(&self, connection: &Connection) -> Result<(), StoreError> {
+        connection.subscribe(self.wakeups.channel()).await?;
+        self.listens.store(true, Relaxed);
+        Ok(())
+    }
+
+    async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
+        let wakeups = Arc::clone(&self.wakeups);
+        let listener: Listener =
+            Arc::new(move |channel, payload| wakeups.receive(channel, payload));
+        let session =
+            Session::open(address, &listener, !self.connected_before.load(Relaxed)).await?;
+        self.connected_before.store(true, Relaxed);
+        Connection::prepare(session, self.scripts).await
+    }
+
+    async fn open_primary(&self, sentinels: &Arc<Sentinels>) -> Result<Connection, StoreError> {
+        let mut primary = sentinels.primary().await?;
+        // A primary that hangs is abandoned as soon as the Sentinels have replaced it.
+        let mut connection =
+            loop {
+                let address = self.address.at(Some(&primary.host), primary.port);
+                let successor =
+                    match select(pin!(self.open(&address)), pin!(sentinels.successor(&primary)))
+                        .await
+                    {
+                        Either::Left((connection, _)) => break connection?,
+                        Either::Right((successor, _)) => successor,
+                    };
+                primary = successor;
+            };
+        if connection.report.settings.concerns().any(|concern| concern == Concern::Replica) {
+            return Err(StoreError::not_sent(format!(
+                "{}: the Sentinels name this server as the primary, but it is a replica: retry when \
+                 the failover has finished",
+                connection.address()
+            )));
+        }
+        // A replaced primary may accept writes for many seconds, or never reply again.
+        let (sentinels, wakeups) = (Arc::clone(sentinels), Arc::clone(&self.wakeups));
+        let session = Arc::clone(&connection.session);
+        connection.tasks.spawn(async move {
+            sentinels.successor(&primary).await;
+            session.close();
+            wakeups.waiters.wake_all();
+        });
+        Ok(connection)
+    }
+}
+
+impl Connector for ServerConnector {
+    type Connection = Connection;
+
+    async fn connect(&self) -> Result<Connection, StoreError> {
+        let connection = match &self.sentinels {
+            Some(sentinels) => self.open_primary(sentinels).await?,
+            None => self.open(&self.address).await?,
+        };
+        if self.listens.load(Relaxed) && !self.wakeups.waiters.is_empty() {
+            // If this is refused, the waiters poll.
+            let _ = self.listen(&connection).await;
+            self.wakeups.waiters.wake_all();
+        }
+        Ok(connection)
+    }
+
+    fn is_healthy(connection: &Connection) -> bool {
+        connection.session.is_healthy()
+    }
+}
+
+impl Route for Server {
+    fn address(&self) -> &Address {
+        &self.connector().address
+    }
+
+    async fn send(&self, command: &Cmd, time_left: Option<Duration>) -> Result<Value, StoreError> {
+        self.get(time_left).await?.run(Request { command, asking: false, time_left }).await
+    }
+}
+
+impl fmt::Display for ServerConnector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.address.fmt(f)
+    }
+}

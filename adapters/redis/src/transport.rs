@@ -1,0 +1,122 @@
+//! Opens the byte stream to a server: TCP, TLS or a Unix socket.
+
+use std::{future::pending, io, pin::pin, sync::Arc, time::Duration};
+
+use futures_util::future::{select, select_ok};
+use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
+use rustls::{ClientConfig, pki_types::ServerName};
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::tls::{self, Settings, Verify};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    net::{TcpStream, lookup_host},
+    time::{sleep, timeout},
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use crate::address::{Address, Endpoint};
+
+/// How users name a CA.
+pub(crate) const CA_OPTION: &str = "cacert=FILE";
+
+/// How long a TLS handshake may be silent before the port is tested for plain text, and the timeout
+/// of the reverse test.
+const PROBE_DELAY: Duration = Duration::from_secs(1);
+
+pub(crate) enum Stream {
+    Tcp(TcpStream),
+    Other(Box<dyn Duplex>),
+}
+
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
+
+pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
+    let unreachable = |error| StoreError::not_sent(format!("{address}: {error}"));
+    let (host, port) = match &address.endpoint {
+        Endpoint::Tcp { host, port } => (host, *port),
+        #[cfg(unix)]
+        Endpoint::Unix(path) => {
+            let stream = tokio::net::UnixStream::connect(path).await.map_err(unreachable)?;
+            return Ok(Stream::Other(Box::new(stream)));
+        }
+        #[cfg(not(unix))]
+        Endpoint::Unix(_) => return Err(unreachable(io::ErrorKind::Unsupported.into())),
+        Endpoint::Primary(_) => return Err(unreachable(io::ErrorKind::NotFound.into())),
+    };
+    let stream = tcp(host, port).await.map_err(unreachable)?;
+    let Some(config) = &address.tls else { return Ok(Stream::Tcp(stream)) };
+
+    let tls_error = |text| StoreError::not_sent(text).with_kind(ErrorKind::Tls);
+    let handshake = pin!(async {
+        handshake(Arc::clone(config), host, stream).await.map_err(|error| {
+            tls::handshake_failure(address, &error, CA_OPTION).unwrap_or_else(|| {
+                StoreError::not_sent(format!(
+                    "{address}: the TLS handshake ended early ({error}); check that this port uses TLS"
+                ))
+            })
+        })
+    });
+    // A plain port takes the handshake for an incomplete command, and waits for the rest.
+    let plain_port = pin!(async {
+        sleep(PROBE_DELAY).await;
+        if !answers_in_plain_text(host, port).await.unwrap_or(false) {
+            pending::<()>().await;
+        }
+        Err(tls_error(format!(
+            "{address}: the server does not use TLS on this port: name its TLS port, or write \
+             redis:// instead of rediss://"
+        )))
+    });
+    Ok(Stream::Other(Box::new(select(handshake, plain_port).await.factor_first().0?)))
+}
+
+/// Returns whether a server that closed a plain connection speaks TLS. No credentials are sent.
+pub(crate) async fn expects_tls(address: &Address) -> bool {
+    let (Endpoint::Tcp { host, port }, None) = (&address.endpoint, &address.tls) else {
+        return false;
+    };
+    let Ok(config) = Settings::default().with_verify(Verify::Nothing).client_config() else {
+        return false;
+    };
+    let probe = async { handshake(Arc::new(config), host, tcp(host, *port).await?).await };
+    match timeout(PROBE_DELAY, probe).await {
+        Ok(Ok(_)) => true,
+        Ok(Err(error)) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
+        Err(_) => false,
+    }
+}
+
+async fn answers_in_plain_text(host: &str, port: u16) -> io::Result<bool> {
+    let mut stream = tcp(host, port).await?;
+    stream.write_all(b"*1\r\n$4\r\nPING\r\n").await?;
+    Ok(matches!(stream.read_u8().await?, b'+' | b'-'))
+}
+
+async fn handshake(
+    config: Arc<ClientConfig>,
+    host: &str,
+    stream: TcpStream,
+) -> io::Result<TlsStream<TcpStream>> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    TlsConnector::from(config).connect(name, stream).await
+}
+
+/// Connects to all addresses of the host at once, since one may be silent.
+async fn tcp(host: &str, port: u16) -> io::Result<TcpStream> {
+    let addresses = lookup_host((host, port)).await?;
+    let attempts: Vec<_> = addresses.map(|address| Box::pin(TcpStream::connect(address))).collect();
+    if attempts.is_empty() {
+        return Err(io::Error::new(io::ErrorKind::NotFound, "the host has no address"));
+    }
+    let (stream, _) = select_ok(attempts).await?;
+    stream.set_nodelay(true)?;
+    // Detects a dead peer on a connection that only waits for wake-ups.
+    let (idle, interval) = (Duration::from_secs(15), Duration::from_secs(5));
+    let socket = SockRef::from(&stream);
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(idle).with_interval(interval))?;
+    #[cfg(any(target_os = "android", target_os = "linux"))]
+    socket.set_tcp_user_timeout(Some(Duration::from_secs(30)))?;
+    Ok(stream)
+}

@@ -1,0 +1,131 @@
+//! Servers on which a command is disabled, renamed or forbidden.
+
+use std::time::Duration;
+
+use tenure::Lock;
+use tenure_core::{Reply, RequestKind};
+use tenure_redis::{RedisStore, Redlock};
+use tenure_store::{ConnectError, ErrorKind, Inspection, Store as _};
+
+use crate::{asking::*, prefix::use_every_feature, support::Server};
+
+fn without(commands: &str, more: &[&str]) -> Server {
+    let renames = commands.split(' ').flat_map(|command| ["--rename-command", command, ""]);
+    Server::start(&renames.chain(more.iter().copied()).collect::<Vec<_>>())
+}
+
+async fn everything_works(server: &Server) {
+    let fair = connect(format!("{}?queue=fair", server.url())).await;
+    use_every_feature(&server.store().await, &fair, "nightly").await;
+    let redlock = Lock::new(Redlock::connect([server.url()]).await.unwrap(), "other").unwrap();
+    assert!(redlock.try_acquire().await.unwrap().release().await.confirmed);
+}
+
+#[tokio::test]
+async fn another_command_serves_for_a_disabled_one() {
+    for commands in [
+        "EVALSHA",
+        "EVAL",
+        "SCRIPT INFO CONFIG CLIENT PUBSUB",
+        "DEL PEXPIRE INCR PTTL LPOS HSET HGET",
+        "DEL UNLINK SET EVAL",
+        "GET EXISTS",
+    ] {
+        println!("without {commands}");
+        everything_works(&without(commands, &[])).await;
+    }
+}
+
+#[tokio::test]
+async fn another_command_serves_for_a_forbidden_one() {
+    let server = Server::start(&[]);
+    run(&server, "ACL SETUSER default -evalsha -del -pexpire").await;
+    everything_works(&server).await;
+}
+
+#[tokio::test]
+async fn substitutes_keep_the_ttl_and_the_queue() {
+    let server = without("PEXPIRE PTTL LPOS", &[]);
+    let (store, lock) = (server.store().await, name("nightly"));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    let term = Duration::from_secs(300);
+    ask(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }).await.unwrap();
+    let Inspection::Held { remaining: Some(left), .. } = store.inspect(&lock).await.unwrap() else {
+        panic!("it has no TTL")
+    };
+    assert!(TERM < left && left < term, "{left:?}");
+
+    let fair = connect(format!("{}?queue=fair", server.url())).await;
+    for (byte, look) in [(2, 500), (3, 1000), (3, 1000), (2, 500)] {
+        let retry_after = Some(Duration::from_millis(look));
+        let expected = Reply::Enqueued { nonce: nonce(byte), term: TERM, retry_after };
+        assert_eq!(ask(&fair, &lock, enqueue(byte)).await.unwrap(), expected);
+    }
+    for key in server.raw::<Vec<String>>(&["KEYS", "*}:*"]).await {
+        assert!(server.raw::<i64>(&["TTL", &key]).await > 0, "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_fallback_is_remembered() {
+    let server = without("EVALSHA DEL", &[]);
+    let proxy = server.proxy().await;
+    let (store, lock) = (connect(proxy.url()).await, name("nightly"));
+    next_token(&store, &lock).await;
+    let before = proxy.round_trips();
+    next_token(&store, &lock).await;
+    assert_eq!(proxy.round_trips() - before, 2);
+}
+
+#[tokio::test]
+async fn without_wake_ups_waiters_poll() {
+    for command in ["HELLO", "SUBSCRIBE", "PUBLISH"] {
+        let server = without(command, &["--requirepass", "right-secret"]);
+        for query in ["", "?queue=fair"] {
+            let url = format!("redis://:right-secret@127.0.0.1:{}/2{query}", server.port());
+            let (holder, waiter) = (connect(&url).await, connect(&url).await);
+            let guard = Lock::new(holder, "a").unwrap().acquire().await.unwrap();
+            let lock = Lock::new(waiter, "a").unwrap();
+            let release = async {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+                guard.release().await
+            };
+            let (next, _) = tokio::join!(lock.acquire_timeout(Duration::from_secs(20)), release);
+            next.unwrap_or_else(|error| panic!("{command}{query}: {error}")).release().await;
+        }
+        for (login, code) in [(":wrong-secret@", "WRONGPASS"), ("", "NOAUTH")] {
+            let url = format!("redis://{login}127.0.0.1:{}", server.port());
+            let error = RedisStore::connect(&url).await.unwrap_err();
+            assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some(code)));
+            assert!(!format!("{error:?}").contains("secret"), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn without_hello_a_closed_connection_is_noticed() {
+    let server = without("HELLO", &[]);
+    let proxy = server.proxy().await;
+    let (store, lock) = (connect(proxy.url()).await, name("nightly"));
+    assert!(store.guarantees().findings.iter().any(|finding| finding.text.contains("HELLO")));
+    // The connection that tried HELLO.
+    proxy.hung_up().await;
+    run(&server, "CLIENT KILL TYPE NORMAL").await;
+    proxy.hung_up().await;
+    assert_eq!(next_token(&store, &lock).await, 1);
+}
+
+#[tokio::test]
+async fn without_info_a_replica_is_still_refused() {
+    let primary = Server::start(&[]);
+    let replica = without("INFO", &["--replicaof", "127.0.0.1", &primary.port().to_string()]);
+    let refused = RedisStore::connect(&replica.url()).await;
+    assert!(matches!(&refused, Err(ConnectError::Unsafe(text)) if text.contains("replica")));
+}
+
+#[tokio::test]
+async fn a_command_without_a_substitute_is_named() {
+    let server = without("EVAL EVALSHA", &[]);
+    let error = ask(&server.store().await, &name("nightly"), acquire(1)).await.unwrap_err();
+    assert!(error.failure() == REFUSED && error.to_string().contains("'EVAL"), "{error}");
+}
