@@ -43,7 +43,7 @@ struct Record {
 impl MapStore {
     fn apply(&self, name: &LockName, request: RequestKind) -> Result<Reply, StoreError> {
         let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = SystemClock.now();
+        let now = SystemClock::default().now();
         let expiry = |term| now.checked_add(term).unwrap_or(Instant::NEVER);
         let last_token = locks.get(name).map(|record| record.token);
         let held = locks.get_mut(name).filter(|record| now < record.expires);
@@ -93,7 +93,7 @@ impl Store for MapStore {
     fn inspect<'a>(&'a self, name: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
-            let now = SystemClock.now();
+            let now = SystemClock::default().now();
             Ok(match locks.get(name).filter(|record| now < record.expires) {
                 Some(held) => Inspection::Held {
                     token: Some(held.token),
