@@ -26,6 +26,15 @@ export function createHost(memory: () => WebAssembly.Memory) {
     set(object: Fields, address: number, length: number, value: unknown) {
       object[name(address, length)] = value;
     },
+    has: (object: Fields | undefined, address: number, length: number) => !isAbsent(object?.[name(address, length)]),
+    variant: (address: number, length: number) => ({ kind: name(address, length) }),
+    kind_position: (object: { kind: string } | undefined, address: number, length: number) =>
+      names(address, length).indexOf(object?.kind as string),
+    get_number: (object: Fields | undefined, address: number, length: number) =>
+      toNumber(object?.[name(address, length)]),
+    set_number(object: Fields, address: number, length: number, number: number) {
+      object[name(address, length)] = number;
+    },
     position: (value: string, address: number, length: number) => names(address, length).indexOf(value),
     none_of: (value: unknown, address: number, length: number) =>
       new TypeError(`${describe(value)} is none of ${names(address, length).join(", ")}`),
@@ -46,15 +55,23 @@ export function createHost(memory: () => WebAssembly.Memory) {
     from_text: (text: string) => text,
     from_bytes: (view: Uint8Array) => view.slice(),
 
-    is_absent: (value: unknown) => value === undefined || value === null,
+    is_absent: isAbsent,
     is_truthy: (value: unknown) => Boolean(value),
     is_bigint: (value: unknown) => typeof value === "bigint",
     fits: (value: unknown) => typeof value === "bigint" && BigInt.asUintN(64, value) === value,
     to_bits: (value: bigint, shift: number) => (shift === 0 ? value : value >> BigInt(shift)),
-    to_number: (value: unknown) => (typeof value === "number" || typeof value === "string" ? Number(value) : NaN),
+    to_number: toNumber,
     to_text: (value: unknown) => (typeof value === "string" ? value : undefined),
     to_bytes: (value: unknown) => (ArrayBuffer.isView(value) ? value : undefined),
   };
+}
+
+function isAbsent(value: unknown): boolean {
+  return value === undefined || value === null;
+}
+
+function toNumber(value: unknown): number {
+  return typeof value === "number" || typeof value === "string" ? Number(value) : NaN;
 }
 
 function camelCase(name: string): string {

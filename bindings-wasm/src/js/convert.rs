@@ -14,29 +14,39 @@ pub(crate) type Converted<T> = Result<T, JsValue>;
 /// A type that JavaScript can pass in.
 pub(crate) trait FromJs: Sized {
     fn from_js(value: &JsValue) -> Converted<Self>;
+
+    /// Reads a field with fewer calls into JavaScript. `None` leaves it to `from_js`.
+    fn from_field(_object: &JsValue, _name: Name) -> Option<Self> {
+        None
+    }
 }
 
 /// A type that JavaScript can receive.
 pub(crate) trait ToJs {
     fn to_js(&self) -> JsValue;
+
+    fn to_field(&self, object: &JsValue, name: Name) {
+        name.set(object, self.to_js());
+    }
 }
 
 #[inline(never)]
 pub(crate) fn read_field<T: FromJs>(object: &JsValue, name: &'static str) -> Converted<T> {
-    T::from_js(&Name(name).get(object)).map_err(|error| Name(name).blame(error))
+    let name = Name(name);
+    match T::from_field(object, name) {
+        Some(value) => Ok(value),
+        None => T::from_js(&name.get(object)).map_err(|error| name.blame(error)),
+    }
 }
 
 #[inline(never)]
 pub(crate) fn write_field<T: ToJs>(object: &JsValue, name: &'static str, value: &T) {
-    Name(name).set(object, value.to_js());
+    value.to_field(object, Name(name));
 }
 
 /// Returns the object `{ kind }`.
-#[inline(never)]
 pub(crate) fn variant(kind: &'static str) -> JsValue {
-    let object = host::object();
-    Name("kind").set(&object, Name(kind).to_js());
-    object
+    Name(kind).variant()
 }
 
 /// A `Uint8Array`.
@@ -70,14 +80,6 @@ conversions! {
     bool {
         from(value) { Ok(host::is_truthy(value)) }
         to(&flag) { JsValue::from_bool(flag) }
-    }
-    u8 {
-        from(value) { whole(value) }
-        to(&number) { host::from_number(number.into()) }
-    }
-    u32 {
-        from(value) { whole(value) }
-        to(&number) { host::from_number(number.into()) }
     }
     u64 {
         from(value) { wide(value).ok_or_else(|| host::invalid(value, "is not a bigint of 64 bits")) }
@@ -118,13 +120,45 @@ conversions! {
         }
         to(token) { token.get().to_js() }
     }
+}
+
+/// Types that are a `number`. `from` returns `None` for a number that has this `fault`.
+macro_rules! numbers {
+    ($($Type:ty { fault: $fault:literal, from: $from:expr, to: $to:expr })*) => {$(
+        impl FromJs for $Type {
+            fn from_js(value: &JsValue) -> Converted<Self> {
+                $from(host::to_number(value)).ok_or_else(|| host::invalid(value, $fault))
+            }
+
+            fn from_field(object: &JsValue, name: Name) -> Option<Self> {
+                $from(name.get_number(object))
+            }
+        }
+
+        impl ToJs for $Type {
+            fn to_js(&self) -> JsValue {
+                host::from_number($to(*self))
+            }
+
+            fn to_field(&self, object: &JsValue, name: Name) {
+                name.set_number(object, $to(*self));
+            }
+        }
+    )*};
+}
+
+numbers! {
+    u8 { fault: "is not a whole number in range", from: whole, to: f64::from }
+    u32 { fault: "is not a whole number in range", from: whole, to: f64::from }
     Instant {
-        from(value) { read_micros(value).map(Self::from_micros) }
-        to(instant) { write_micros(instant.as_micros()) }
+        fault: "is not a time from 0",
+        from: |number| read_micros(number).map(Self::from_micros),
+        to: |instant: Self| write_micros(instant.as_micros())
     }
     Duration {
-        from(value) { read_micros(value).map(Self::from_micros) }
-        to(span) { write_micros(span.as_micros().try_into().unwrap_or(u64::MAX)) }
+        fault: "is not a time from 0",
+        from: |number| read_micros(number).map(Self::from_micros),
+        to: |span: Self| write_micros(span.as_micros().try_into().unwrap_or(u64::MAX))
     }
 }
 
@@ -132,30 +166,26 @@ fn wide(value: &JsValue) -> Option<u64> {
     host::fits(value).then(|| host::to_bits(value, 0))
 }
 
-fn whole<T: TryFrom<u32>>(value: &JsValue) -> Converted<T> {
-    let number = host::to_number(value);
-    let exact = Some(number as u32).filter(|&whole| f64::from(whole) == number);
-    let fitting = exact.and_then(|whole| whole.try_into().ok());
-    fitting.ok_or_else(|| host::invalid(value, "is not a whole number in range"))
+fn whole<T: TryFrom<u32>>(number: f64) -> Option<T> {
+    Some(number as u32).filter(|&whole| f64::from(whole) == number)?.try_into().ok()
 }
 
 /// `Infinity` becomes `u64::MAX`.
-fn read_micros(value: &JsValue) -> Converted<u64> {
-    let micros = host::to_number(value);
-    if micros >= 0.0 {
-        Ok(micros as u64)
-    } else {
-        Err(host::invalid(value, "is not a time from 0"))
-    }
+fn read_micros(micros: f64) -> Option<u64> {
+    (micros >= 0.0).then_some(micros as u64)
 }
 
-fn write_micros(micros: u64) -> JsValue {
-    host::from_number(if micros == u64::MAX { f64::INFINITY } else { micros as f64 })
+fn write_micros(micros: u64) -> f64 {
+    if micros == u64::MAX { f64::INFINITY } else { micros as f64 }
 }
 
 impl<T: FromJs> FromJs for Option<T> {
     fn from_js(value: &JsValue) -> Converted<Self> {
         if host::is_absent(value) { Ok(None) } else { T::from_js(value).map(Some) }
+    }
+
+    fn from_field(object: &JsValue, name: Name) -> Option<Self> {
+        if name.is_in(object) { T::from_field(object, name).map(Some) } else { Some(None) }
     }
 }
 

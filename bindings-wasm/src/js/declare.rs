@@ -113,8 +113,7 @@ macro_rules! js_enum {
         impl $crate::js::convert::FromJs for $Type {
             fn from_js(object: &wasm_bindgen::JsValue) -> $crate::js::convert::Converted<Self> {
                 let names = $crate::js::host::Name(concat!($(stringify!($Variant), " "),*));
-                let kind = $crate::js::host::Name("kind").get(object);
-                let mut remaining = names.position(&kind) + 1;
+                let mut remaining = names.kind_position(object) + 1;
                 $(
                     remaining -= 1;
                     if remaining == 0 {
@@ -122,7 +121,7 @@ macro_rules! js_enum {
                         return Ok(Self::$Variant { $($($field)* $name),* });
                     }
                 )*
-                Err(names.none_of(&kind))
+                Err(names.none_of(&$crate::js::host::Name("kind").get(object)))
             }
         }
     };

@@ -9,6 +9,11 @@ use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 extern "C" {
     fn get(object: &JsValue, name: *const u8, length: usize) -> JsValue;
     fn set(object: &JsValue, name: *const u8, length: usize, value: JsValue);
+    fn set_number(object: &JsValue, name: *const u8, length: usize, number: f64);
+    fn get_number(object: &JsValue, name: *const u8, length: usize) -> f64;
+    fn has(object: &JsValue, name: *const u8, length: usize) -> bool;
+    fn variant(kind: *const u8, length: usize) -> JsValue;
+    fn kind_position(object: &JsValue, names: *const u8, length: usize) -> i32;
     fn name(name: *const u8, length: usize) -> JsValue;
     fn position(value: &JsValue, names: *const u8, length: usize) -> i32;
     fn none_of(value: &JsValue, names: *const u8, length: usize) -> JsValue;
@@ -52,6 +57,30 @@ impl Name {
 
     pub(crate) fn set(self, object: &JsValue, value: JsValue) {
         set(object, self.0.as_ptr(), self.0.len(), value);
+    }
+
+    pub(crate) fn set_number(self, object: &JsValue, number: f64) {
+        set_number(object, self.0.as_ptr(), self.0.len(), number);
+    }
+
+    /// Returns NaN if the field is not numeric.
+    pub(crate) fn get_number(self, object: &JsValue) -> f64 {
+        get_number(object, self.0.as_ptr(), self.0.len())
+    }
+
+    /// Whether the field is neither `undefined` nor `null`.
+    pub(crate) fn is_in(self, object: &JsValue) -> bool {
+        has(object, self.0.as_ptr(), self.0.len())
+    }
+
+    /// Returns an object with this name as its `kind`.
+    pub(crate) fn variant(self) -> JsValue {
+        variant(self.0.as_ptr(), self.0.len())
+    }
+
+    /// Returns the position of `object.kind` among these names, or −1.
+    pub(crate) fn kind_position(self, object: &JsValue) -> i32 {
+        kind_position(object, self.0.as_ptr(), self.0.len())
     }
 
     pub(crate) fn to_js(self) -> JsValue {
