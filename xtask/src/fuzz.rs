@@ -17,8 +17,23 @@ use crate::{
     shell::{command, root, run, success, target},
 };
 
-const TARGETS: [&str; 8] =
-    ["lease", "quorum", "election", "fence", "config", "resp", "redis_conversation", "snapshot"];
+const TARGETS: [&str; 15] = [
+    "lease",
+    "quorum",
+    "election",
+    "fence",
+    "config",
+    "resp",
+    "redis_conversation",
+    "snapshot",
+    "address",
+    "json",
+    "etcd_gateway",
+    "azure_blob",
+    "record",
+    "sql",
+    "zookeeper",
+];
 
 /// What a target may keep in the repository.
 const CORPUS: usize = 40;
@@ -173,7 +188,7 @@ fn program(name: &str) -> PathBuf {
 /// Longer inputs find nothing that shorter ones do not, and take longer.
 fn longest_input(target: &str) -> &'static str {
     match target {
-        "lease" | "quorum" | "election" => "-max_len=2048",
+        "lease" | "quorum" | "election" | "etcd_gateway" => "-max_len=2048",
         "config" => "-max_len=128",
         _ => "-max_len=512",
     }

@@ -1,7 +1,7 @@
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{
-    Answer, CHANNEL, Command, Conversation, Layout, RESERVED, Script, Sight, Step, Trouble, fence,
-    inspect, resp, slot, start,
+    Answer, CHANNEL, Command, Conversation, Layout, Script, Sight, Step, Trouble, fence, inspect,
+    is_reserved, resp, slot, start,
 };
 
 use crate::source::Source;
@@ -48,7 +48,7 @@ fn asks(mut source: Source<'_>) {
 
 fn nothing_is_sent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) {
     let never = Failure::Refused { permanent: true, retry_after: None };
-    let reserved = lock.starts_with(RESERVED.as_bytes());
+    let reserved = is_reserved(lock);
     match result {
         Ok(reply) => {
             assert!(reply == Reply::Released && matches!(kind, RequestKind::Unwatch { .. }))
@@ -62,7 +62,7 @@ fn nothing_is_sent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble
 
 /// The lock's name and the nonce are words of their own, whatever bytes they are made of.
 fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_>) {
-    assert!(!lock.starts_with(RESERVED.as_bytes()), "a reserved name was used");
+    assert!(!is_reserved(lock), "a reserved name was used");
     let args: Vec<&[u8]> = command.args().collect();
     if let RequestKind::Watch { .. } = kind {
         assert_eq!(args, [b"SUBSCRIBE", CHANNEL.as_bytes()]);

@@ -9,16 +9,30 @@
     reason = "the core's enums may grow, and most judgements are about one or two of their cases"
 )]
 
+#[cfg(test)]
+extern crate alloc;
+
+mod address;
+mod azure_blob;
 mod config;
 mod conversation;
+// The dialects keep it private, and it depends on nothing.
+#[path = "../../../adapters/dialects/src/json.rs"]
+mod dialect_json;
 mod election;
+mod etcd_gateway;
 mod fence;
+mod json;
 pub mod lease;
 mod order;
 pub mod quorum;
+mod record;
 mod resp;
+mod script;
 mod snapshot;
 mod source;
+mod sql;
+mod zookeeper;
 
 /// One fuzz target.
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +45,7 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 8] = [
+pub const TARGETS: [Target; 15] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
@@ -40,6 +54,13 @@ pub const TARGETS: [Target; 8] = [
     Target { name: "resp", run: resp::target },
     Target { name: "redis_conversation", run: conversation::target },
     Target { name: "snapshot", run: snapshot::target },
+    Target { name: "address", run: address::target },
+    Target { name: "json", run: json::target },
+    Target { name: "etcd_gateway", run: etcd_gateway::target },
+    Target { name: "azure_blob", run: azure_blob::target },
+    Target { name: "record", run: record::target },
+    Target { name: "sql", run: sql::target },
+    Target { name: "zookeeper", run: zookeeper::target },
 ];
 
 /// Runs the target of this name.

@@ -1,0 +1,77 @@
+use tenure_core::{Leader, Token};
+use tenure_dialects::{
+    azure_blob::{
+        Answer, Operation, Sight, Step, Trouble, fence, leader, mark, settings::Settings, start,
+    },
+    record,
+};
+
+use crate::script::{NONCE, Script, check_reply};
+
+/// Arbitrary responses of Azure Blob Storage to every operation.
+pub(crate) fn target(bytes: &[u8]) {
+    let script = &mut Script::new(bytes);
+    match script.choose(3) {
+        0 => {
+            let request = script.request();
+            let (mut conversation, step) = start(request);
+            if let Ok(reply) = run(script, step, |answer| conversation.next(answer)) {
+                check_reply(request, reply);
+            }
+        }
+        1 => {
+            let token = Token::new(34).expect("not 0");
+            let (mut offer, step) = if script.choose(2) == 0 {
+                fence::install(token)
+            } else {
+                fence::write(token, (0, 511))
+            };
+            let _ = run(script, step, |answer| offer.next(answer));
+        }
+        _ => {
+            let (status, headers, _) = script.http_response();
+            reads_alone(status, Answer::new(status, &headers));
+        }
+    }
+}
+
+fn run<R>(
+    script: &mut Script<'_>,
+    mut step: Step<R>,
+    mut next: impl FnMut(Answer<'_>) -> Step<R>,
+) -> Result<R, Trouble> {
+    loop {
+        match step {
+            Step::Send(operation) => check_headers(&operation),
+            Step::Done(result) => return result,
+        }
+        let (status, headers, _) = script.http_response();
+        step = next(Answer::new(status, &headers));
+    }
+}
+
+/// Text from a response, such as an `ETag`, must not add a header to the next request.
+fn check_headers(operation: &Operation) {
+    let headers = operation.headers().to_string();
+    let is_ours = |line: &str| {
+        line.starts_with("x-ms-") || line.starts_with("if-") || line.starts_with("content-")
+    };
+    assert!(!headers.contains('\r') && headers.lines().all(is_ours), "{headers:?}");
+}
+
+/// The responses that are read without a conversation.
+fn reads_alone(status: u16, answer: Answer<'_>) {
+    if Sight::read(answer) == Ok(Sight::Free) {
+        assert!(matches!(status, 200 | 404), "status {status} means a free lock");
+    }
+    let _ = (leader::leads(answer), leader::is_shown(answer), Trouble::of(answer).to_string());
+    if let Ok(shown) = leader::read(answer) {
+        let newest = Leader { nonce: NONCE, token: Token::MAX, edition: u32::MAX };
+        check_headers(&leader::show(newest, shown).expect("no value is newer"));
+    }
+    let _ = mark::read(record::Operation::Read, answer);
+    let mut settings = Settings::default();
+    settings.read_account(answer);
+    settings.read_probe(answer);
+    assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+}

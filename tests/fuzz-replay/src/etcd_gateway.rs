@@ -1,0 +1,83 @@
+use serde_json::Value;
+use tenure_core::{Leader, Token};
+use tenure_dialects::etcd::{
+    Answer, LeaseId, Operation, Seat, Step, Trouble, fence, gateway, inspect, leader,
+    settings::{Query, Settings},
+    start,
+};
+
+use crate::script::{LOCK, NONCE, Script, TTL, check_reply};
+
+/// Arbitrary responses of etcd's JSON gateway to every operation.
+pub(crate) fn target(bytes: &[u8]) {
+    let script = &mut Script::new(bytes);
+    let lease = LeaseId::of(NONCE);
+    match script.choose(6) {
+        0 => {
+            let request = script.request();
+            let seat = [Seat::own(NONCE), Seat::on(lease, TTL)][usize::from(script.choose(2))];
+            let (mut conversation, step) =
+                start(LOCK, request, seat.keeping(script.choose(2) == 1));
+            if let Ok(reply) = run(script, step, |answer| conversation.next(answer)) {
+                check_reply(request, reply);
+            }
+        }
+        1 => {
+            let (mut look, step) = inspect(LOCK);
+            let _ = run(script, step, |answer| look.next(answer));
+        }
+        2 => {
+            let (offer, step) = fence::install(LOCK, Token::MIN);
+            let _ = run(script, step, |answer| offer.next(answer));
+        }
+        3 => {
+            let (mut look, step) = leader::look(LOCK, |_, value: &[u8]| value.len());
+            let _ = run(script, step, |answer| look.next(answer));
+        }
+        4 => {
+            let who = Leader { nonce: NONCE, token: Token::MIN, edition: 1 };
+            let (mut proclaim, step) = leader::proclaim(LOCK, who, lease, script.response());
+            let _ = run(script, step, |answer| proclaim.next(answer));
+        }
+        _ => {
+            let mut settings = Settings::default();
+            Query::ALL.into_iter().for_each(|query| settings.read(query, script.response()));
+            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+        }
+    }
+}
+
+fn run<'a, R>(
+    script: &mut Script<'_>,
+    mut step: Step<'a, R>,
+    mut next: impl FnMut(Answer<'_>) -> Step<'a, R>,
+) -> Result<R, Trouble> {
+    loop {
+        let operation = match step {
+            Step::Send(operation) => operation,
+            Step::Done(result) => return result,
+        };
+        let request = gateway::body(&operation).to_string();
+        serde_json::from_str::<Value>(&request).expect("the request is valid JSON");
+        let response = script.response();
+        step = gateway::read(&operation, response, |answer| {
+            if let Operation::Range(_) = operation {
+                finds_a_listed_key(response, answer);
+            }
+            next(answer)
+        });
+    }
+}
+
+/// A listed key must not read as "no key", which would mean that the lock is free.
+fn finds_a_listed_key(response: &[u8], answer: Answer<'_>) {
+    let Ok(value) = serde_json::from_slice::<Value>(response) else { return };
+    let is_unambiguous = !response.contains(&b'\\')
+        && String::from_utf8_lossy(response).matches("\"kvs\"").count() == 1
+        && value.get("result").is_none();
+    if let (true, Some(keys), Answer::Txn { found, .. }) =
+        (is_unambiguous, value["kvs"].as_array(), answer)
+    {
+        assert_eq!(found[0].is_empty(), keys.is_empty(), "{value}");
+    }
+}

@@ -1,0 +1,69 @@
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::Value;
+
+use crate::dialect_json::{Decoder, Encoded, Json, write_text};
+
+/// Our JSON reader agrees with `serde_json` on every valid document, and survives any other input.
+pub(crate) fn target(bytes: &[u8]) {
+    round_trips(bytes);
+    if let Some(json) = Json::read(bytes) {
+        let _ = (json.get("a"), json.items().count(), json.number(), json.is_true());
+        let _ = Decoder(&mut vec![0; bytes.len()]).decode(json);
+    }
+    let Ok(value) = serde_json::from_slice::<Value>(bytes) else { return };
+    let compact = value.to_string();
+    agrees(Json::read(compact.as_bytes()), &value);
+    agrees(Json::read(format!("{value:#}").as_bytes()), &value);
+    // Our reader takes the first of two members with one name, and does not unescape names.
+    let colons = |text: &[u8]| text.iter().filter(|&&byte| byte == b':').count();
+    let is_plain = !bytes.contains(&b'\\') || value.is_string();
+    if is_plain && colons(bytes) == colons(compact.as_bytes()) {
+        agrees(Json::read(bytes), &value);
+    }
+    if value.is_object() || value.is_array() {
+        let cut = compact.as_bytes().split_last().expect("not empty").1;
+        assert!(Json::read(cut).is_none(), "a truncated document was accepted");
+    }
+}
+
+fn agrees(json: Option<Json<'_>>, value: &Value) {
+    let json = json.unwrap_or_else(|| panic!("{value} was not found"));
+    assert_eq!(json.is_true(), *value == Value::Bool(true));
+    assert_eq!(json.text().is_some(), value.is_string());
+    assert_eq!(json.items().count(), value.as_array().map_or(0, Vec::len));
+    match value {
+        Value::Number(number) => match number.as_i64() {
+            Some(integer) => assert_eq!(json.number(), Some(integer)),
+            // `-0` is a float to serde_json.
+            None => assert!(json.number().is_none_or(|integer| integer == 0)),
+        },
+        Value::String(text) => {
+            let quoted = [b"\"", json.text().expect("a string"), b"\""].concat();
+            assert_eq!(serde_json::from_slice::<String>(&quoted).ok().as_ref(), Some(text));
+            if let Ok(bytes) = BASE64_STANDARD.decode(text) {
+                assert_eq!(Decoder(&mut vec![0; bytes.len()]).decode(json), Some(&*bytes));
+            }
+        }
+        Value::Array(items) => {
+            json.items().zip(items).for_each(|(it, item)| agrees(Some(it), item))
+        }
+        Value::Object(members) => {
+            for (name, member) in members {
+                let written = Value::from(name.as_str()).to_string();
+                agrees(json.get(&written[1..written.len() - 1]), member);
+            }
+            assert_eq!(json.get("absent").is_some(), members.contains_key("absent"));
+        }
+        Value::Null | Value::Bool(_) => assert_eq!(json.number(), None),
+    }
+}
+
+/// Other parsers read what we write.
+fn round_trips(bytes: &[u8]) {
+    assert_eq!(Encoded(bytes.iter()).to_string(), format!("\"{}\"", BASE64_STANDARD.encode(bytes)));
+    let mut written = String::new();
+    let read = write_text(&mut written, bytes)
+        .ok()
+        .map(|()| serde_json::from_str::<String>(&written).expect("a valid string"));
+    assert_eq!(read.as_deref(), str::from_utf8(bytes).ok());
+}

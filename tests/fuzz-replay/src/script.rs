@@ -1,0 +1,80 @@
+//! The input format of the dialect targets: a line of choices, then one response on each line. It
+//! keeps the seed inputs readable.
+
+use std::time::Duration;
+
+use tenure_core::{Nonce, Reply, RequestKind};
+
+pub(crate) const LOCK: &[u8] = b"nightly";
+pub(crate) const NONCE: Nonce = Nonce::from_bytes([7; 16]);
+pub(crate) const TTL: Duration = Duration::from_secs(30);
+
+pub(crate) struct Script<'a> {
+    choices: &'a [u8],
+    responses: Box<dyn Iterator<Item = &'a [u8]> + 'a>,
+    /// Requests that were sent after the last response.
+    unanswered: u8,
+}
+
+impl<'a> Script<'a> {
+    pub(crate) fn new(bytes: &'a [u8]) -> Self {
+        let mut lines = bytes.split(|&byte| byte == b'\n');
+        Self {
+            choices: lines.next().unwrap_or_default(),
+            responses: Box::new(lines),
+            unanswered: 0,
+        }
+    }
+
+    /// Returns a number below `bound`. The letter `a` chooses 0, `b` 1, and so on.
+    pub(crate) fn choose(&mut self, bound: u8) -> u8 {
+        let (choice, rest) = self.choices.split_first().unwrap_or((&b'a', &[]));
+        self.choices = rest;
+        choice.wrapping_sub(b'a') % bound
+    }
+
+    pub(crate) fn request(&mut self) -> RequestKind {
+        let (nonce, term) = (NONCE, TTL);
+        [
+            RequestKind::Acquire { nonce, term, block: false },
+            RequestKind::Renew { nonce, term },
+            RequestKind::Release { nonce },
+            RequestKind::Enqueue { nonce, term },
+            RequestKind::Claim { nonce, term },
+            RequestKind::Watch { nonce },
+        ][usize::from(self.choose(6))]
+    }
+
+    /// Returns the next response, or an empty one after the last, on which an operation must end.
+    pub(crate) fn response(&mut self) -> &'a [u8] {
+        self.responses.next().unwrap_or_else(|| {
+            self.unanswered += 1;
+            assert!(self.unanswered < 20, "the operation does not end");
+            b""
+        })
+    }
+
+    /// Returns the next response as HTTP: `STATUS|HEADER|HEADER|…|BODY`.
+    pub(crate) fn http_response(&mut self) -> (u16, String, String) {
+        let line = String::from_utf8_lossy(self.response());
+        let (status, rest) = line.split_once('|').unwrap_or((&line, ""));
+        let (headers, body) = rest.rsplit_once('|').unwrap_or((rest, ""));
+        (status.parse().unwrap_or(0), headers.replace('|', "\n"), body.to_owned())
+    }
+}
+
+/// Checks that `reply` is one that `request` can have, and that a grant is for its nonce.
+pub(crate) fn check_reply(request: RequestKind, reply: Reply) {
+    use RequestKind::{Acquire, Claim, Enqueue, Release, Renew, Watch};
+    let fits = match reply {
+        Reply::Granted { nonce, .. } => {
+            nonce == NONCE && matches!(request, Acquire { .. } | Enqueue { .. } | Claim { .. })
+        }
+        Reply::Renewed { .. } => matches!(request, Renew { .. }),
+        Reply::Released => matches!(request, Release { .. }),
+        Reply::Busy { .. } => matches!(request, Acquire { .. }),
+        Reply::Watching => matches!(request, Watch { .. }),
+        _ => true,
+    };
+    assert!(fits, "{reply:?} for {request:?}");
+}

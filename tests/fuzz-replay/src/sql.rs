@@ -1,0 +1,109 @@
+use std::time::Duration;
+
+use tenure_core::{Leader, Reply, Token};
+use tenure_dialects::{
+    mysql, postgres,
+    sql::{Answer, Cell, Conversation, ErrorCode, Step},
+    sqlserver,
+};
+
+use crate::script::{LOCK, NONCE, Script, TTL, check_reply};
+
+/// Arbitrary answers to the statements of the three SQL dialects.
+///
+/// A response is `!STATE NUMBER` for an error, `=CHANGED LAST_ID` for no row, or else cells between
+/// `|`: empty for `NULL`, `#` and an integer, or text.
+pub(crate) fn target(bytes: &[u8]) {
+    let script = &mut Script::new(bytes);
+    let token = Token::new(34).expect("not 0");
+    let leader = Leader { nonce: NONCE, token, edition: 1 };
+    let keep = |_: Leader, _: Option<Duration>, value: &[u8]| value.len();
+    let (pg_kind, my_kind) = (postgres::leader::Kind::Lease, mysql::leader::Kind::Lease);
+    match script.choose(25) {
+        dialect @ 0..4 => {
+            let request = script.request();
+            let reply: Option<Reply> = match dialect {
+                0 => run(script, postgres::lease::start(LOCK, request, TTL)),
+                1 => run(script, mysql::lease::start(LOCK, request)),
+                2 => run(script, sqlserver::lease::start(LOCK, request)),
+                _ => run(script, sqlserver::applock::start(LOCK, request)),
+            };
+            reply.into_iter().for_each(|reply| check_reply(request, reply));
+        }
+        4 => ends(script, postgres::lease::inspect(LOCK)),
+        5 => ends(script, postgres::advisory::acquire(LOCK, false, None)),
+        6 => ends(script, postgres::advisory::inspect(LOCK)),
+        7 => ends(script, postgres::fence::admit(LOCK, token, None)),
+        8 => ends(script, postgres::leader::look(pg_kind, LOCK, keep)),
+        9 => ends(script, postgres::leader::proclaim(pg_kind, LOCK, leader, b"", TTL)),
+        10 => {
+            let renewals =
+                [(); 3].map(|()| postgres::renewals::renewal(LOCK, NONCE, TTL).expect("valid"));
+            let mut replies = 0;
+            ends(script, postgres::renewals::renew_many(&renewals, |_| replies += 1));
+            assert!(replies == 0 || replies == renewals.len(), "{replies} replies");
+        }
+        11 => ends(script, mysql::lease::inspect(LOCK)),
+        12 => ends(script, mysql::get_lock::acquire(LOCK)),
+        13 => ends(script, mysql::get_lock::inspect(LOCK)),
+        14 => ends(script, mysql::fence::admit(LOCK, token)),
+        15 => ends(script, mysql::leader::look(my_kind, LOCK, keep)),
+        16 => ends(script, mysql::leader::proclaim(my_kind, LOCK, leader, b"")),
+        17 => ends(script, sqlserver::lease::inspect(LOCK)),
+        18 => ends(script, sqlserver::applock::inspect(LOCK)),
+        19 => ends(script, sqlserver::fence::admit(LOCK, token)),
+        20 => ends(script, sqlserver::leader::look(LOCK, keep)),
+        21 => ends(script, sqlserver::leader::proclaim(LOCK, leader, b"")),
+        22 => ends(script, sqlserver::facts()),
+        23 => {
+            let settings = postgres::settings::Settings::read(&cells(script.response()));
+            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+        }
+        _ => {
+            let mut settings = mysql::settings::Settings::default();
+            for &query in mysql::settings::Query::ALL {
+                (0..script.choose(8)).for_each(|_| settings.row(query, &cells(script.response())));
+                settings.finish(query);
+            }
+            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+        }
+    }
+}
+
+fn ends<'a, C: Conversation<'a>>(script: &mut Script<'_>, started: (C, Step<'a, C::Reply>)) {
+    run(script, started);
+}
+
+fn run<'a, C: Conversation<'a>>(
+    script: &mut Script<'_>,
+    (mut conversation, mut step): (C, Step<'a, C::Reply>),
+) -> Option<C::Reply> {
+    loop {
+        if let Step::Done(result) = step {
+            return result.ok();
+        }
+        let line = script.response();
+        let text = String::from_utf8_lossy(line.get(1..).unwrap_or_default());
+        let (first, second) = text.split_once(' ').unwrap_or((&text, ""));
+        let row = cells(line);
+        step = conversation.next(match line.first() {
+            Some(b'!') => {
+                Answer::Error(ErrorCode::new(second.parse().unwrap_or(0), first.as_bytes()))
+            }
+            Some(b'=') => Answer::done(first.parse().unwrap_or(0), second.parse().unwrap_or(0)),
+            _ => Answer::Row(&row),
+        });
+    }
+}
+
+fn cells(line: &[u8]) -> Vec<Cell<'_>> {
+    line.split(|&byte| byte == b'|').map(cell).collect()
+}
+
+fn cell(text: &[u8]) -> Cell<'_> {
+    match text {
+        [] => Cell::Null,
+        [b'#', digits @ ..] => Cell::Integer(Cell::Text(digits).integer().unwrap_or(0)),
+        _ => Cell::Text(text),
+    }
+}
