@@ -2,13 +2,19 @@
 
 use core::fmt::{self, Write as _};
 
-/// One value. What is inside is looked at when it is asked for.
+/// The longest document, in bytes. It is also the default limit of a gRPC message.
+const MAX_LEN: usize = 4 << 20;
+
+/// One value. Its contents are parsed on demand, without recursion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Json<'v>(&'v [u8]);
 
 impl<'v> Json<'v> {
-    /// The first value of `text`.
+    /// The first value of `text`, or `None` if there is none or `text` is longer than 4 MiB.
     pub(crate) fn read(text: &'v [u8]) -> Option<Self> {
+        if text.len() > MAX_LEN {
+            return None;
+        }
         take(text).map(|(value, _)| value)
     }
 
@@ -138,10 +144,10 @@ pub(crate) struct Decoder<'s>(pub(crate) &'s mut [u8]);
 impl<'s> Decoder<'s> {
     /// The bytes of a string of Base64; `None` if it is none, or there is no place left.
     pub(crate) fn decode(&mut self, text: Json<'_>) -> Option<&'s [u8]> {
-        let text = text.text()?;
+        let mut text = text.text()?;
         let (mut bits, mut held, mut length) = (0_u32, 0_u8, 0_usize);
-        for letter in text.iter().take_while(|letter| **letter != b'=') {
-            let digit = BASE64.iter().position(|known| known == letter)?;
+        while let Some(letter) = next_letter(&mut text).filter(|letter| *letter != b'=') {
+            let digit = BASE64.iter().position(|known| *known == letter)?;
             bits = bits << 6 | u32::try_from(digit).ok()?;
             held = held.saturating_add(6);
             if held >= 8 {
@@ -155,6 +161,21 @@ impl<'s> Decoder<'s> {
         self.0 = rest;
         Some(decoded)
     }
+}
+
+/// Takes the next character of a string. Some encoders escape `/`, `+` and `=`.
+fn next_letter(text: &mut &[u8]) -> Option<u8> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|it| u8::try_from(it).ok());
+    let (letter, rest) = match *text {
+        [b'\\', b'/', rest @ ..] => (b'/', rest),
+        [b'\\', b'u', b'0', b'0', high, low, rest @ ..] => {
+            (digit(high).zip(digit(low)).map_or(b'\\', |(high, low)| high << 4 | low), rest)
+        }
+        [letter, rest @ ..] => (*letter, rest),
+        [] => return None,
+    };
+    *text = rest;
+    Some(letter)
 }
 
 #[cfg(test)]
@@ -184,6 +205,15 @@ mod tests {
         for text in [&b""[..], b" ", b"{\"a\":1", b"\"a", b"[1,", b",", b"{\"a\\\""] {
             assert!(Json::read(text).is_none(), "{}", text.escape_ascii());
         }
+    }
+
+    #[test]
+    fn document_over_the_limit_is_refused() {
+        let mut text = alloc::vec![b' '; MAX_LEN];
+        text[0] = b'1';
+        assert!(Json::read(&text).is_some());
+        text.push(b' ');
+        assert!(Json::read(&text).is_none());
     }
 
     #[test]

@@ -54,6 +54,11 @@ impl<'a> Script<'a> {
         })
     }
 
+    /// Returns up to `count` further responses.
+    pub(crate) fn rows(&mut self, count: u8) -> impl Iterator<Item = &'a [u8]> {
+        self.responses.by_ref().take(count.into())
+    }
+
     /// Returns the next response as HTTP: `STATUS|HEADER|HEADER|…|BODY`.
     pub(crate) fn http_response(&mut self) -> (u16, String, String) {
         let line = String::from_utf8_lossy(self.response());

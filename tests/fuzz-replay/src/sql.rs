@@ -62,7 +62,8 @@ pub(crate) fn target(bytes: &[u8]) {
         _ => {
             let mut settings = mysql::settings::Settings::default();
             for &query in mysql::settings::Query::ALL {
-                (0..script.choose(8)).for_each(|_| settings.row(query, &cells(script.response())));
+                let count = script.choose(8);
+                script.rows(count).for_each(|row| settings.row(query, &cells(row)));
                 settings.finish(query);
             }
             assert!(settings.concerns().all(|concern| !concern.text().is_empty()));

@@ -80,7 +80,9 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
         Operation::Watch { .. } if flag("created") && !flag("canceled") => hear(Answer::Watching),
         Operation::Range(range) => {
             let mut place = [0; MOST_BYTES];
-            let found = found(json, &range.key, &mut Decoder(&mut place));
+            let Some(found) = found(json, &range.key, &mut Decoder(&mut place)) else {
+                return hear(GARBLED);
+            };
             hear(Answer::Txn { succeeded: true, revision: 0, found: &[found.as_slice()] })
         }
         Operation::Txn(txn) => {
@@ -98,8 +100,11 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
                 .filter_map(|response| response.get("response_range"))
                 .map(|range| found(range, key, &mut decoder));
             let (first, second) = (reads.next(), reads.next());
-            let lists =
-                [&first, &second].map(|found| found.as_ref().map_or(&[][..], Option::as_slice));
+            if matches!((first, second), (Some(None), _) | (_, Some(None))) {
+                return hear(GARBLED);
+            }
+            let found = [first, second].map(|read| read.flatten().flatten());
+            let lists = found.each_ref().map(Option::as_slice);
             let count = usize::from(first.is_some()).saturating_add(usize::from(second.is_some()));
             hear(Answer::Txn {
                 succeeded: flag("succeeded"),
@@ -130,26 +135,29 @@ pub(super) fn error(json: Json<'_>) -> Option<(u32, &str)> {
 
 /// The key that matters of those that a read found: the first place in the lock's queue, or any if there is none.
 /// Before it there may be any number of others, as the places of locks whose names go on from this one's.
+///
+/// The outer `None` means that the key is malformed or too long. That must not read as no key, which
+/// would mean that the lock is free.
 fn found<'s>(
     range: Json<'_>,
     asked: &Bytes<'_>,
     decoder: &mut Decoder<'s>,
-) -> Option<KeyValue<'s>> {
+) -> Option<Option<KeyValue<'s>>> {
     let [lock, _] = asked.parts();
     let all = || range.get("kvs").into_iter().flat_map(Json::items);
     let is_place = |json: &Json<'_>| {
         let key = json.get("key").and_then(|key| Decoder(decoder.0).decode(key));
         key.is_some_and(|key| Place::read(lock, key).is_some())
     };
-    let json = all().find(is_place).or_else(|| all().next())?;
+    let Some(json) = all().find(is_place).or_else(|| all().next()) else { return Some(None) };
     let number = |name| json.get(name).and_then(Json::number).unwrap_or(0);
-    Some(KeyValue {
+    Some(Some(KeyValue {
         key: decoder.decode(json.get("key")?)?,
         value: json.get("value").and_then(|value| decoder.decode(value)).unwrap_or_default(),
         create_revision: number("create_revision"),
         mod_revision: number("mod_revision"),
         lease: number("lease"),
-    })
+    }))
 }
 
 fn write_txn(f: &mut fmt::Formatter<'_>, txn: &Txn<'_>) -> fmt::Result {

@@ -67,10 +67,11 @@ impl Seen {
         (!left.is_zero()).then_some(left)
     }
 
-    /// Returns `other` if it has the same version and expires earlier, and `self` otherwise.
+    /// Returns `other` if it has the same version and content and expires earlier, and `self` otherwise.
     #[must_use]
     pub fn or_earlier(self, other: Self) -> Self {
-        if other.version == self.version && other.until < self.until { other } else { self }
+        let is_same = other.version == self.version && other.record == self.record;
+        if is_same && other.until < self.until { other } else { self }
     }
 
     pub(super) fn is_of(&self, nonce: Nonce) -> bool {
