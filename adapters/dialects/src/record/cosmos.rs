@@ -2,20 +2,20 @@
 
 use core::fmt;
 
-use super::{Exchange, Id, Operation, Record};
+use super::{Id, Operation, Record};
 
 /// The version of the service's interface that all of this is written for.
 pub(super) const VERSION: &str = "2018-12-31";
 
-pub(super) fn path(exchange: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    match exchange.operation {
+pub(super) fn path(id: Id<'_>, operation: Operation, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match operation {
         Operation::Create(_) => f.write_str("/docs"),
-        Operation::Read | Operation::Replace(..) => write!(f, "/docs/{}", exchange.id),
+        Operation::Read | Operation::Replace(..) => write!(f, "/docs/{}", id),
     }
 }
 
-pub(super) fn headers(exchange: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    write!(f, "x-ms-version: {VERSION}\nx-ms-documentdb-partitionkey: [\"{}\"]", exchange.id)
+pub(super) fn headers(id: Id<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    write!(f, "x-ms-version: {VERSION}\nx-ms-documentdb-partitionkey: [\"{}\"]", id)
 }
 
 /// All but the closing brace. The `ttl` keeps the item where the container has a time to live for all: a record that goes takes the tokens

@@ -6,19 +6,10 @@ use core::{
 use tenure_core::{Nonce, Token};
 
 use super::{
-    Answer, Holder, Id, Operation, Record, Trouble, Version, age, cosmos, leader::Value, table,
+    Answer, Holder, Id, Operation, Record, Service, Trouble, Version, age, cosmos, leader::Value,
+    table,
 };
 use crate::{http::header, json::Json};
-
-/// An HTTP service that stores records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Service {
-    /// Azure Cosmos DB, by its API for NoSQL: an item of a container that is partitioned by `/id`.
-    Cosmos,
-    /// An entity of a table of Azure Storage.
-    AzureTable,
-}
 
 /// Encodes one record operation as an HTTP request, and decodes the response. The driver adds the
 /// collection's address, the credentials and the date, and for Cosmos DB the session token.
@@ -59,8 +50,8 @@ impl Exchange<'_> {
     #[must_use]
     pub fn path(&self) -> impl Display {
         Part(self, |exchange, f| match exchange.service {
-            Service::Cosmos => cosmos::path(exchange, f),
-            Service::AzureTable => table::path(exchange, f),
+            Service::Cosmos => cosmos::path(exchange.id, exchange.operation, f),
+            Service::AzureTable => table::path(exchange.id, exchange.operation, f),
         })
     }
 
@@ -69,8 +60,8 @@ impl Exchange<'_> {
     pub fn headers(&self) -> impl Display {
         Part(self, |exchange, f| {
             match exchange.service {
-                Service::Cosmos => cosmos::headers(exchange, f)?,
-                Service::AzureTable => table::headers(exchange, f)?,
+                Service::Cosmos => cosmos::headers(exchange.id, f)?,
+                Service::AzureTable => table::headers(f)?,
             }
             match exchange.operation {
                 Operation::Read => Ok(()),

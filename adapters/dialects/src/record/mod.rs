@@ -42,12 +42,14 @@ pub mod fence;
 mod id;
 pub mod leader;
 mod seen;
+mod service;
 mod table;
 mod trouble;
 
 pub use crate::http::Version;
 pub use conversation::{Answer, Conversation, Operation, Step, start};
-pub use exchange::{Exchange, Service};
+pub use exchange::Exchange;
 pub use id::Id;
 pub use seen::{Holder, Record, Seen};
+pub use service::Service;
 pub use trouble::Trouble;

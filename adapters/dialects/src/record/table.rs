@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use super::{Exchange, Id, Operation, Record};
+use super::{Id, Operation, Record};
 
 /// The version of the service's interface that all of this is written for: the first with Entra.
 const VERSION: &str = "2020-12-06";
@@ -10,16 +10,16 @@ const VERSION: &str = "2020-12-06";
 /// Each record is a partition of its own, so that none waits for another.
 const ROW: &str = "tenure1";
 
-pub(super) fn path(exchange: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    match exchange.operation {
+pub(super) fn path(id: Id<'_>, operation: Operation, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match operation {
         Operation::Create(_) => Ok(()),
         Operation::Read | Operation::Replace(..) => {
-            write!(f, "(PartitionKey='{}',RowKey='{ROW}')", exchange.id)
+            write!(f, "(PartitionKey='{}',RowKey='{ROW}')", id)
         }
     }
 }
 
-pub(super) fn headers(_: &Exchange<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+pub(super) fn headers(f: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(f, "x-ms-version: {VERSION}\ndataserviceversion: 3.0;NetFx\n")?;
     f.write_str("maxdataserviceversion: 3.0;NetFx\n")?;
     f.write_str("accept: application/json;odata=nometadata\nprefer: return-no-content")

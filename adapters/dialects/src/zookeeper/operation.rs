@@ -1,4 +1,7 @@
-use super::{Text, path::LockPath};
+use super::{
+    Text,
+    path::{LockPath, NodePath},
+};
 
 /// One ZooKeeper operation on the node at [`path`](Self::path).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,9 +30,6 @@ pub enum Operation {
     /// `delete` of any version. Answered [`Answer::Done`].
     Delete(NodePath),
 }
-
-/// A node's path, from the chroot.
-pub type NodePath = Text<{ 512 + 1 + 64 }>;
 
 impl Operation {
     /// Returns the path of the node.

@@ -2,7 +2,10 @@ use core::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
 
-use super::{NodePath, Text, layout::number};
+use super::{Text, layout::number};
+
+/// A node's path, from the chroot.
+pub type NodePath = Text<{ 512 + 1 + 64 }>;
 
 /// The path of a lock's container node, relative to the chroot.
 ///
