@@ -2,7 +2,7 @@ use std::fmt;
 
 use tenure_store::{AtAfterSlash, StoreUrl, UrlError};
 
-use crate::{Key, Link};
+use crate::{key::Key, link::Link};
 
 /// A parsed Azure address: `SCHEME://[NAME:KEY@]HOST/PATH[?SIGNATURE]`.
 ///

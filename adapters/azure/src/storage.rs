@@ -9,8 +9,16 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
 use tenure_store::{ConnectError, Finding, Secret, StoreAddress, StoreError};
+use tenure_support::http::Response as Answer;
 
-use crate::{Address, Answer, Identity, Key, Link, date, dated, sas};
+use crate::{
+    address::Address,
+    error::identity_error,
+    identity::Identity,
+    key::{Key, date, dated},
+    link::Link,
+    sas,
+};
 
 /// What a token of Entra is asked for.
 const SCOPE: &str = "https://storage.azure.com/.default";
@@ -171,7 +179,7 @@ impl Account {
                 let token = identity
                     .token(SCOPE)
                     .await
-                    .map_err(|error| crate::error::identity_error(&self.link, &error))?;
+                    .map_err(|error| identity_error(&self.link, &error))?;
                 put(&mut headers, "authorization", &format!("Bearer {token}"))?;
             }
         }
