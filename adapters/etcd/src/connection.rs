@@ -355,4 +355,17 @@ mod tests {
         assert!(silence().await.is_err());
         assert!(connection.is_broken());
     }
+
+    #[tokio::test]
+    async fn optional_login_is_skipped_without_authentication() {
+        let server = tenure_servers::etcd::start(&[]).unwrap();
+        let url = format!("etcd://app:hunter2@127.0.0.1:{}", server.port());
+        let mut address = Address::parse(&url).unwrap();
+        for is_optional in [false, true] {
+            address.login_is_optional = is_optional;
+            let deadline = Instant::now() + Duration::from_secs(60);
+            let opened = Connection::open(&address, &address.members()[0], deadline).await;
+            assert_eq!(opened.is_ok(), is_optional);
+        }
+    }
 }
