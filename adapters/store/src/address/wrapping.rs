@@ -26,12 +26,13 @@ pub(super) fn strip(text: &str) -> Result<&str, ConnectError> {
     Ok(without_comment(text))
 }
 
-/// Removes ` # comment` after a URL, unless it may belong to a password or a folder's name.
+/// Removes ` # comment` after a URL, unless it may belong to a password, a folder or a chroot.
 fn without_comment(text: &str) -> &str {
     match text.split_once(" # ") {
         Some((url, comment))
             if url.contains("://")
                 && !url.contains(":///")
+                && !url.starts_with("zookeeper")
                 && !comment.contains(['@', '&', '?'])
                 && !mentions_secret(url) =>
         {
