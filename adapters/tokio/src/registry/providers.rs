@@ -26,7 +26,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: Some("postgres://HOST/DB"),
         keeps_free_locks: true,
         client: client!("postgres", tenure_postgres::PostgresStore::connect,
-            init: tenure_postgres::init, schema: || tenure_dialects::postgres::SCHEMA.to_owned()),
+            init: tenure_postgres::init, schema: || tenure_postgres::schema(false)),
     },
     Provider {
         name: "PostgreSQL",
@@ -35,7 +35,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: None,
         keeps_free_locks: false,
         client: client!("postgres", tenure_postgres::PostgresAdvisoryStore::connect,
-            init: tenure_postgres::init, schema: || tenure_dialects::postgres::SCHEMA.to_owned()),
+            init: tenure_postgres::init, schema: || tenure_postgres::schema(true)),
     },
     Provider {
         name: "MySQL",
@@ -44,7 +44,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: Some("mysql://HOST/DB"),
         keeps_free_locks: true,
         client: client!("mysql", tenure_mysql::MySqlStore::connect,
-            init: tenure_mysql::init, schema: || tenure_dialects::mysql::SCHEMA.to_owned()),
+            init: tenure_mysql::init, schema: tenure_mysql::schema_sql),
     },
     Provider {
         name: "MySQL",
@@ -53,7 +53,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: None,
         keeps_free_locks: true,
         client: client!("mysql", tenure_mysql::MySqlGetLockStore::connect,
-            init: tenure_mysql::init, schema: || tenure_dialects::mysql::SCHEMA.to_owned()),
+            init: tenure_mysql::init, schema: tenure_mysql::schema_sql),
     },
     Provider {
         name: "SQL Server",
@@ -62,7 +62,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: Some("sqlserver://HOST/DB"),
         keeps_free_locks: true,
         client: client!("sqlserver", tenure_sqlserver::SqlServerStore::connect,
-            init: tenure_sqlserver::init, schema: || tenure_dialects::sqlserver::SCHEMA.join("GO\n")),
+            init: tenure_sqlserver::init, schema: tenure_sqlserver::schema_sql),
     },
     Provider {
         name: "SQL Server",
@@ -71,7 +71,7 @@ pub(super) static PROVIDERS: &[Provider] = &[
         usage: None,
         keeps_free_locks: true,
         client: client!("sqlserver", tenure_sqlserver::SqlServerAppLockStore::connect,
-            init: tenure_sqlserver::init, schema: || tenure_dialects::sqlserver::SCHEMA.join("GO\n")),
+            init: tenure_sqlserver::init, schema: tenure_sqlserver::schema_sql),
     },
     Provider {
         name: "etcd",
