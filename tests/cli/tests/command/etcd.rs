@@ -3,16 +3,7 @@
 use nix::sys::signal::Signal;
 use tenure_servers::{etcd, url};
 
-use crate::{
-    checks::{Fence, serves},
-    support::{Home, stdout},
-};
-
-#[test]
-fn an_etcd() {
-    let server = etcd::start(&[]).unwrap();
-    serves(&format!("etcd://127.0.0.1:{}", server.port()), Fence::Its);
-}
+use crate::support::{Home, stdout};
 
 /// Those behind would wait for its place to end with its term.
 #[test]

@@ -2,8 +2,8 @@
 //! others are in `cli/tests`.
 //!
 //! The command is taken from `TENURE`, or from the target folder. Build it first, with
-//! `cargo build -p tenure-cli --all-features`. Each store has a module, so `redis::` selects its
-//! tests.
+//! `cargo build -p tenure-cli --all-features`. `stores` checks every store, and `addresses`
+//! their spellings.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
@@ -13,14 +13,10 @@ mod redis_server;
 mod support;
 
 mod addresses;
-mod azure_blob;
-mod cosmos;
 mod etcd;
-mod mysql;
 mod postgres;
 mod redis;
-mod redlock;
 mod signals;
 mod sqlserver;
+mod stores;
 mod terminal;
-mod zookeeper;

@@ -4,19 +4,7 @@ use std::process::Command;
 
 use tenure_servers::postgres;
 
-use crate::{
-    checks::{Fence, is_prepared, serves},
-    support::{Home, leaks, stderr},
-};
-
-#[test]
-fn a_postgres() {
-    let server = postgres::start(&[]).unwrap();
-    let place = format!("postgres@127.0.0.1:{}/postgres", server.port());
-    is_prepared(&format!("postgres://{place}"));
-    serves(&format!("postgres://{place}"), Fence::Its);
-    serves(&format!("postgres+advisory://{place}"), Fence::Its);
-}
+use crate::support::{Home, leaks, stderr};
 
 /// A session has no deadline before that, and its lock is given back at it.
 #[test]

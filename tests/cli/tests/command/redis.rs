@@ -9,7 +9,6 @@ use nix::{
 use serde_json::Value;
 
 use crate::{
-    checks::{Fence, serves},
     redis_server::Server,
     support::{Home, Running, boottime_ms, stderr, stdout, until_gone},
 };
@@ -51,12 +50,6 @@ fn listen(run: &mut Running) -> (Option<u64>, u64) {
         last = time.max(last);
     }
     (term, last)
-}
-
-#[test]
-fn a_redis_server() {
-    let server = tenure_servers::redis::start(&[]).unwrap();
-    serves(&format!("redis://127.0.0.1:{}", server.port()), Fence::Its);
 }
 
 #[test]
