@@ -3,7 +3,7 @@
 //! - Every Rust block of the README, `docs/guide` and `docs/stores` is a doctest.
 //! - `tests/local.rs` runs the guide's shell blocks that need no server, and checks its TTL table.
 //! - `tests/servers.rs` runs the other shell blocks and the fencing recipes on PostgreSQL and
-//!   Redis.
+//!   Redis. Its module `process` checks blocking work, exit and fork with the program `holder`.
 //!
 //! The shell blocks need the command: build it first, or set `TENURE` to its path.
 

@@ -1,0 +1,113 @@
+//! A program that holds a lock in one of several ways, for the tests of exit, stop and fork.
+//!
+//! Usage: `holder SCENARIO URL NAME`. A scenario that prints `held` then waits for a line of input.
+
+use std::{
+    env,
+    future::pending,
+    io::stdin,
+    process::{ExitCode, exit},
+    thread::sleep,
+    time::Duration,
+};
+
+use anyhow::{Result, bail, ensure};
+use tenure::{ErrorKind, Lock, LossReason, blocking};
+
+/// For leases that must not expire during a test.
+const LONG_TERM: Duration = Duration::from_secs(600);
+const SHORT_TERM: Duration = Duration::from_secs(2);
+
+fn main() -> Result<ExitCode> {
+    let [_, scenario, url, name] = &env::args().collect::<Vec<_>>()[..] else {
+        bail!("usage: holder SCENARIO URL NAME");
+    };
+    match scenario.as_str() {
+        "blocking" => {
+            let lock = blocking::Lock::builder(blocking::connect(url)?, name).term(LONG_TERM);
+            let _guard = lock.build()?.acquire()?;
+        }
+        "report" => report(url, name)?,
+        "fork" => fork(url, name)?,
+        _ => return async_main(scenario, url, name),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+#[tokio::main]
+async fn async_main(scenario: &str, url: &str, name: &str) -> Result<ExitCode> {
+    let lock = Lock::builder(tenure::connect(url).await?, name).term(LONG_TERM).build()?;
+    match scenario {
+        "failing-work" => {
+            let failed = lock.with(async |_| Err::<(), _>("the work failed")).await?;
+            return Ok(ExitCode::from(if failed.is_err() { 3 } else { 0 }));
+        }
+        "dropped" => {
+            let _guard = lock.acquire().await?;
+        }
+        "dropped-on-input" => {
+            let _guard = lock.acquire().await?;
+            wait_for_input()?;
+        }
+        "dropped-in-task" => {
+            let guard = lock.acquire().await?;
+            tokio::spawn(async move { guard.run(pending::<()>()).await });
+        }
+        "dropped-before-exit" => {
+            drop(lock.acquire().await?);
+            exit(0);
+        }
+        "held-at-exit" => {
+            let _guard = lock.acquire().await?;
+            exit(0);
+        }
+        _ => bail!("unknown scenario {scenario}"),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints whether the lease is still held after the input.
+fn report(url: &str, name: &str) -> Result<()> {
+    let lock = blocking::Lock::builder(blocking::connect(url)?, name).term(SHORT_TERM).build()?;
+    let guard = lock.acquire()?;
+    wait_for_input()?;
+    println!("{:?}", guard.check().map_err(|lost| lost.reason));
+    Ok(())
+}
+
+/// Forks while it holds the lock. The child uses the same store and lock, and drops the guard.
+fn fork(url: &str, name: &str) -> Result<()> {
+    let store = blocking::connect(url)?;
+    let lock = |name| blocking::Lock::builder(store.clone(), name).term(SHORT_TERM).build();
+    let (parents, childs) = (lock(name.to_owned())?, lock(format!("{name}-child"))?);
+    let guard = parents.acquire()?;
+
+    // SAFETY: the child uses only the allocator, standard error and Tenure, which is under test.
+    let child = unsafe { libc::fork() };
+    ensure!(child >= 0, "cannot fork");
+    if child == 0 {
+        ensure!(guard.held().is_none() && guard.wait_lost() == LossReason::Forked);
+        ensure!(guard.cancellation_token().is_cancelled());
+        ensure!(!guard.release().confirmed);
+        let own = childs.acquire_timeout(LONG_TERM / 10)?;
+        ensure!(parents.try_acquire().is_err_and(|error| error.kind() == ErrorKind::Busy));
+        sleep(SHORT_TERM + SHORT_TERM / 4);
+        own.check()?;
+        // The exit completes this release.
+        drop(own.into_async());
+        return Ok(());
+    }
+
+    let mut status = 0;
+    // SAFETY: `status` is valid for a write.
+    ensure!(unsafe { libc::waitpid(child, &raw mut status, 0) } == child && status == 0);
+    guard.check()?;
+    ensure!(childs.try_acquire()?.release().confirmed && guard.release().confirmed);
+    Ok(())
+}
+
+fn wait_for_input() -> Result<()> {
+    println!("held");
+    stdin().read_line(&mut String::new())?;
+    Ok(())
+}
