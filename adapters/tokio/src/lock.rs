@@ -1,10 +1,11 @@
-use std::{fmt, sync::Arc, time::Duration};
+use std::{any::Any, fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Drift, LeaseConfig, LeaseConfigBuilder, Token, Wait};
 use tenure_store::{Clock, LockName, Requirements, Store, StoreError};
 use tracing::Instrument;
 
 use crate::{
+    client::Client,
     context::{Contended, LockContext, Options},
     driver::Driver,
     error::{AcquireError, LockError},
@@ -40,7 +41,7 @@ impl Lock {
     pub fn builder(store: impl Store, name: impl AsRef<[u8]>) -> LockBuilder {
         LockBuilder {
             background: store.uses_background_thread(),
-            store: Arc::new(store),
+            store: shared(store),
             name: name.as_ref().to_vec(),
             config: LeaseConfig::builder(),
             required: Requirements::default(),
@@ -156,6 +157,13 @@ impl Lock {
     pub(crate) const fn context(&self) -> &Arc<LockContext> {
         &self.context
     }
+}
+
+/// Puts `store` behind an `Arc`, unless it is behind one already.
+fn shared(store: impl Store) -> Arc<dyn Store> {
+    let any: &dyn Any = &store;
+    let known = any.downcast_ref().map(Client::shared).or_else(|| any.downcast_ref().cloned());
+    known.unwrap_or_else(|| Arc::new(store))
 }
 
 impl fmt::Debug for Lock {

@@ -51,6 +51,10 @@ impl Connection {
         thread::run(opening).await.map_err(ConnectError::Unreachable)?
     }
 
+    pub(super) fn shared(&self) -> Option<Arc<Self>> {
+        self.this.upgrade()
+    }
+
     /// Returns the store, if this process has opened it.
     pub(super) fn store(&self) -> Option<&Arc<dyn Store>> {
         self.slot.get().store.get()
@@ -72,8 +76,7 @@ impl Connection {
         E: From<StoreError> + Send + 'static,
         F: Future<Output = Result<T, E>> + Send,
     {
-        let this =
-            self.this.upgrade().ok_or_else(|| StoreError::not_sent("the client is closed"))?;
+        let this = self.shared().ok_or_else(|| StoreError::not_sent("the client is closed"))?;
         thread::run(async move { request(this.get_or_open(time_left).await?).await }).await?
     }
 

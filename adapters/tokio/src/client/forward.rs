@@ -3,18 +3,33 @@
 //! The driver's requests are made on that thread and go straight to the store. Any other call copies
 //! its arguments into a task there.
 
-use std::time::Duration;
+#[cfg(unix)]
+use std::os::fd::OwnedFd;
+use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Leader, Token};
 use tenure_store::{
-    Admitting, Asking, Call, ErrorKind, Executing, Fences, Inspecting, Leaders, LockName, Looking,
-    NodeCall, Nodes, Proclaiming, Pruner, Pruning, Renewal, Renewals, Renewing, StoreError,
+    Admitting, Asking, Call, ErrorKind, Executing, Fences, Guarantees, Inspecting, Leaders,
+    LockName, Looking, NodeCall, Nodes, Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals,
+    Renewing, Store, StoreError,
 };
 
 use super::connection::Connection;
 
-impl Connection {
-    pub(super) fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+impl Store for Connection {
+    fn profile(&self) -> Profile {
+        self.description.profile
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.description.guarantees
+    }
+
+    fn scope(&self) -> Option<&str> {
+        self.description.scope.as_deref()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         if let Some(store) = self.local_store() {
             return store.execute(call);
         }
@@ -25,9 +40,48 @@ impl Connection {
         }))
     }
 
-    pub(super) fn inspect<'a>(&'a self, lock: &LockName) -> Inspecting<'a> {
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         let lock = lock.clone();
         Box::pin(self.run(None, |store| async move { store.inspect(&lock).await }))
+    }
+
+    fn nodes(&self) -> Option<&dyn Nodes> {
+        self.description.nodes.map(|_| self as _)
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        self.description.has_fences.then_some(self as _)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        self.description.has_leaders.then_some(self as _)
+    }
+
+    fn renewals(&self) -> Option<Arc<dyn Renewals>> {
+        self.shared().filter(|_| self.description.has_renewals).map(|this| this as _)
+    }
+
+    fn pruner(&self) -> Option<&dyn Pruner> {
+        self.description.has_pruner.then_some(self as _)
+    }
+
+    fn uses_background_thread(&self) -> bool {
+        true
+    }
+
+    #[cfg(unix)]
+    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
+        self.store().map_or(Ok(None), |store| store.lock_descriptor(lock))
+    }
+}
+
+impl fmt::Debug for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut tuple = f.debug_tuple("Client");
+        match self.store() {
+            Some(store) => tuple.field(store).finish(),
+            None => tuple.finish_non_exhaustive(),
+        }
     }
 }
 

@@ -36,19 +36,24 @@ impl Client {
     pub(crate) async fn open(opener: Opener) -> Result<Self, ConnectError> {
         Ok(Self { connection: Connection::open(opener).await? })
     }
+
+    /// Returns the store without a new allocation, which counts when there are a million locks.
+    pub(crate) fn shared(&self) -> Arc<dyn Store> {
+        Arc::clone(&self.connection) as _
+    }
 }
 
 impl Store for Client {
     fn profile(&self) -> Profile {
-        self.connection.description.profile
+        self.connection.profile()
     }
 
     fn guarantees(&self) -> &Guarantees {
-        &self.connection.description.guarantees
+        self.connection.guarantees()
     }
 
     fn scope(&self) -> Option<&str> {
-        self.connection.description.scope.as_deref()
+        self.connection.scope()
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -60,27 +65,27 @@ impl Store for Client {
     }
 
     fn nodes(&self) -> Option<&dyn Nodes> {
-        self.connection.description.nodes.map(|_| &*self.connection as _)
+        self.connection.nodes()
     }
 
     fn fences(&self) -> Option<&dyn Fences> {
-        self.connection.description.has_fences.then_some(&*self.connection as _)
+        self.connection.fences()
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
-        self.connection.description.has_leaders.then_some(&*self.connection as _)
+        self.connection.leaders()
     }
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        self.connection.description.has_renewals.then(|| Arc::clone(&self.connection) as _)
+        self.connection.renewals()
     }
 
     fn pruner(&self) -> Option<&dyn Pruner> {
-        self.connection.description.has_pruner.then_some(&*self.connection as _)
+        self.connection.pruner()
     }
 
     fn uses_background_thread(&self) -> bool {
-        true
+        self.connection.uses_background_thread()
     }
 
     #[cfg(unix)]
@@ -88,16 +93,12 @@ impl Store for Client {
         &self,
         lock: &LockName,
     ) -> Result<Option<OwnedFd>, tenure_store::StoreError> {
-        self.connection.store().map_or(Ok(None), |store| store.lock_descriptor(lock))
+        self.connection.lock_descriptor(lock)
     }
 }
 
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut tuple = f.debug_tuple("Client");
-        match self.connection.store() {
-            Some(store) => tuple.field(store).finish(),
-            None => tuple.finish_non_exhaustive(),
-        }
+        self.connection.fmt(f)
     }
 }

@@ -1,17 +1,16 @@
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{cmp::Ordering, collections::BTreeSet, mem, num::NonZeroU64, sync::Arc, time::Duration};
 
 use tenure_store::{Clock as _, SystemClock};
 use tokio::time::Instant;
 
 /// When a timer fires, in microseconds of its [`Timers`]' time.
-pub(super) type Tick = u64;
+pub(super) type Tick = NonZeroU64;
 
 /// The timers of all jobs of one scheduler. They cost far less memory than one of tokio's each.
 ///
 /// Their time is tokio's, which tests can pause, plus the time that the machine was suspended.
 pub(super) struct Timers<J> {
-    /// The job's address makes the key unique.
-    entries: BTreeMap<(Tick, usize), Arc<J>>,
+    entries: BTreeSet<Timer<J>>,
     origin: Instant,
     suspended: Duration,
     /// tokio's time and the system's, when they were last compared.
@@ -22,27 +21,27 @@ impl<J> Timers<J> {
     pub(super) fn new() -> Self {
         let origin = Instant::now();
         let compared = (origin, SystemClock::default().now());
-        Self { entries: BTreeMap::new(), origin, suspended: Duration::ZERO, compared }
+        Self { entries: BTreeSet::new(), origin, suspended: Duration::ZERO, compared }
     }
 
     /// Returns the tick that is `delay` from now.
     pub(super) fn after(&self, delay: Duration) -> Tick {
         let time = (self.origin.elapsed() + self.suspended).saturating_add(delay);
-        Tick::try_from(time.as_micros()).unwrap_or(Tick::MAX)
+        Tick::MIN.saturating_add(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))
     }
 
     pub(super) fn insert(&mut self, tick: Tick, job: &Arc<J>) {
-        self.entries.insert((tick, Arc::as_ptr(job).addr()), Arc::clone(job));
+        self.entries.insert(Timer { tick, job: Arc::clone(job) });
     }
 
     pub(super) fn remove(&mut self, tick: Tick, job: &Arc<J>) {
-        self.entries.remove(&(tick, Arc::as_ptr(job).addr()));
+        self.entries.remove(&Timer { tick, job: Arc::clone(job) });
     }
 
     /// Returns the time until the first timer.
     pub(super) fn until_first(&self) -> Option<Duration> {
-        let ((first, _), _) = self.entries.first_key_value()?;
-        Some(Duration::from_micros(first.saturating_sub(self.after(Duration::ZERO))))
+        let first = self.entries.first()?.tick.get();
+        Some(Duration::from_micros(first.saturating_sub(self.after(Duration::ZERO).get())))
     }
 
     /// Removes up to `limit` timers that are due, earliest first.
@@ -50,14 +49,14 @@ impl<J> Timers<J> {
         self.detect_suspend();
         let now = self.after(Duration::ZERO);
         let mut next = || {
-            let entry = self.entries.first_entry().filter(|entry| entry.key().0 <= now)?;
-            Some((entry.key().0, entry.remove()))
+            self.entries.first().filter(|first| first.tick <= now)?;
+            self.entries.pop_first().map(|timer| (timer.tick, timer.job))
         };
         (0..limit).map_while(|_| next()).collect()
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Arc<J>> {
-        std::mem::take(&mut self.entries).into_values().collect()
+        mem::take(&mut self.entries).into_iter().map(|timer| timer.job).collect()
     }
 
     fn detect_suspend(&mut self) {
@@ -72,6 +71,32 @@ impl<J> Timers<J> {
         }
     }
 }
+
+struct Timer<J> {
+    tick: Tick,
+    job: Arc<J>,
+}
+
+/// By time, and then by the job's address, which tells simultaneous timers apart.
+impl<J> Ord for Timer<J> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (self.tick, Arc::as_ptr(&self.job)).cmp(&(other.tick, Arc::as_ptr(&other.job)))
+    }
+}
+
+impl<J> PartialOrd for Timer<J> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<J> PartialEq for Timer<J> {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl<J> Eq for Timer<J> {}
 
 #[cfg(test)]
 mod tests {

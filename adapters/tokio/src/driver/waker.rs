@@ -28,13 +28,13 @@ struct State<J> {
     /// Whether there was a wake-up since the last step began.
     woken: bool,
     hint: bool,
-    /// Rarely used, and smaller than a `Vec`.
-    ended_sessions: Box<[Nonce]>,
+    #[expect(clippy::box_collection, reason = "rarely used, and every lease has the field")]
+    ended_sessions: Option<Box<Vec<Nonce>>>,
 }
 
 impl<J: Job> LeaseWaker<J> {
     pub(super) fn new(job: Weak<J>, scheduler: Arc<Scheduler<J>>) -> Arc<Self> {
-        let ended_sessions = Box::default();
+        let ended_sessions = None;
         let state = State { scheduler, caller: None, woken: false, hint: false, ended_sessions };
         Arc::new(Self { job, state: Mutex::new(state) })
     }
@@ -83,8 +83,9 @@ impl<J: Job> LeaseWaker<J> {
     fn deliver(self: &Arc<Self>, notice: Input) {
         let mut state = locked(&self.state);
         if let Input::SessionLost { nonce } = notice {
-            if !state.ended_sessions.contains(&nonce) {
-                state.ended_sessions = [&state.ended_sessions[..], &[nonce]].concat().into();
+            let ended = state.ended_sessions.get_or_insert_default();
+            if !ended.contains(&nonce) {
+                ended.push(nonce);
             }
         } else {
             state.hint = true;
@@ -121,7 +122,7 @@ impl<J: Job> Inbox for Arc<LeaseWaker<J>> {
 
     fn take_notices(&self) -> impl Iterator<Item = Input> {
         let mut state = locked(&self.state);
-        let ended = mem::take(&mut state.ended_sessions).into_iter();
+        let ended = state.ended_sessions.take().into_iter().flat_map(|ended| *ended);
         let hint = mem::take(&mut state.hint).then_some(Input::Hint);
         ended.map(|nonce| Input::SessionLost { nonce }).chain(hint)
     }

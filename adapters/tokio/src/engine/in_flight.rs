@@ -1,13 +1,16 @@
-use std::task::{Context, Poll};
+use std::{
+    mem,
+    task::{Context, Poll},
+};
 
 use tenure_core::{Instant, OpId, RequestKind};
 use tenure_store::StoreError;
 
 use crate::request::{Request, Response, ResponseFuture};
 
-/// The requests of one machine that await a response.
+/// The requests of one machine that await a response. Between renewals it takes no memory.
 #[derive(Default)]
-pub(super) struct InFlight(Vec<Entry>);
+pub(super) struct InFlight(Box<[Entry]>);
 
 pub(super) struct Entry {
     pub(super) op: OpId,
@@ -25,18 +28,20 @@ impl InFlight {
         if let Request::Store(RequestKind::Unwatch { nonce }) = entry.request {
             // A watch that is still being set up could take effect after this, and never end.
             let watch = RequestKind::Watch { nonce };
-            self.0.retain(|other| !matches!(other.request, Request::Store(kind) if kind == watch));
+            self.retain(|other| !matches!(other.request, Request::Store(kind) if kind == watch));
         }
-        self.0.reserve_exact(1);
-        self.0.push(entry);
+        self.edit(|entries| {
+            entries.reserve_exact(1);
+            entries.push(entry);
+        });
     }
 
     pub(super) fn remove(&mut self, op: OpId) -> Option<Entry> {
         let index = self.0.iter().position(|entry| entry.op == op)?;
-        Some(self.0.remove(index))
+        Some(self.edit(|entries| entries.remove(index)))
     }
 
-    pub(super) const fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
@@ -54,7 +59,7 @@ impl InFlight {
             // Taken out, so that a future that panics is never polled again.
             if let Some(mut future) = entry.future.take() {
                 if let Poll::Ready(response) = future.as_mut().poll(cx) {
-                    return Some((self.0.remove(*next), response));
+                    return Some((self.edit(|entries| entries.remove(*next)), response));
                 }
                 entry.future = Some(future);
             }
@@ -66,7 +71,7 @@ impl InFlight {
     /// Removes one request that has timed out.
     pub(super) fn take_overdue(&mut self, now: Instant) -> Option<Entry> {
         let index = self.0.iter().position(|entry| entry.respond_by <= now)?;
-        Some(self.0.remove(index))
+        Some(self.edit(|entries| entries.remove(index)))
     }
 
     /// Drops the requests whose responses no longer matter.
@@ -75,15 +80,19 @@ impl InFlight {
     /// must still be released, so its request stays, unless it blocks in the store without a timeout
     /// and the machine has `closed`.
     pub(super) fn drop_useless(&mut self, ended: bool, closed: bool) {
-        self.0.retain(|Entry { request, respond_by, .. }| {
+        self.retain(|Entry { request, respond_by, .. }| {
             !(ended && request.grants_nothing() || closed && *respond_by == Instant::NEVER)
         });
     }
 
-    /// Frees the list's memory between renewals.
-    pub(super) fn shrink(&mut self) {
-        if self.0.is_empty() {
-            self.0 = Vec::new();
-        }
+    fn retain(&mut self, keep: impl FnMut(&Entry) -> bool) {
+        self.edit(|entries| entries.retain(keep));
+    }
+
+    fn edit<T>(&mut self, change: impl FnOnce(&mut Vec<Entry>) -> T) -> T {
+        let mut entries = mem::take(&mut self.0).into_vec();
+        let result = change(&mut entries);
+        self.0 = entries.into_boxed_slice();
+        result
     }
 }

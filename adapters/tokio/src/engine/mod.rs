@@ -152,7 +152,6 @@ impl Engine {
                 cx.waker().wake_by_ref();
             }
         }
-        self.in_flight.shrink();
         step
     }
 

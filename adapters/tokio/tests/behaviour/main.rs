@@ -12,6 +12,7 @@ mod blocking;
 mod election;
 mod errors;
 mod holding;
+mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod queue;

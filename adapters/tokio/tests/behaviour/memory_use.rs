@@ -1,0 +1,99 @@
+//! What leases cost in memory, counted by an allocator.
+
+use std::{
+    alloc::{GlobalAlloc, Layout, System},
+    cell::Cell,
+    future::ready,
+    sync::Arc,
+    time::Duration,
+};
+
+use tenure::{
+    Lock,
+    store::{
+        Call, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting, Inspection, LockName,
+        Profile, Promise, Reply, RequestKind, Store, Tenancy, Token, Waiting,
+    },
+};
+
+const LEASES: isize = 4_096;
+
+#[tokio::test]
+async fn a_held_lease_takes_under_1_100_bytes_and_a_released_one_none() {
+    let guarantees =
+        Guarantees::new(Fencing::None, Tenancy::Term, Failover::Impossible, Fairness::None);
+    let store = Arc::new(GrantsEverything(guarantees));
+    let before = ALLOCATED.get();
+    let mut guards = Vec::new();
+    for number in 0..LEASES {
+        let lock = Lock::builder(Arc::clone(&store), format!("orders:{number:08}"));
+        let lock = lock.term(Duration::from_secs(86_400)).build().unwrap();
+        guards.push(lock.acquire().await.unwrap());
+    }
+    let each = (ALLOCATED.get() - before) / LEASES;
+    println!("{each} bytes each");
+    assert!((500..1_100).contains(&each), "{each} bytes each");
+
+    for guard in guards {
+        assert!(guard.release().await.confirmed);
+    }
+    let left = ALLOCATED.get() - before;
+    assert!(left < LEASES, "{left} bytes are left");
+}
+
+thread_local! {
+    static ALLOCATED: Cell<isize> = const { Cell::new(0) };
+}
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
+
+struct Counting;
+
+// SAFETY: every call is passed on to the system's allocator.
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        ALLOCATED.set(ALLOCATED.get() + cost(layout));
+        // SAFETY: the caller's obligations are the same.
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        ALLOCATED.set(ALLOCATED.get() - cost(layout));
+        // SAFETY: the caller's obligations are the same.
+        unsafe { System.dealloc(pointer, layout) }
+    }
+}
+
+/// Returns the size of the block in glibc's allocator.
+fn cost(layout: Layout) -> isize {
+    (layout.size() + 8).next_multiple_of(16).max(32).cast_signed()
+}
+
+/// A store that keeps nothing, so that only the driver's memory is counted.
+#[derive(Debug)]
+struct GrantsEverything(Guarantees);
+
+impl Store for GrantsEverything {
+    fn profile(&self) -> Profile {
+        Profile::new(Waiting::Poll, Duration::from_millis(1))
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.0
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        let reply = match call.request {
+            RequestKind::Acquire { nonce, term, .. } => {
+                Reply::Granted { nonce, token: Token::MIN, promise: Promise::Term(term) }
+            }
+            _ => Reply::Released,
+        };
+        Box::pin(ready(Ok(reply.into())))
+    }
+
+    fn inspect<'a>(&'a self, _: &'a LockName) -> Inspecting<'a> {
+        Box::pin(ready(Ok(Inspection::Free)))
+    }
+}
