@@ -1,0 +1,72 @@
+//! Acquire and release through `tenure::blocking` and through rslock, side by side, on the Redis of
+//! `TENURE_STORE`. A program without async calls rslock through a runtime's `block_on`.
+
+use std::{
+    env,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use rslock::LockManager;
+use tenure::blocking::{self, Lock};
+use tokio::runtime::{Builder, Runtime};
+
+/// Odd, so that there is a median.
+const ROUNDS: usize = 9;
+const PAIRS_PER_ROUND: u32 = 2_000;
+
+fn main() -> Result<()> {
+    let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
+    println!("| rslock's runtime | rslock, pairs/s | Tenure, pairs/s | ratio | least to most |");
+    println!("|---|---|---|---|---|");
+    let ratio = compare("multi-thread", &Runtime::new()?, &url)?;
+    compare("current-thread", &Builder::new_current_thread().enable_all().build()?, &url)?;
+    println!("\nThe aim is at least 1 in the first row, which is what `#[tokio::main]` gives.");
+    ensure!(ratio >= 1.0, "{ratio:.2} of rslock's rate; the aim is at least 1");
+    Ok(())
+}
+
+/// Prints the round with the median ratio, and returns that ratio.
+fn compare(name: &str, runtime: &Runtime, url: &str) -> Result<f64> {
+    let lock = Lock::new(blocking::connect(url)?, "bench-blocking")?;
+    let tenure = || {
+        rate(|| {
+            ensure!(lock.try_acquire()?.release().confirmed, "a release was not confirmed");
+            Ok(())
+        })
+    };
+    let manager = LockManager::new(vec![url]);
+    let rslock = || {
+        rate(|| {
+            let held = runtime.block_on(manager.lock("bench-rslock", Duration::from_secs(30)));
+            runtime.block_on(manager.unlock(&held.map_err(|error| anyhow!("rslock: {error}"))?));
+            Ok(())
+        })
+    };
+
+    // The first round of each warms up connections and caches.
+    tenure()?;
+    rslock()?;
+    let mut rounds = [(0.0, 0.0); ROUNDS];
+    for (round, (ours, theirs)) in rounds.iter_mut().enumerate() {
+        // Each goes first in turn, so that a machine that slows down favours neither.
+        if round % 2 == 0 {
+            (*ours, *theirs) = (tenure()?, rslock()?);
+        } else {
+            (*theirs, *ours) = (rslock()?, tenure()?);
+        }
+    }
+    let ratio = |(ours, theirs): (f64, f64)| ours / theirs;
+    rounds.sort_by(|one, other| ratio(*one).total_cmp(&ratio(*other)));
+    let (ours, theirs) = rounds[ROUNDS / 2];
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
+    println!("| {name} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
+    Ok(median)
+}
+
+fn rate(pair: impl Fn() -> Result<()>) -> Result<f64> {
+    #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
+    let started = Instant::now();
+    (0..PAIRS_PER_ROUND).try_for_each(|_| pair())?;
+    Ok(f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64())
+}
