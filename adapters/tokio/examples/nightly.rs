@@ -4,33 +4,30 @@
 
 use std::{env, error::Error, time::Duration};
 
-use tenure::{Lock, file::FileStore};
+use tenure::Lock;
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let store = FileStore::open(env::temp_dir().join("tenure-nightly"))?;
+    let store = tenure::connect(env::temp_dir().join("tenure-nightly").to_string_lossy()).await?;
     let lock = Lock::builder(store, "nightly")
         .term(Duration::from_secs(10))
         .on_contended(|contended| println!("waiting: {contended}"))
         .build()?;
     println!("{}", lock.store().guarantees());
 
-    let guard = lock.acquire().await?;
-    println!("running with token {}", guard.token());
-    let work = async {
+    lock.with(async |guard| {
+        println!("running with token {}", guard.token());
         for step in 1..=20 {
             println!("step {step} of 20");
-            sleep(Duration::from_secs(1)).await;
+            tokio::select! {
+                () = sleep(Duration::from_secs(1)) => {}
+                stopping = guard.stopping() => {
+                    return Err(format!("stopped with {:?} left", stopping.remaining).into());
+                }
+            }
         }
-    };
-    let outcome = tokio::select! {
-        outcome = guard.run(work) => outcome.map_err(Into::into),
-        stopping = guard.stopping() => {
-            Err(format!("stopped early: the lease ends in {:?}", stopping.remaining).into())
-        }
-    };
-    let released = guard.release().await;
-    println!("released: {}", if released.confirmed { "yes" } else { "it had ended before" });
-    outcome
+        Ok(())
+    })
+    .await?
 }

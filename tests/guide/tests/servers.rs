@@ -26,19 +26,23 @@ mod postgresql_from_rust {
     #[tokio::test]
     async fn writes_with_the_current_token_only() -> anyhow::Result<()> {
         let mut db = super::Database::start().await?;
-        let lock = Lock::new(super::PostgresStore::connect(&db.url).await?, "orders")?;
-        let former = lock.acquire().await?;
-        let stale = former.token();
-        former.release().await;
+        let store = tenure::connect(&db.url).await?;
+        let lock = Lock::new(store.clone(), "order:7")?;
+        let stale = lock.acquire().await?;
+        stale.install_fence().await?;
+        db.client.batch_execute(&super::quoted("UPDATE tenure_v1_lease SET nonce = NULL")?).await?;
 
         pay_order(&lock, &mut db.client).await?;
         assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
 
         db.client.batch_execute("UPDATE orders SET paid = 0").await?;
-        let error = pay(&mut db.client, stale).await.unwrap_err();
+        let error = pay(&mut db.client, &stale).await.unwrap_err();
         assert!(matches!(error.downcast_ref(), Some(super::FenceError::Stale(_))), "{error}");
         assert_eq!(db.number("SELECT paid FROM orders").await?, 0);
-        Ok(())
+        assert_eq!(stale.check_fence().await.unwrap_err().kind(), tenure::ErrorKind::StaleToken);
+
+        // Another lock has its own fence, whatever its token is.
+        pay_order(&Lock::new(store, "order:8")?, &mut db.client).await
     }
 }
 
@@ -73,7 +77,7 @@ async fn shell_examples_write_through_their_fences() -> Result<()> {
 async fn sql_recipe_rejects_a_stale_token_until_the_fence_is_reset() -> Result<()> {
     let db = Database::start().await?;
     let recipe = code("PostgreSQL from SQL or the shell", "sql")?;
-    db.client.batch_execute("SELECT tenure_install('orders', 34)").await?;
+    db.client.batch_execute("SELECT tenure_install('order:7', 34)").await?;
 
     // The former holder has installed its token already, and resumes at its transaction.
     let transaction = &recipe[recipe.find("BEGIN;").context("a transaction")?..];
