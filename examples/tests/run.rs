@@ -14,7 +14,7 @@ use tenure_servers::{postgres, redis, url};
 fn the_web_handler_ships_an_order_unless_it_is_locked() -> Result<()> {
     let server = redis::start(&[])?;
     let store = url("redis", &[server.port()]);
-    let mut app = Program::start(env!("CARGO_BIN_EXE_web-handler"), &[], &store, "")?;
+    let mut app = Program::start(env!("CARGO_BIN_EXE_web_handler"), &[], &store, "")?;
     let address = app.line()?.replace("listening on ", "");
     let ship = |id: u32| {
         let mut stream = TcpStream::connect(&address)?;
@@ -43,7 +43,7 @@ fn migrations_run_once_and_a_fence_rejects_a_stale_holder() -> Result<()> {
     assert_eq!(said, [0, 0, 2].map(|count| format!("applied {count} migrations")));
 
     let write = |id, store| {
-        Program::start(env!("CARGO_BIN_EXE_fenced-write"), &[id], store, &database)?.finish()
+        Program::start(env!("CARGO_BIN_EXE_fenced_write"), &[id], store, &database)?.finish()
     };
     assert_eq!(write("7", &database)?, "the balance of account 7 is 110");
     assert_eq!(write("7", &database)?, "the balance of account 7 is 121");

@@ -12,20 +12,29 @@ use crate::{
 
 /// Runs every benchmark, and writes the page of what they printed.
 pub(crate) fn steps(report: &mut Report) {
-    let [mut pairs, mut held, mut turns] = [const { String::new() }; 3];
+    let [mut pairs, mut blocking, mut held, mut leases, mut turns] = [const { String::new() }; 5];
     report.step("bench: Redis, ratio to a raw client", || on_redis("tenure-bench", &mut pairs));
     report.step("bench: Redis, 1,000 locks held for a minute", || on_redis("renewals", &mut held));
+    report.step("bench: Redis, the blocking API beside rslock", || {
+        on_redis("blocking", &mut blocking)
+    });
+    report.step("bench: Redis, a million leases", || on_redis("leases", &mut leases));
     report.step("bench: instructions for one renewal", renewal);
     report.step("bench: one lock among many clients", || contended(&mut turns));
     report.step("bench: the page", || {
-        ensure!([&pairs, &held, &turns].iter().all(|text| !text.is_empty()), "figures are missing");
+        ensure!(
+            [&pairs, &blocking, &held, &leases, &turns].iter().all(|text| !text.is_empty()),
+            "figures are missing"
+        );
         let processors = available_parallelism()?;
         let page = format!(
             include_str!("benchmarks.md"),
             processors = processors,
             arch = ARCH,
             pairs = pairs,
+            blocking = blocking,
             held = held,
+            leases = leases,
             turns = turns.trim_end(),
         );
         Ok(fs::write(root().join("docs/benchmarks.md"), page)?)
@@ -36,7 +45,7 @@ pub(crate) fn steps(report: &mut Report) {
 fn on_redis(program: &str, printed: &mut String) -> Result<()> {
     let (_redis, url) = servers::start("redis")?;
     let bench = ["run", "--release", "--quiet", "--locked", "--package", "tenure-bench", "--bin"];
-    record(cargo(bench).arg(program).env("TENURE_STORE", url), printed)
+    record(cargo(bench).args([program, "--features=rslock"]).env("TENURE_STORE", url), printed)
 }
 
 /// One lock goes round on each server.

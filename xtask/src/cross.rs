@@ -10,7 +10,8 @@ use crate::{
 };
 
 const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
-const CRATES: [&str; 6] = ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
+pub(crate) const CRATES: [&str; 6] =
+    ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 
 /// Whose compiler builds for a foreign target.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -12,6 +12,7 @@ mod crowd;
 mod determinism;
 mod elections;
 mod evidence;
+mod examples;
 mod figures;
 mod firmware;
 mod fuzz;
@@ -21,6 +22,7 @@ mod links;
 mod model;
 mod mutants;
 mod package;
+mod portability;
 mod readme;
 mod report;
 mod sabotage;
@@ -45,7 +47,8 @@ Test tiers
                           zookeeper, azure-blob, cosmos), or protocol, c, wasm or embedded
   ci                      lints, simulation, every store and every binding
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
-                          chaos, crowd, elections, compat, package, store-mutants
+                          chaos, crowd, elections, compat, package, store-mutants, examples,
+                          portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`

@@ -5,7 +5,8 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, c, chaos, check, compat,
     cross::{self, Compiler},
-    crowd, determinism, elections, firmware, fuzz, interop, model, package, readme,
+    crowd, determinism, elections, examples, firmware, fuzz, interop, model, package, portability,
+    readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -122,7 +123,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 12] = [
+const LONG: [(&str, Steps); 14] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -138,6 +139,8 @@ const LONG: [(&str, Steps); 12] = [
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
+    ("examples", |report, _| examples::steps(report)),
+    ("portability", |report, _| portability::steps(report)),
 ];
 
 /// Runs the named parts of the long suite, or all of it.

@@ -17,13 +17,14 @@ use self::{
     local::{CargoTool, NpmTree},
     system::Package,
 };
-use crate::cross;
+use crate::{cross, portability};
 
 /// Something that a suite needs besides Rust.
 #[derive(Clone, Copy)]
 enum Need {
     System(&'static [Package]),
     CrossTargets,
+    PortableRust,
     Python,
     Npm(NpmTree),
     Cargo(CargoTool),
@@ -76,9 +77,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
+        "portability" => vec![Need::PortableRust],
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
-            &["ci", "postgres-18", "redis-8", "valkey-9"],
+            &["ci", "postgres-18", "redis-8", "valkey-9", "portability"],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
         "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
@@ -94,13 +96,15 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
         match need {
             Need::System(list) => packages.extend(system::missing(list)),
             Need::CrossTargets => packages.extend(cross::add_targets()),
-            Need::Python | Need::Npm(_) | Need::Cargo(_) | Need::Server(_) => {}
+            Need::PortableRust | Need::Python | Need::Npm(_) | Need::Cargo(_) | Need::Server(_) => {
+            }
         }
     }
     system::install(packages)?;
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
             Need::System(_) | Need::CrossTargets => {}
+            Need::PortableRust => portability::install()?,
             Need::Python => local::install_python()?,
             Need::Npm(tree) => tree.install()?,
             Need::Cargo(tool) => tool.install()?,
@@ -126,6 +130,9 @@ impl Need {
         let (present, name) = match self {
             Self::System(list) => return system::missing(list).map(String::from).collect(),
             Self::CrossTargets => (cross::is_installed(), "Rust for thumbv7m and wasm32".into()),
+            Self::PortableRust => {
+                (portability::is_installed(), "Rust for Windows and macOS".into())
+            }
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
             Self::Npm(tree) => {
                 (tree.is_installed(), format!("the npm packages of {}", tree.list()))

@@ -10,7 +10,7 @@ use tenure::{Guard, Lock};
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let id: i64 = env::args().nth(1).context("usage: fenced-write ACCOUNT")?.parse()?;
+    let id: i64 = env::args().nth(1).context("usage: fenced_write ACCOUNT")?.parse()?;
     let mut db = PgConnection::connect(&env::var("DATABASE_URL")?).await?;
     let store = tenure::connect(env::var("TENURE_STORE")?).await?;
 
