@@ -40,7 +40,9 @@ impl Counters {
                     counters.others.push(String::from_utf8_lossy(name).into_owned());
                 }
                 _ => {
-                    return Err(StoreError::unknown(format!("{channel}: malformed list of tables")));
+                    return Err(StoreError::unknown(format!(
+                        "{channel}: malformed list of tables"
+                    )));
                 }
             }
         }

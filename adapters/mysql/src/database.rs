@@ -102,12 +102,18 @@ impl Tables for Database {
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
         let kind = self.pool.connector().kind;
-        loop {
-            if let Some(batch) = self.pool.run(prune::start(kind, after), None).await? {
-                return Ok(PrunedBatch { removed: batch.removed, next: batch.next });
-            }
+        let attempt = || self.pool.run(prune::start(kind, after), None);
+        let mut batch = attempt().await?;
+        if batch.is_none() {
             self.create_floor().await.map_err(|error| reconnect_error(self, error))?;
+            batch = attempt().await?;
         }
+        let batch = batch.ok_or_else(|| {
+            let text = "cannot raise the token floor, so nothing more is removed: is there a \
+                        trigger on the table?";
+            StoreError::refused(format!("{self}: {text}"))
+        })?;
+        Ok(PrunedBatch { removed: batch.removed, next: batch.next })
     }
 }
 
