@@ -1,5 +1,9 @@
 //! Tests that also run on MySQL, when `TENURE_TEST_MYSQL` names its `bin` folder.
 
+mod errors;
+mod prune;
+mod statements;
+
 use tenure_core::{Failure, Leader, Promise, Reply};
 use tenure_mysql::{
     MySqlGetLockStore, MySqlStore, init,

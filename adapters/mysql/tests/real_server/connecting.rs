@@ -14,7 +14,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use tenure_core::{Failure, Leader, Reply};
 use tenure_mysql::{MySqlGetLockStore, MySqlStore, init, mysql_async::prelude::Queryable as _};
 use tenure_servers::{Proxy, Server, mariadb};
-use tenure_store::{ConnectError, Failover, Fencing, Store as _, Tenancy};
+use tenure_store::{ConnectError, ErrorKind, Failover, Fencing, Store as _, Tenancy};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
     net::{TcpListener, TcpStream},
@@ -50,10 +50,18 @@ async fn nobody_there_is_not_sent() {
     let url = "mysql://user:secret@127.0.0.1:1/d";
     for error in [MySqlStore::connect(url).await.err(), init(url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
-        assert_eq!(error.failure(), Failure::NotSent);
+        assert_eq!((error.failure(), error.kind()), (Failure::NotSent, ErrorKind::Unreachable));
         let text = error.to_string();
         assert!(text.contains("127.0.0.1:1") && !text.contains("secret"), "{text}");
     }
+}
+
+#[tokio::test]
+async fn a_server_without_tls_is_a_tls_error() {
+    let database = Database::new().await;
+    let error = MySqlStore::connect(&(database.url() + "?ssl-mode=required")).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Tls, "{error}");
+    assert!(error.to_string().contains("does not offer TLS"), "{error}");
 }
 
 /// Connects to what the test's own server has.
@@ -345,7 +353,8 @@ async fn tls_and_logins_are_as_the_address_says() {
     for mode in ["", "ssl-mode=required&"] {
         connect("private", "localhost", &format!("{mode}ssl-ca={root}")).await.unwrap();
         let error = connect("private", "localhost", &format!("{mode}ssl-ca={stranger}")).await;
-        assert!(error.unwrap_err().contains("certificate"), "{mode}");
+        let error = error.unwrap_err();
+        assert!(error.starts_with("the TLS handshake") && error.contains("ssl-ca=FILE"), "{error}");
     }
     let own = format!("ssl-cert={own_cert}&ssl-key={own_key}");
     connect("known", "127.0.0.1", &own).await.unwrap();

@@ -5,6 +5,7 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
+use tenure_dialects::sql::{Statement, Value};
 use tenure_mysql::{
     MySqlStore, init,
     mysql_async::{Conn, Opts, OptsBuilder, prelude::Queryable as _},
@@ -90,6 +91,16 @@ pub(crate) fn url(port: u16, database: &str) -> String {
 pub(crate) async fn client(url: &str) -> Conn {
     let opts = OptsBuilder::from_opts(Opts::from_url(url).unwrap()).prefer_socket(false);
     Conn::new(opts).await.unwrap()
+}
+
+pub(crate) fn parameters(statement: &Statement<'_>) -> Vec<mysql_async::Value> {
+    let values = statement.values().map(|value| match value {
+        Value::Integer(number) => number.into(),
+        Value::Bytes(bytes) => bytes.into(),
+        Value::Text(text) => text.into(),
+        _ => panic!("{value:?}"),
+    });
+    values.collect()
 }
 
 /// Has a server follow another one, and returns a client of it.

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use tenure_core::{Failure, Input, Promise, Reply, RequestKind, Token};
 use tenure_dialects::{
     mysql::{SESSION, SILENCE, UserLock, get_lock::try_lock},
-    sql::{Step, Value},
+    sql::Step,
 };
 use tenure_mysql::{
     MySqlGetLockStore, init,
@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::{
     asking::*,
-    database::{self, Database},
+    database::{self, Database, parameters},
 };
 
 fn held(number: u8, of: u64) -> Reply {
@@ -333,13 +333,7 @@ async fn a_shared_or_switched_connection_is_granted_no_lock() {
     let id = shared.id();
     for (handshake_id, expected) in [(id + 1, -1), (id, 1), (id, -1)] {
         let (_, Step::Send(statement)) = try_lock(lock.as_bytes(), handshake_id) else { panic!() };
-        let values = statement.values().map(|value| match value {
-            Value::Integer(number) => number.into(),
-            Value::Bytes(bytes) => bytes.into(),
-            Value::Text(text) => text.into(),
-            _ => panic!("{value:?}"),
-        });
-        let values: Vec<mysql_async::Value> = values.collect();
+        let values = parameters(&statement);
         let row: Option<(i64, u32, Option<i64>)> =
             shared.exec_first(statement.text(), values).await.unwrap();
         assert_eq!(row, Some((expected, id, None)));

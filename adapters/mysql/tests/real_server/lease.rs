@@ -5,8 +5,8 @@ use std::time::Duration;
 use tenure_core::{Failure, Leader, Promise, Reply, RequestKind, Token};
 use tenure_dialects::mysql::SESSION;
 use tenure_mysql::{
-    MySqlStore, fence, init,
-    mysql_async::{TxOpts, prelude::Queryable as _},
+    MySqlGetLockStore, MySqlStore, fence, init,
+    mysql_async::{Row, TxOpts, prelude::Queryable as _},
 };
 use tenure_servers::{Proxy, mariadb};
 use tenure_store::{Inspection, LockName, Store as _, StoreError};
@@ -339,6 +339,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     ask(&store, &lock, release(1)).await.unwrap();
     ask(&store, &lock, acquire(2)).await.unwrap();
     ask(&store, &lock, renew(2)).await.unwrap();
+    ask(&MySqlGetLockStore::connect(&url).await.unwrap(), &lock, acquire(1)).await.unwrap();
     store.fences().unwrap().install(b"orders", token(2)).await.unwrap();
     let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
     store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();
@@ -349,17 +350,24 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
             if let Ok(Some(tokens)) = successor.query_first::<(u64, u64, u64), _>(tokens).await {
                 return tokens;
             }
+            let status: Row = successor.query_first("SHOW SLAVE STATUS").await.unwrap().unwrap();
+            assert_eq!(status.get("Last_SQL_Errno"), Some(0), "the replica has stopped");
         }
     });
     assert_eq!(followed.await, (2, 2, 2));
 
     let mut admin = database::client(&url).await;
     admin.query_drop(SESSION).await.unwrap();
+    // Each request has its own connection, since a refused one would reconnect and be refused again.
+    let connect = async || MySqlStore::connect(&url).await.unwrap();
+    let stores = [connect().await, connect().await, connect().await];
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
-    for request in [renew(2), acquire(3), release(2)] {
-        let error = ask(&store, &lock, request).await.unwrap_err();
+    for (store, request) in stores.iter().zip([renew(2), acquire(3), release(2)]) {
+        let error = ask(store, &lock, request).await.unwrap_err();
         assert_eq!(error.failure(), LATER, "{error}");
     }
+    let error = store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap_err();
+    assert_eq!(error.failure(), LATER, "{error}");
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
     fence::install(&mut tx, b"orders", token(3)).await.unwrap_err();
     // The server's name may lead to its successor by now.

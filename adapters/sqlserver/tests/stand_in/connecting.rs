@@ -2,10 +2,10 @@
 
 use tenure_core::Failure;
 use tenure_mock_sqlserver::{Mirroring, MockServer};
-use tenure_sqlserver::{SqlServerAppLockStore, SqlServerStore};
-use tenure_store::{ConnectError, Failover, Fencing, Store as _, Tenancy};
+use tenure_sqlserver::{SqlServerAppLockStore, SqlServerStore, schema_sql};
+use tenure_store::{ConnectError, ErrorKind, Failover, Fencing, Store as _, Tenancy};
 
-use crate::{applocks, leases, server};
+use crate::{applocks, asking::*, leases, server, transaction::client};
 
 #[tokio::test]
 async fn a_good_server_has_no_findings() {
@@ -24,18 +24,21 @@ async fn without_its_tables_it_says_how_to_make_them() {
         SqlServerAppLockStore::connect(&server.url("sqlserver+applock")).await.unwrap_err(),
     ] {
         assert!(error.to_string().contains("`tenure store init URL`"), "{error}");
+        assert_eq!(error.kind(), ErrorKind::NotInitialised);
         let ConnectError::Unreachable(error) = error else { panic!("{error}") };
         assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
     }
 }
 
-/// Neither the password nor the server's own words, which may repeat what was sent.
+/// The stand-in repeats the password in its error.
 #[tokio::test]
 async fn no_secret_is_shown() {
     let server = server().await;
     let wrong = server.url("sqlserver").replace("pass%40word", "secret%40word");
     let error = SqlServerStore::connect(&wrong).await.unwrap_err();
     assert!(error.to_string().contains("does not accept this user and password"), "{error}");
+    assert!(error.to_string().contains("Login failed for user 'tenure' with '***'"), "{error}");
+    assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some("18456")));
     let (leases, applocks) = (leases(&server).await, applocks(&server).await);
     for shown in [format!("{error} {error:?}"), format!("{leases:?} {applocks:?}")] {
         for secret in ["secret", "pass@word", "pass%40word", "tenure:"] {
@@ -51,6 +54,7 @@ async fn a_connection_is_encrypted_unless_it_need_not_be() {
     let url = server.url("sqlserver").replace("?encrypt=false", "");
     let error = SqlServerStore::connect(&url).await.unwrap_err();
     assert!(matches!(error, ConnectError::Unreachable(_)), "{error}");
+    assert_eq!(error.kind(), ErrorKind::Tls, "{error}");
 }
 
 #[tokio::test]
@@ -98,4 +102,39 @@ async fn a_certificate_option_that_would_have_no_effect_is_refused() {
         let Err(ConnectError::Invalid(text)) = refused else { panic!("{options}: {refused:?}") };
         assert!(text.contains(word), "{text}");
     }
+}
+
+#[tokio::test]
+async fn an_error_has_its_kind_and_the_servers_number_and_text() {
+    let server = server().await;
+    let store = leases(&server).await;
+    for (number, kind) in [
+        (229, ErrorKind::Permission),
+        (208, ErrorKind::NotInitialised),
+        (4060, ErrorKind::InvalidAddress),
+        (17_809, ErrorKind::Overloaded),
+        (40_613, ErrorKind::Unreachable),
+        (77_777, ErrorKind::Other),
+    ] {
+        server.model().fail_next(number);
+        let connecting = SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err();
+        let ConnectError::Unreachable(connecting) = connecting else { panic!("{connecting}") };
+        server.model().fail_next(number);
+        for error in [connecting, ask(&store, &name("a"), acquire(1)).await.unwrap_err()] {
+            let (text, number) = (error.to_string(), number.to_string());
+            assert_eq!((error.kind(), error.code()), (kind, Some(&*number)), "{text}");
+            assert!(text.contains(&number) && text.ends_with("The stand-in's own text."), "{text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_schema_text_is_all_that_a_database_needs() {
+    let server = MockServer::start().unwrap();
+    let mut migrator = client(&server).await;
+    for batch in schema_sql().split_terminator("\nGO\n") {
+        migrator.execute(batch.to_owned(), ()).await.unwrap();
+        migrator.close_query().await.unwrap();
+    }
+    assert_eq!(ask(&leases(&server).await, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 }

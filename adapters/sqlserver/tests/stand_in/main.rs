@@ -6,6 +6,7 @@
 mod applock;
 mod connecting;
 mod lease;
+mod prune;
 mod transaction;
 
 use tenure_asking as asking;

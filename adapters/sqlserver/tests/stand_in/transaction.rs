@@ -15,7 +15,7 @@ use tenure_store::{FenceError, Store as _};
 
 use crate::{applocks, asking::*, leases, server};
 
-async fn client(server: &MockServer) -> TdsClient {
+pub(crate) async fn client(server: &MockServer) -> TdsClient {
     let source = format!("tcp:127.0.0.1,{}", server.port());
     let mut context = ClientContext::with_data_source(&source);
     context.user_name = "tenure".to_owned();

@@ -1,0 +1,219 @@
+//! The conditions of the statements, one by one. `tests/sabotage/stores/mysql.toml` lists them.
+
+use tenure_core::{Leader, Promise, Reply, RequestKind, Token};
+use tenure_dialects::{
+    mysql::{UserLock, get_lock},
+    sql::Step,
+};
+use tenure_mysql::{
+    MySqlGetLockStore, fence,
+    mysql_async::{Conn, Row, TxOpts, prelude::Queryable as _},
+};
+use tenure_store::{FenceError, Holder, Inspection, LockName, Store};
+
+use crate::{
+    asking::*,
+    database::{Database, parameters},
+};
+
+const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = '2001-01-01'";
+
+fn leader(number: u8, of: u64, edition: u32) -> Leader {
+    Leader { nonce: nonce(number), token: token(of), edition }
+}
+
+#[tokio::test]
+async fn a_request_changes_only_its_own_unexpired_lease() {
+    let database = Database::new().await;
+    let (store, mut admin) = (database.store().await, database.client().await);
+    let (lock, other) = (name("a"), name("b"));
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
+    let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
+    assert!(matches!(ask(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(store.inspect(&other).await.unwrap(), Inspection::Free);
+    for (lock, request) in
+        [(&other, renew(1)), (&other, release(1)), (&lock, renew(2)), (&lock, release(2))]
+    {
+        assert_eq!(ask(&store, lock, request).await.unwrap(), Reply::Gone, "{request:?}");
+    }
+    assert_eq!(admin.query_first(row).await.unwrap(), before);
+
+    admin.query_drop(EXPIRE).await.unwrap();
+    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    admin.query_drop(EXPIRE).await.unwrap();
+    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+#[tokio::test]
+async fn only_the_holders_latest_value_is_published() {
+    let database = Database::new().await;
+    publish(&database.store().await, &database).await;
+    publish(&MySqlGetLockStore::connect(&database.url()).await.unwrap(), &database).await;
+}
+
+async fn publish(store: &impl Store, database: &Database) {
+    let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
+    let leaders = store.leaders().unwrap();
+    let shown = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
+    ask(store, &lock, acquire(1)).await.unwrap();
+    ask(store, &other, acquire(1)).await.unwrap();
+    leaders.proclaim(&lock, leader(1, 2, 1), b"wrong token").await.unwrap_err();
+    for _ in 0..2 {
+        leaders.proclaim(&lock, leader(1, 1, 5), b"five").await.unwrap();
+    }
+    leaders.proclaim(&lock, leader(1, 1, 4), b"four").await.unwrap_err();
+    assert_eq!(shown(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
+    assert_eq!(shown(&other).await, None);
+
+    ask(store, &lock, release(1)).await.unwrap();
+    leaders.proclaim(&lock, leader(1, 1, 6), b"released").await.unwrap_err();
+    ask(store, &lock, acquire(2)).await.unwrap();
+    assert_eq!(shown(&lock).await, None);
+    leaders.proclaim(&lock, leader(2, 2, 1), b"next").await.unwrap();
+    assert_eq!(shown(&lock).await, Some((leader(2, 2, 1), b"next".to_vec())));
+}
+
+#[tokio::test]
+async fn a_value_waits_for_an_uncommitted_takeover_and_is_then_refused() {
+    let database = Database::new().await;
+    let (store, lock) = (database.store().await, name("a"));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    let mut admin = database.client().await;
+    let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
+    tx.query_drop("UPDATE tenure_v1_lease SET token = 2").await.unwrap();
+    let mut proclaiming = store.leaders().unwrap().proclaim(&lock, leader(1, 1, 1), b"late");
+    tokio::select! {
+        result = &mut proclaiming => drop(result.unwrap_err()),
+        () = database.waits_for_row() => {
+            tx.commit().await.unwrap();
+            proclaiming.await.unwrap_err();
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_get_lock_shows_only_its_own_holders_token() {
+    let database = Database::new().await;
+    let store = MySqlGetLockStore::connect(&database.url()).await.unwrap();
+    let [a, b] = ["a", "b"].map(|lock| format!("{}/{lock}", database.name()));
+    let shown = async |lock| match store.inspect(&name(lock)).await.unwrap() {
+        Inspection::Held { token, .. } => token.map(Token::get),
+        other => panic!("{other:?}"),
+    };
+    for (lock, request) in [(&a, acquire(1)), (&b, acquire(1)), (&b, release(1)), (&b, acquire(1))]
+    {
+        ask(&store, &name(lock), request).await.unwrap();
+    }
+    assert_eq!((shown(&a).await, shown(&b).await), (Some(1), Some(2)));
+
+    ask(&store, &name(&a), release(1)).await.unwrap();
+    let mut plain = database.client().await;
+    plain.exec_drop("DO GET_LOCK(?, 0)", (&a,)).await.unwrap();
+    assert_eq!(shown(&a).await, None);
+    plain.exec_drop("DO RELEASE_LOCK(?)", (&a,)).await.unwrap();
+    let other = MySqlGetLockStore::connect(&database.url()).await.unwrap();
+    let granted = Reply::Granted { nonce: nonce(2), token: token(2), promise: Promise::Session };
+    assert_eq!(ask(&other, &name(&a), acquire(2)).await.unwrap(), granted);
+    assert_eq!(shown(&a).await, Some(2));
+}
+
+#[tokio::test]
+async fn a_holders_fence_is_named_after_its_lock() {
+    struct Guard(LockName, Token);
+    impl Holder for Guard {
+        fn lock_name(&self) -> &LockName {
+            &self.0
+        }
+
+        fn token(&self) -> Token {
+            self.1
+        }
+    }
+    let database = Database::new().await;
+    let mut client = database.client().await;
+    let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
+    fence::install_for(&mut tx, &Guard(name("a"), token(2))).await.unwrap();
+    fence::admit_for(&mut tx, &Guard(name("b"), token(1))).await.unwrap();
+    let stale = fence::admit_for(&mut tx, &Guard(name("a"), token(1))).await;
+    assert!(matches!(stale, Err(FenceError::Stale(_))), "{stale:?}");
+    assert!(matches!(fence::admit(&mut tx, b"a", token(1)).await, Err(FenceError::Stale(_))));
+}
+
+#[tokio::test]
+async fn a_new_name_starts_at_one() {
+    async fn check(store: &impl Store, database: &Database) {
+        let [used, new] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
+        for request in [acquire(1), release(1), acquire(1)] {
+            ask(store, &used, request).await.unwrap();
+        }
+        let reply = ask(store, &new, acquire(1)).await.unwrap();
+        assert!(matches!(reply, Reply::Granted { token: Token::MIN, .. }), "{reply:?}");
+    }
+    let database = Database::new().await;
+    check(&database.store().await, &database).await;
+    check(&MySqlGetLockStore::connect(&database.url()).await.unwrap(), &database).await;
+}
+
+#[tokio::test]
+async fn a_renewal_extends_the_lease() {
+    let database = Database::new().await;
+    let (store, lock) = (database.store().await, name("a"));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    ask(&store, &lock, RequestKind::Renew { nonce: nonce(1), term: TERM * 100 }).await.unwrap();
+    let seen = store.inspect(&lock).await.unwrap();
+    assert!(
+        matches!(seen, Inspection::Held { remaining, .. } if remaining > Some(TERM)),
+        "{seen:?}"
+    );
+}
+
+/// Returns the first cell of the answer to an operation's first statement.
+async fn first_cell<R>(client: &mut Conn, step: Step<'_, R>) -> Option<i64> {
+    let Step::Send(statement) = step else { panic!("nothing to send") };
+    let values = parameters(&statement);
+    let row: Row = client.exec_first(statement.text(), values).await.unwrap().unwrap();
+    row.get(0).unwrap()
+}
+
+#[tokio::test]
+async fn a_probe_asks_the_server() {
+    let database = Database::new().await;
+    let (mut holder, mut other) = (database.client().await, database.client().await);
+    holder.query_drop("DO GET_LOCK(DATABASE(), 0)").await.unwrap();
+    let probe = || get_lock::probe(UserLock::of(database.name().as_bytes()), 0, TERM).1;
+    assert_eq!(first_cell(&mut holder, probe()).await, Some(1));
+    assert_eq!(first_cell(&mut other, probe()).await, Some(0));
+}
+
+#[tokio::test]
+async fn only_a_marked_holder_from_another_database_is_refused() {
+    const BUSY: Option<i64> = Some(0);
+    const OTHER_COUNTER: Option<i64> = Some(-2);
+    let (database, elsewhere) = (Database::new().await, Database::bare().await);
+    let (mut client, lock) = (database.client().await, database.name());
+    let id = client.id();
+    let mut attempt =
+        async || first_cell(&mut client, get_lock::try_lock(lock.as_bytes(), id).1).await;
+
+    let mut holder = database.client().await;
+    holder.exec_drop("DO GET_LOCK(?, 0)", (lock,)).await.unwrap();
+    assert_eq!(attempt().await, BUSY, "a plain client");
+    holder.query_drop(get_lock::ANNOUNCE).await.unwrap();
+    assert_eq!(attempt().await, BUSY, "it is about to count in this database");
+    holder.exec_drop("DO RELEASE_LOCK(?)", (lock,)).await.unwrap();
+
+    let mut holder = elsewhere.client().await;
+    holder.query_drop(get_lock::ANNOUNCE).await.unwrap();
+    holder.exec_drop("DO GET_LOCK(?, 0)", (lock,)).await.unwrap();
+    assert_eq!(attempt().await, OTHER_COUNTER);
+    let count = format!(
+        "INSERT INTO {lock}.tenure_v1_counter VALUES (UNHEX(SHA2('{lock}', 256)), '', 1, CONNECTION_ID())"
+    );
+    holder.query_drop(count).await.unwrap();
+    assert_eq!(attempt().await, BUSY, "it has counted in this database");
+}

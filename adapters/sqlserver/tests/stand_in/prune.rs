@@ -1,0 +1,45 @@
+//! Pruning, as far as the client decides it. The stand-in only models the statements.
+
+use tenure_core::Reply;
+use tenure_store::Store;
+
+use crate::{applocks, asking::*, leases, server};
+
+#[tokio::test]
+async fn free_locks_go_and_no_token_goes_back() {
+    let server = server().await;
+    // More than one batch.
+    prune(&leases(&server).await, 510).await;
+    prune(&applocks(&server).await, 5).await;
+}
+
+async fn prune(store: &impl Store, count: u64) {
+    // The last name is hashed for `sp_getapplock`.
+    let held = [name("held"), name("tenure:held")];
+    for lock in &held {
+        ask(store, lock, acquire(2)).await.unwrap();
+    }
+    for number in (0..count).chain([0, 0]) {
+        let lock = name(&number.to_string());
+        ask(store, &lock, acquire(1)).await.unwrap();
+        ask(store, &lock, release(1)).await.unwrap();
+    }
+    assert_eq!(store.pruner().unwrap().prune().await.unwrap(), count);
+    assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 0);
+    for lock in &held {
+        assert_eq!(ask(store, lock, renew(2)).await.unwrap(), Reply::Renewed { term: TERM });
+    }
+    let reply = ask(store, &name("0"), acquire(1)).await.unwrap();
+    assert!(matches!(reply, Reply::Granted { token, .. } if token.get() == 4), "{reply:?}");
+}
+
+#[tokio::test]
+async fn a_batch_is_retried_only_after_a_temporary_refusal() {
+    let server = server().await;
+    let store = leases(&server).await;
+    server.model().fail_next(1205);
+    assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 0);
+    server.model().fail_next(229);
+    let error = store.pruner().unwrap().prune().await.unwrap_err();
+    assert!(error.to_string().contains("DELETE"), "{error}");
+}
