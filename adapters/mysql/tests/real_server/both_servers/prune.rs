@@ -121,16 +121,18 @@ async fn the_counters_of_free_get_locks_go() {
 }
 
 #[tokio::test]
-async fn names_that_get_lock_rejects_are_pruned() {
+async fn a_name_that_is_hashed_is_not_looked_up_as_it_is() {
     let database = Database::new().await;
     let store = MySqlGetLockStore::connect(&database.url()).await.unwrap();
-    for end in ["x".repeat(4000).as_bytes(), b"\xff\0"] {
+    let mut plain = database.client().await;
+    plain.query_drop("DO GET_LOCK(CONCAT(DATABASE(), ' a'), 0)").await.unwrap();
+    for end in ["x".repeat(4000).as_bytes(), b"\xff\0", b" a"] {
         let lock = LockName::new([database.name().as_bytes(), end].concat()).unwrap();
         for request in [acquire(1), release(1)] {
             ask(&store, &lock, request).await.unwrap();
         }
     }
-    assert_eq!(prune(&store).await, 2);
+    assert_eq!(prune(&store).await, 3);
 }
 
 /// The acquire stops after it has read the floor and before it has looked for its row.
