@@ -4,7 +4,8 @@ use anyhow::{Context as _, Result};
 use tenure::{Failover, Fairness, Fencing, Tenancy};
 use tenure_behaviour::Traits;
 use tenure_servers::{
-    azurite, cosmos, etcd, mariadb, postgres, redis, redis_cluster, url, zookeeper::ZooKeeper,
+    azurite, cosmos, etcd, mariadb, postgres, redis, redis_cluster, redis_sentinel, url,
+    zookeeper::ZooKeeper,
 };
 
 use crate::entry::Entry;
@@ -22,6 +23,7 @@ pub const STORES: &[Entry] = &[
     REDIS_QUEUE,
     REDIS_CLUSTER,
     REDIS_CLUSTER_QUEUE,
+    REDIS_SENTINEL,
     REDLOCK,
     POSTGRES,
     POSTGRES_ADVISORY,
@@ -126,6 +128,27 @@ const REDIS_CLUSTER_QUEUE: Entry = Entry {
     traits: Traits { fairness: Fairness::Fifo, crowded: false, ..REDIS_CLUSTER.traits },
     url: REDIS_QUEUE.url,
     ..REDIS_CLUSTER
+};
+
+/// A primary, its replica and their Sentinel, with a prefix and tokens that follow the clock.
+const REDIS_SENTINEL: Entry = Entry {
+    name: "redis-sentinel",
+    traits: Traits {
+        fencing: Fencing::LostWithData,
+        crowded: false,
+        served: false,
+        ..REDIS_CLUSTER.traits
+    },
+    start: || {
+        // Long enough that a busy machine causes no failover.
+        let group = redis_sentinel::Group::start(DURABLE, Duration::from_secs(60))?;
+        Ok(group.servers.into_iter().chain([group.sentinel]).collect())
+    },
+    url: |ports, _| {
+        let sentinel = url("redis+sentinel", &ports[ports.len() - 1..]);
+        format!("{sentinel}/{}?prefix=tenant:&tokens=clock", redis_sentinel::NAME)
+    },
+    ..REDIS
 };
 
 const REDLOCK: Entry = Entry {

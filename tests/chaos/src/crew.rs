@@ -146,7 +146,7 @@ impl Crew {
                 self.servers[server].thaw();
             }
             Fault::Restart { server } => block_in_place(|| self.servers[server].restart())?,
-            Fault::Flush => bail!("only a Redis forgets everything"),
+            Fault::Flush | Fault::Failover => bail!("{fault} applies only to Redis"),
         }
         Ok(())
     }

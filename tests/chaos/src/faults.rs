@@ -21,6 +21,8 @@ pub(crate) enum Fault {
     Restart { server: usize },
     /// The server forgets everything, and somebody puts its token counter right a second later.
     Flush,
+    /// The primary is killed, its replica is promoted, and the old primary is started again.
+    Failover,
 }
 
 /// Who is there to suffer, and what the servers can take.
@@ -32,6 +34,7 @@ pub(crate) struct Targets {
     pub(crate) term: Duration,
     pub(crate) restart: bool,
     pub(crate) flush: bool,
+    pub(crate) failover: bool,
 }
 
 /// The faults of a run, with the pause before each: two a second. Each kind comes at least once, to each server just
@@ -50,6 +53,7 @@ pub(crate) fn plan(seed: u64, seconds: u64, targets: Targets) -> Vec<(Duration, 
     let time = |rng: &mut Rng| targets.term.mul_f64(rng.f64() * 1.5);
 
     let mut faults = Vec::from_iter(targets.flush.then_some(Fault::Flush));
+    faults.extend(targets.failover.then_some(Fault::Failover));
     for server in 0..targets.servers {
         faults.push(Fault::Freeze { server, time: time(&mut rng) });
         faults.extend(targets.restart.then_some(Fault::Restart { server }));
@@ -74,6 +78,7 @@ impl fmt::Display for Fault {
             Self::Freeze { .. } => "server stopped",
             Self::Restart { .. } => "server restarted",
             Self::Flush => "FLUSHALL",
+            Self::Failover => "failover",
         })
     }
 }
@@ -87,7 +92,14 @@ mod tests {
 
     #[test]
     fn a_seed_gives_the_same_faults_again_and_each_kind_of_them() {
-        let all = Targets { workers: 8, servers: 3, term: TERM, restart: true, flush: true };
+        let all = Targets {
+            workers: 8,
+            servers: 3,
+            term: TERM,
+            restart: true,
+            flush: true,
+            failover: true,
+        };
         for seed in 0..50 {
             let told = || format!("{:?}", plan(seed, 4, all));
             assert_eq!(told(), told());
@@ -96,9 +108,9 @@ mod tests {
                 let kinds = faults.map(|(_, fault)| format!("{:?}", discriminant(&fault)));
                 kinds.collect::<BTreeSet<_>>().len()
             };
-            assert_eq!(kinds(all), 8);
-            assert_eq!(kinds(Targets { restart: false, flush: false, ..all }), 6);
-            assert_eq!(kinds(Targets { servers: 0, flush: false, ..all }), 2);
+            assert_eq!(kinds(all), 9);
+            assert_eq!(kinds(Targets { restart: false, flush: false, ..all }), 7);
+            assert_eq!(kinds(Targets { servers: 0, flush: false, failover: false, ..all }), 2);
         }
     }
 }

@@ -69,7 +69,7 @@ pub(crate) fn draw(
                 bar(&mut back, left, y(rows) - 4.0, long(time), 4.0, sudden)?;
                 label(&mut front, left, y(rows) + 12.0, &fault.to_string())?;
             }
-            Fault::Restart { .. } | Fault::Flush => {
+            Fault::Restart { .. } | Fault::Flush | Fault::Failover => {
                 bar(&mut front, left, TOP, 2.0, y(rows) - TOP, sudden)?;
                 label(&mut front, left + 4.0, y(rows) + 12.0, &fault.to_string())?;
             }

@@ -1,12 +1,17 @@
 use std::{collections::BTreeSet, env, fs, ops::Range, sync::Arc, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use tenure::{Lock, Token};
 use tenure_catalogue::{Deployment, Entry};
-use tenure_servers::{Proxy, Server, redis::cli};
-use tokio::{io::AsyncWriteExt as _, process::Command, task::block_in_place, time::sleep};
+use tenure_servers::{Proxy, Server, redis::cli, redis_sentinel};
+use tokio::{
+    io::AsyncWriteExt as _,
+    process::Command,
+    task::block_in_place,
+    time::{sleep, timeout},
+};
 
 use crate::{
     crew::Crew,
@@ -113,11 +118,14 @@ impl Scene {
             term: self.term,
             restart: plan.store.traits.served,
             flush: self.store == FLUSHED,
+            failover: self.store == "redis-sentinel",
         };
         for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
             sleep(pause).await;
             let suffered = if matches!(fault, Fault::Flush) {
                 self.flush().await
+            } else if matches!(fault, Fault::Failover) {
+                self.fail_over().await
             } else {
                 self.crew.suffer(fault).await
             };
@@ -223,6 +231,37 @@ impl Scene {
         // Some may have been given that were not told yet.
         self.mended = tokens?.into_iter().max().unwrap_or_default() + 1_000;
         set_counter(&self.crew.servers[0], self.mended)
+    }
+
+    /// The replica may not know the last lease, so two may hold the lock for one TTL. Their tokens
+    /// follow the clock, and the fenced register must still lose nothing.
+    async fn fail_over(&mut self) -> Result<()> {
+        let from = now();
+        self.crew.suffered.push((from, Fault::Failover));
+        let [primary, replica, sentinel] = &mut self.crew.servers[..] else {
+            bail!("a failover needs a primary, a replica and a Sentinel");
+        };
+        let detect_in = |millis| {
+            cli(
+                sentinel,
+                &["SENTINEL", "SET", redis_sentinel::NAME, "down-after-milliseconds", millis],
+            )
+        };
+        primary.kill();
+        detect_in("1000")?;
+        let promoted = async {
+            let named =
+                || cli(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", redis_sentinel::NAME]);
+            while !named()?.ends_with(&replica.port().to_string()) {
+                sleep(Duration::from_millis(100)).await;
+            }
+            anyhow::Ok(())
+        };
+        timeout(6 * SLACK, promoted).await.context("the replica was not promoted")??;
+        detect_in("60000")?;
+        self.forgotten = from..now() + u64::try_from(TERM.as_micros())?;
+        block_in_place(|| primary.restart())?;
+        self.all_are_written().await
     }
 
     /// Whether this is a write that no fence kept: the one in the store was forgotten with all else, and stands again
