@@ -7,6 +7,7 @@ extern crate alloc;
 extern crate std;
 
 pub mod azure_blob;
+mod compact;
 pub mod etcd;
 mod http;
 mod json;

@@ -5,13 +5,14 @@ use core::time::Duration;
 use tenure_core::{Reply, RequestKind};
 
 use super::error_codes::read;
+use crate::compact::compact;
 pub use crate::sql::lease::{Look, Sight};
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::reply, micros};
 
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
-const ACQUIRE: &str = include_str!("acquire.sql");
+const ACQUIRE: &str = compact!(include_str!("acquire.sql"));
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = include_str!("inspect.sql");

@@ -13,10 +13,11 @@
 //! assert!(settings.advisory(true).concerns().any(Concern::is_unsafe));
 //! ```
 
+use crate::compact::compact;
 use crate::sql::Cell;
 
 /// Returns one row for [`Settings::read`]. It has no parameters and needs no privileges.
-pub const QUERY: &str = include_str!("settings.sql");
+pub const QUERY: &str = compact!(include_str!("settings.sql"));
 
 /// The settings of a server, and how the client is going to use it.
 ///

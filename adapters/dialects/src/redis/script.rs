@@ -1,3 +1,18 @@
+use crate::compact::compact;
+
+/// A script with this source and its SHA-1. On WebAssembly the source is compacted, which changes the
+/// hash.
+macro_rules! script {
+    ($source:expr, $sha1:literal) => {{
+        const SOURCE: &str = compact!($source);
+        #[cfg(target_family = "wasm")]
+        const SHA1: &str = crate::compact::as_text(&crate::compact::sha1(SOURCE));
+        #[cfg(not(target_family = "wasm"))]
+        const SHA1: &str = $sha1;
+        Script { source: SOURCE, sha1: SHA1 }
+    }};
+}
+
 /// A Lua script that the server runs atomically.
 ///
 /// Each script makes its decisive write last, so an error reply never leaves a partly created lock.
@@ -23,100 +38,74 @@ impl Script {
     /// lack a token. From 2^31 the counter is read back as text: `%d` may have only 32 bits, and
     /// Lua numbers are exact only up to 2^53. The time is joined as text for the same reason, and
     /// rounding cannot make it compare as greater than a counter that it does not exceed.
-    pub const ACQUIRE: Self = Self {
-        source: concat!(include_str!("grant.lua"), include_str!("acquire.lua")),
-        sha1: "b20818d6ca3cc757d12a2034ea462f182ed27956",
-    };
+    pub const ACQUIRE: Self = script!(
+        concat!(include_str!("grant.lua"), include_str!("acquire.lua")),
+        "b20818d6ca3cc757d12a2034ea462f182ed27956"
+    );
 
     /// Renews the lock `KEYS[1]`, held by the nonce `ARGV[1]`, for `ARGV[2]` ms. Never creates it.
-    pub const RENEW: Self = Self {
-        source: include_str!("renew.lua"),
-        sha1: "a1deec2110b2acf19a29e9b7e31f1f324baad5cd",
-    };
+    pub const RENEW: Self =
+        script!(include_str!("renew.lua"), "a1deec2110b2acf19a29e9b7e31f1f324baad5cd");
 
     /// Renews a batch of locks.
-    pub const RENEW_MANY: Self = Self {
-        source: include_str!("renew_many.lua"),
-        sha1: "f3cb05cbd5db346c074095f5a52557d6fc152e57",
-    };
+    pub const RENEW_MANY: Self =
+        script!(include_str!("renew_many.lua"), "f3cb05cbd5db346c074095f5a52557d6fc152e57");
 
     /// Releases the lock `KEYS[1]` if the nonce `ARGV[1]` holds it, and wakes waiters on
     /// [`CHANNEL`](super::CHANNEL), or on `ARGV[2]` if given. The release succeeds even if the user
     /// may not publish.
-    pub const RELEASE: Self = Self {
-        source: include_str!("release.lua"),
-        sha1: "40dc99727d284299d22f43550419073646315889",
-    };
+    pub const RELEASE: Self =
+        script!(include_str!("release.lua"), "40dc99727d284299d22f43550419073646315889");
 
     /// Enqueues for, claims, renews or releases a fair lock.
-    pub const QUEUE: Self = Self {
-        source: concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        sha1: "43cc8cc48bc1dcae506a0ba2e0f530d250bf42d8",
-    };
+    pub const QUEUE: Self = script!(
+        concat!(include_str!("grant.lua"), include_str!("queue.lua")),
+        "43cc8cc48bc1dcae506a0ba2e0f530d250bf42d8"
+    );
 
     /// Reads the state of a lock.
-    pub const INSPECT: Self = Self {
-        source: include_str!("inspect.lua"),
-        sha1: "3a5fdcfa6627209f9e1d6511274e5bc1f2e1f5dd",
-    };
+    pub const INSPECT: Self =
+        script!(include_str!("inspect.lua"), "3a5fdcfa6627209f9e1d6511274e5bc1f2e1f5dd");
 
     /// Raises a fence to a token.
-    pub const INSTALL: Self = Self {
-        source: include_str!("install.lua"),
-        sha1: "74bffffddf7a7a2fbbc8282109baafc91afbce80",
-    };
+    pub const INSTALL: Self =
+        script!(include_str!("install.lua"), "74bffffddf7a7a2fbbc8282109baafc91afbce80");
 
     /// Sets a key if the fence admits the token.
-    pub const WRITE: Self = Self {
-        source: include_str!("write.lua"),
-        sha1: "888a0655253aa7ace22a27abce8221cf2e7d4f8a",
-    };
+    pub const WRITE: Self =
+        script!(include_str!("write.lua"), "888a0655253aa7ace22a27abce8221cf2e7d4f8a");
 
     /// Publishes a leader's value.
-    pub const PROCLAIM: Self = Self {
-        source: include_str!("proclaim.lua"),
-        sha1: "fb9a894d20990b0284db5ddeb537cc8c772e767a",
-    };
+    pub const PROCLAIM: Self =
+        script!(include_str!("proclaim.lua"), "fb9a894d20990b0284db5ddeb537cc8c772e767a");
 
     /// Reads the leader and its value.
     pub const LOOK: Self =
-        Self { source: include_str!("look.lua"), sha1: "de11889e1567fe104f85d6e6216e29cd22678824" };
+        script!(include_str!("look.lua"), "de11889e1567fe104f85d6e6216e29cd22678824");
 
     /// Acquires a lock on one node of a quorum.
-    pub const LOCK: Self = Self {
-        source: include_str!("quorum/lock.lua"),
-        sha1: "7d6112157db6d2ca3d95479de113feb72868f171",
-    };
+    pub const LOCK: Self =
+        script!(include_str!("quorum/lock.lua"), "7d6112157db6d2ca3d95479de113feb72868f171");
 
     /// Raises a token counter on one node of a quorum.
-    pub const RAISE: Self = Self {
-        source: include_str!("quorum/raise.lua"),
-        sha1: "2a1aa20ca9e29c553a8527b09918f49e1de66b70",
-    };
+    pub const RAISE: Self =
+        script!(include_str!("quorum/raise.lua"), "2a1aa20ca9e29c553a8527b09918f49e1de66b70");
 
     /// Reads a server's quorum membership.
-    pub const CENSUS: Self = Self {
-        source: include_str!("quorum/census.lua"),
-        sha1: "de1901b03dcd359d88de82a6c5228c741177a9d9",
-    };
+    pub const CENSUS: Self =
+        script!(include_str!("quorum/census.lua"), "de1901b03dcd359d88de82a6c5228c741177a9d9");
 
     /// Marks a server as a node of a quorum that is being formed.
-    pub const FORM: Self = Self {
-        source: include_str!("quorum/form.lua"),
-        sha1: "dd4ff2c42dcafbdfc67dfc95d5f9bf60c703b91a",
-    };
+    pub const FORM: Self =
+        script!(include_str!("quorum/form.lua"), "dd4ff2c42dcafbdfc67dfc95d5f9bf60c703b91a");
 
     /// Gives a marked server its vote.
-    pub const SEAT: Self = Self {
-        source: include_str!("quorum/seat.lua"),
-        sha1: "31495ae1269b6254801c78c95f0c33ce48591d24",
-    };
+    pub const SEAT: Self =
+        script!(include_str!("quorum/seat.lua"), "31495ae1269b6254801c78c95f0c33ce48591d24");
 
     /// Removes a server's vote.
-    pub const UNSEAT: Self = Self {
-        source: include_str!("quorum/unseat.lua"),
-        sha1: "0b8e5fd9698483f3eef5efe620becef0d623a1de",
-    };
+    pub const UNSEAT: Self =
+        script!(include_str!("quorum/unseat.lua"), "0b8e5fd9698483f3eef5efe620becef0d623a1de");
 
     /// All scripts.
     pub const ALL: [Self; 16] = [
