@@ -1,5 +1,5 @@
-import type { Call, Store } from "../../store.js";
-import type { Reply } from "../../vocabulary.js";
+import type { Store } from "../../store.js";
+import { Courtesy } from "./courtesy.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
 import { fairQueue } from "./queue.js";
@@ -21,7 +21,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
   const leaders = server.leaders();
   const store: Store =
     server.keyspace.client === undefined
-      ? { waiting: server.waiters ? "pollAndWatch" : "poll", ask: (call) => ask(server, call), leaders }
+      ? { waiting: server.waiters ? "pollAndWatch" : "poll", ask: race(server), leaders }
       : { waiting: "queue", ask: fairQueue(server), leaders };
   servers.set(store, server);
   return store;
@@ -32,11 +32,22 @@ export function serverOf(target: Store | RedisClient | string): RedisServer {
   return servers.get(target as Store) ?? openRedis(target as RedisClient, {}, false);
 }
 
-function ask(server: RedisServer, call: Call): Promise<Reply> {
-  const { lock: name, request } = call;
-  const checked = request.kind === "acquire";
-  if (checked) server.waiters?.listen();
-  if (request.kind !== "watch") return server.run("redis_lock", { name, request }, call, { checked });
-  server.waiters?.watch(server.lockKey(name), call.hint, call.signal);
-  return Promise.resolve({ kind: "watching" });
+/** Without a queue, waiters race for a lock when it is released. */
+function race(server: RedisServer): Store["ask"] {
+  const { waiters } = server;
+  const courtesy = new Courtesy();
+  return (call) => {
+    const { lock: name, request } = call;
+    if (request.kind === "watch") {
+      courtesy.waiting(name);
+      waiters?.watch(server.lockKey(name), call.hint, call.signal);
+      return Promise.resolve({ kind: "watching" });
+    }
+    if (request.kind === "release") courtesy.releasing(name);
+    const checked = request.kind === "acquire";
+    const send = () => server.run("redis_lock", { name, request }, call, { checked });
+    if (!checked) return send();
+    waiters?.listen();
+    return courtesy.pause(name)?.then(send) ?? send();
+  };
 }
