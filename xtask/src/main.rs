@@ -79,6 +79,7 @@ Single steps
   interop                 contend with other projects' locks
   cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
                           Debian's compiler
+  portability             compile for Windows, macOS, thumbv6m and riscv32imc
   determinism             replay the recorded traces natively, on wasm32 and on thumbv7m
   firmware                measure the example firmware, and run it in QEMU against Redis
   c                       test the C library; `c install PREFIX` installs it, and
@@ -124,6 +125,7 @@ fn main() -> ExitCode {
         ["determinism"] => report::of(|report| determinism::step(report, cross::Compiler::find())),
         ["firmware"] => report::of(|report| firmware::steps(report, cross::Compiler::find())),
         ["wasm"] => report::of(wasm::steps),
+        ["portability"] => report::of(portability::steps),
         ["site"] => wasm::site(),
         ["interop"] => report::of(interop::steps),
         ["chaos", args @ ..] => chaos::run_with(args),

@@ -93,7 +93,7 @@ fn cargo(subcommand: &str, name: &str) -> Result<Command> {
     // What rustup and the cargo that runs xtask put there belongs to another compiler.
     cargo.env_remove("LD_LIBRARY_PATH").env("RUSTC", prefix().join("bin/rustc"));
     cargo.env("CARGO_TARGET_DIR", target().join("portability")).env("CARGO_INCREMENTAL", "0");
-    cargo.args([subcommand, "--locked", "--target", name]);
+    cargo.args([subcommand, "--locked", "--keep-going", "--target", name]);
     Ok(cargo)
 }
 
