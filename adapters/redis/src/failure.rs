@@ -91,8 +91,10 @@ fn copy_as(failure: Failure, error: &StoreError) -> StoreError {
 pub(crate) fn combine(errors: &[StoreError]) -> StoreError {
     let text = errors.iter().map(StoreError::to_string).collect::<Vec<_>>().join("; ");
     let specific = errors.iter().find(|error| error.kind() != ErrorKind::Unreachable);
-    match specific {
-        Some(error) if errors.iter().all(is_permanent) => like(error, error.failure(), text),
+    match specific.or(errors.first()) {
+        Some(error) if errors.len() == 1 || errors.iter().all(is_permanent) => {
+            before_request(like(error, error.failure(), text))
+        }
         Some(error) => like(error, Failure::NotSent, text),
         None => StoreError::not_sent(text),
     }

@@ -258,6 +258,7 @@ mod tests {
             ("valkeys://:pw@[::1]:1?ssl=true&ssl_cert_reqs=required", ":pw@[::1]:1/0 tls"),
             ("redis://host?ssl=True", ":@host:6379/0 tls"),
             ("redis://host/3?password=p%23w&userName=u", "u:p#w@host:6379/3"),
+            ("redis://:pw@host?ssl=&password=", ":pw@host:6379/0"),
             ("redis://a,b:1", ":@a:6379/0, :@b:1/0"),
             ("redis+sentinel://a/m", ":@the Sentinels' primary \"m\"/0, :@a:26379/0"),
             (

@@ -200,12 +200,14 @@ pub(crate) fn flag(options: &mut UrlOptions, name: &str) -> Result<Option<bool>,
     }
 }
 
-/// Takes the option that has these `names`. It may be repeated only with the same value.
+/// Takes the option that has these `names`. It may be repeated only with the same value. An empty
+/// value, as from an unset variable in a template, counts as none.
 pub(crate) fn one(
     options: &mut UrlOptions,
     names: &[&str],
 ) -> Result<Option<String>, ConnectError> {
     let mut values: Vec<_> = names.iter().flat_map(|name| options.take_like(name)).collect();
+    values.retain(|value| !value.is_empty());
     values.dedup();
     if let ([_, _, ..], [name, ..]) = (&values[..], names) {
         return Err(invalid(name, "is given twice, with different values"));

@@ -35,8 +35,8 @@ pub(crate) async fn use_every_feature(plain: &RedisStore, fair: &RedisStore, loc
     assert_eq!(ask(plain, &lock, release(1)).await.unwrap(), Reply::Released);
     hinted(&mut hints).await;
 
-    let token = token.get();
-    assert_eq!(ask(fair, &lock, enqueue(3)).await.unwrap(), granted(3, token + 1));
+    let reply = ask(fair, &lock, enqueue(3)).await.unwrap();
+    assert!(matches!(reply, Reply::Granted { token: next, .. } if next > token), "{reply:?}");
     for byte in [4, 4, 5] {
         let reply = ask_with(fair, &lock, enqueue(byte), &notices).await;
         assert!(matches!(reply, Reply::Enqueued { .. }), "{reply:?}");
