@@ -14,6 +14,7 @@ mod lease;
 mod prefix;
 mod queue;
 mod renewals;
+mod scripts;
 mod sentinel;
 #[path = "../support/mod.rs"]
 mod support;
