@@ -77,8 +77,11 @@ impl Session {
             Ok(session) => return Ok(session),
             Err(error) => error,
         };
-        let lacks_hello =
-            |line: &str| Unavailable::read(line.as_bytes()) == Some(Unavailable::Hello);
+        // Valkey asks for a login before it looks a command up, so it replies NOAUTH to an unknown one.
+        let lacks_hello = |line: &str| {
+            Unavailable::read(line.as_bytes()) == Some(Unavailable::Hello)
+                || login.password.is_some() && line.starts_with("NOAUTH")
+        };
         match reply_of(&error) {
             Some(line) if !lacks_hello(&line) => Err(login_error(address, login, &line)),
             None if error.kind() != redis::ErrorKind::RESP3NotSupported => {
