@@ -28,8 +28,5 @@ mod seating;
 
 pub use ask::start;
 pub use seating::{
-    Census, Change, Counting, Member, Standing, census, form, quorum_of, seat, unseat,
+    Census, Change, Counting, Member, NODE, Standing, census, form, quorum_of, seat, unseat,
 };
-
-/// The key of the hash that stores a node's membership and counters.
-pub const NODE: &str = "__tenure:1:quorum";

@@ -1,8 +1,10 @@
 use tenure_core::{Nonce, Token};
 
-use super::NODE;
 use crate::redis::conversation::{Answer, Ask, Conversation, Step, number, token};
 use crate::redis::{Command, Script, Word};
+
+/// The key of the hash that stores a node's membership and counters.
+pub const NODE: &str = "__tenure:1:quorum";
 
 /// A server's membership of a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
