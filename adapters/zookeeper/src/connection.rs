@@ -214,8 +214,11 @@ fn convert_stat(stat: &zookeeper_client::Stat) -> Stat {
 
 /// Which host, and which process there.
 fn label() -> Vec<u8> {
-    let system = rustix::system::uname();
-    format!("{}:{}", system.nodename().to_string_lossy(), std::process::id()).into_bytes()
+    #[cfg(unix)]
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    #[cfg(not(unix))]
+    let host = std::env::var("COMPUTERNAME").unwrap_or_default();
+    format!("{host}:{}", std::process::id()).into_bytes()
 }
 
 impl fmt::Debug for Connection {
