@@ -73,7 +73,8 @@ fn for_each_free_lock(
         }
         let visited = unless_damaged(last_token(folder, &name, &file, floor))
             .and_then(|token| token.map_or(Ok(()), |token| visit(&name, token)));
-        visited.and(file.unlock())?;
+        let unlocked = file.unlock();
+        visited.and(unlocked)?;
     }
     Ok(())
 }

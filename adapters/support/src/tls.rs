@@ -214,6 +214,7 @@ pub async fn diagnose(
 
 /// Describes a TLS error and its remedy. See [`handshake_failure`] for `ca_option`.
 #[must_use]
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other errors share one remedy")]
 pub fn explain(error: &rustls::Error, ca_option: &str) -> String {
     use AlertDescription as Alert;
     use CertificateError as Certificate;
