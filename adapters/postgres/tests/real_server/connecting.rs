@@ -359,17 +359,19 @@ async fn tls_and_logins_are_as_the_address_says() {
     connect("postgres", "127.0.0.1", &format!("sslmode=require&{trusted}")).await.unwrap();
     let full = format!("sslmode=verify-full&{trusted}");
     let error = connect("postgres", "127.0.0.1", &full).await.unwrap_err();
-    assert!(error.contains("certificate"), "{error}");
+    assert!(error.contains("TLS handshake") && error.contains("host name"), "{error}");
     for mode in ["verify-full", "verify-ca", "require"] {
         let untrusted = format!("sslmode={mode}&sslrootcert={wrong}");
         connect("postgres", "localhost", &untrusted).await.unwrap_err();
     }
-    connect("postgres", "localhost", "sslmode=verify-full").await.unwrap_err();
+    let error = connect("postgres", "localhost", "sslmode=verify-full").await.unwrap_err();
+    assert!(error.contains("TLS handshake") && error.contains("sslrootcert=FILE"), "{error}");
 
     // Our own.
     let own = format!("{full}&sslcert={cert}&sslkey={cert_key}");
     connect("locker", "localhost", &own).await.unwrap();
-    connect("locker", "localhost", &full).await.unwrap_err();
+    let error = connect("locker", "localhost", &full).await.unwrap_err();
+    assert!(error.contains("sslcert and sslkey"), "{error}");
     let forged = format!("{full}&sslcert={wrong}&sslkey={wrong_key}");
     connect("locker", "localhost", &forged).await.unwrap_err();
 }

@@ -78,6 +78,33 @@ impl Database {
         .await;
     }
 
+    /// Creates a role, runs `grants` with `ROLE` replaced by its name, and returns its URL.
+    pub(crate) async fn url_of_role(&self, role: &str, grants: &str) -> String {
+        let role = format!("{role}_{}", self.name);
+        let script = format!("CREATE ROLE {role} LOGIN; {}", grants.replace("ROLE", &role));
+        self.run(&script).await;
+        self.url().replace("postgres@", &format!("{role}@"))
+    }
+
+    pub(crate) async fn run(&self, script: &str) {
+        self.client().await.batch_execute(script).await.unwrap();
+    }
+
+    /// Returns the `bigint` that `query` selects.
+    pub(crate) async fn number(&self, query: &str) -> i64 {
+        self.client().await.query_one(query, &[]).await.unwrap().get(0)
+    }
+
+    /// Waits until a session of this database has this `wait_event`.
+    pub(crate) async fn waits_for(&self, event: &str) {
+        let client = self.client().await;
+        let waiting = "SELECT FROM pg_stat_activity WHERE wait_event = $1 AND datname = $2";
+        soon(async {
+            while client.query(waiting, &[&event, &self.name]).await.unwrap().is_empty() {}
+        })
+        .await;
+    }
+
     /// A plain client.
     pub(crate) async fn client(&self) -> Client {
         client(&self.url()).await

@@ -3,14 +3,18 @@
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 mod advisory;
+mod batches;
 mod connecting;
 mod database;
+mod errors;
 mod fence;
 mod leaders;
 mod lease;
 mod migrations;
 mod pooler;
+mod prune;
 mod scope;
+mod statements;
 mod transaction;
 
 use tenure_asking as asking;

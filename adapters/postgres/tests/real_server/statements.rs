@@ -1,0 +1,139 @@
+//! The conditions of single statements that the other tests do not reach.
+
+use std::time::Duration;
+
+use tenure_core::{Leader, Reply};
+use tenure_dialects::sql::Key;
+use tenure_postgres::{PostgresAdvisoryStore, init, schema};
+use tenure_store::{Inspection, Leaders as _, Store as _};
+
+use crate::{advisory::held, asking::*, database::Database};
+
+const EXPIRE: &str =
+    "UPDATE tenure_v1_lease SET expires_at = now() - interval '1s' WHERE name = 'a'";
+
+#[tokio::test]
+async fn the_schema_as_text_serves_both_stores() {
+    let database = Database::bare().await;
+    for advisory in [false, true, true] {
+        database.run(&format!("BEGIN; {} COMMIT", schema(advisory))).await;
+        assert_eq!(
+            ask(&database.store().await, &name("a"), acquire(1)).await.unwrap(),
+            granted(1, 1)
+        );
+    }
+    // The schema is marked for advisory locks, so another one gets no counter.
+    database.run("CREATE SCHEMA other").await;
+    init(&format!("{}?options=-csearch_path%3Dother", database.url())).await.unwrap();
+    held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+}
+
+#[tokio::test]
+async fn an_expired_lease_is_gone_even_for_its_holder() {
+    let database = Database::new().await;
+    let (store, lock, other) = (database.store().await, name("a"), name("other"));
+    for lock in [&lock, &other] {
+        assert_eq!(ask(&store, lock, acquire(1)).await.unwrap(), granted(1, 1));
+    }
+    database.run(EXPIRE).await;
+    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(ask(&store, &other, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+#[tokio::test]
+async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
+    let database = Database::new().await;
+    let (store, lock, other) = (database.store().await, name("a"), database.client().await);
+    let grant = "BEGIN; INSERT INTO tenure_v1_lease VALUES \
+                 (sha256('a'), 'a', 7, decode(repeat('01', 16), 'hex'), now() + interval '1h')";
+    other.batch_execute(grant).await.unwrap();
+    let (reply, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
+        database.waits_for_row().await;
+        other.batch_execute("COMMIT").await.unwrap();
+    });
+    assert_eq!(reply.unwrap(), granted(1, 7));
+    other.batch_execute("BEGIN; SELECT FROM tenure_v1_lease FOR UPDATE").await.unwrap();
+    let reply = ask(&store, &lock, acquire(2)).await.unwrap();
+    let hour = Duration::from_secs(3000)..;
+    assert!(matches!(reply, Reply::Busy { retry_after: Some(left), .. } if hour.contains(&left)));
+}
+
+#[tokio::test]
+async fn only_the_latest_value_of_the_holder_is_published() {
+    let database = Database::new().await;
+    let (store, lock) = (database.store().await, name("a"));
+    let leader = |of, edition| Leader { nonce: nonce(1), token: token(of), edition };
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    store.proclaim(&lock, leader(2, 1), b"not the holder").await.unwrap_err();
+    for _ in 0..2 {
+        store.proclaim(&lock, leader(1, 2), b"new").await.unwrap();
+    }
+    store.proclaim(&lock, leader(1, 1), b"old").await.unwrap_err();
+    assert_eq!(*store.look(&lock).await.unwrap().unwrap().value, *b"new");
+    ask(&store, &name("other"), acquire(1)).await.unwrap();
+    assert_eq!(store.look(&name("other")).await.unwrap(), None);
+    database.run(EXPIRE).await;
+    ask(&store, &lock, acquire(2)).await.unwrap();
+    assert_eq!(store.look(&lock).await.unwrap(), None);
+    store.proclaim(&lock, leader(2, 1), b"next").await.unwrap();
+}
+
+#[tokio::test]
+async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
+    let (database, elsewhere) = (Database::new().await, Database::new().await);
+    let (store, lock) = (database.advisory().await, name("a"));
+    let number = Key::of(b"a").number();
+    let (high, low) = (number >> 32, number as i32);
+    let (near, far) = (database.client().await, elsewhere.client().await);
+    let similar = format!(
+        "SELECT pg_advisory_lock(({number}) # 1), pg_advisory_lock(({number}) # (1::bigint << 32)), \
+         pg_advisory_lock({high}, {low})"
+    );
+    near.batch_execute(&similar).await.unwrap();
+    far.execute("SELECT pg_advisory_lock($1)", &[&number]).await.unwrap();
+    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
+
+    // None of these is the mark of a token: another session's, a two-key lock, another family's.
+    let mark = format!("SELECT pg_advisory_lock_shared(({number}) # 2)");
+    let stranger = database.client().await;
+    stranger.batch_execute(&mark).await.unwrap();
+    let others = format!(
+        "SELECT pg_advisory_lock({number}), pg_advisory_lock_shared({high}, 5), \
+         pg_advisory_lock_shared(5)"
+    );
+    near.batch_execute(&others).await.unwrap();
+    assert!(matches!(store.inspect(&lock).await.unwrap(), Inspection::Held { token: None, .. }));
+
+    // A client that holds the lock in shared mode has no token either.
+    let shared = format!("SELECT pg_advisory_unlock_all(), pg_advisory_lock_shared({number})");
+    near.batch_execute(&shared).await.unwrap();
+    assert!(matches!(store.inspect(&lock).await.unwrap(), Inspection::Held { token: None, .. }));
+}
+
+/// The reserve may be used only while `tenure_v1_intact` shows that the sequence has not gone back.
+#[tokio::test]
+async fn the_sequence_is_moved_past_the_reserve_only_after_a_crash() {
+    let database = Database::new().await;
+    let next = "SELECT tenure_next_token()";
+    assert_eq!([database.number(next).await, database.number(next).await], [1, 2]);
+    database.run("DELETE FROM tenure_v1_intact").await;
+    let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
+    assert_eq!(held(1, ask(&store, &name("a"), acquire(1)).await), token(10_001));
+    database.run("DELETE FROM tenure_v1_intact; SELECT setval('tenure_v1_token', 50000)").await;
+    assert_eq!(database.number(next).await, 50_001);
+    assert_eq!(database.number("SELECT token FROM tenure_v1_reserve").await, 60_000);
+}
+
+/// A wait takes several statements once it is longer than 500 ms.
+#[tokio::test]
+async fn a_long_wait_ends_without_the_lock() {
+    let database = Database::new().await;
+    let (store, holder, lock) = (database.advisory().await, database.advisory().await, name("a"));
+    held(1, ask(&holder, &lock, acquire(1)).await);
+    let waited = soon(ask_within(&store, &lock, wait(2), Some(Duration::from_millis(1500)))).await;
+    assert_eq!(waited.unwrap(), Reply::Busy { retry_after: None, holder: None });
+}
