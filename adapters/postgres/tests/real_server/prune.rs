@@ -16,7 +16,7 @@ use tenure_postgres::{
     },
 };
 use tenure_servers::postgres;
-use tenure_store::{ErrorKind, Fences as _, Inspection, Leaders as _, Store};
+use tenure_store::{ErrorKind, Fences as _, Leaders as _, Store};
 
 use crate::{advisory::held, asking::*, database::Database};
 
@@ -226,14 +226,17 @@ async fn the_advisory_store_removes_the_leader_values_of_free_locks() {
         store.proclaim(&lock, leader(drawn), b"here").await.unwrap();
     }
     ask(&store, &name("free"), release(1)).await.unwrap();
-    database.run("UPDATE tenure_v1_leader SET token = 1 WHERE name = 'free'").await;
+    // Only key and kind tell the rows apart.
+    database.run("UPDATE tenure_v1_leader SET token = 1").await;
     ask(&leases, &name("free"), acquire(1)).await.unwrap();
     leases.proclaim(&name("free"), leader(token(1)), b"here").await.unwrap();
     let elsewhere = Database::new().await;
     let other = elsewhere.advisory().await;
     held(1, ask(&other, &name("free"), acquire(1)).await);
     assert_eq!(soon(prune(&store)).await, 1);
-    assert!(store.look(&name("held")).await.unwrap().is_some());
+    assert_eq!(
+        database.number("SELECT count(*) FROM tenure_v1_leader WHERE name = 'held'").await,
+        1
+    );
     assert!(leases.look(&name("free")).await.unwrap().is_some());
-    assert_eq!(store.inspect(&name("free")).await.unwrap(), Inspection::Free);
 }

@@ -75,6 +75,9 @@ async fn only_the_latest_value_of_the_holder_is_published() {
     store.proclaim(&lock, leader(1, 1), b"old").await.unwrap_err();
     assert_eq!(*store.look(&lock).await.unwrap().unwrap().value, *b"new");
     ask(&store, &name("other"), acquire(1)).await.unwrap();
+    database
+        .run("INSERT INTO tenure_v1_leader SELECT sha256('other'), 'advisory', 'other', 1, nonce, 1, '' FROM tenure_v1_leader")
+        .await;
     assert_eq!(store.look(&name("other")).await.unwrap(), None);
     database.run(EXPIRE).await;
     ask(&store, &lock, acquire(2)).await.unwrap();
@@ -86,6 +89,8 @@ async fn only_the_latest_value_of_the_holder_is_published() {
 async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
     let (database, elsewhere) = (Database::new().await, Database::new().await);
     let (store, lock) = (database.advisory().await, name("a"));
+    // Any mark then stands for a valid token.
+    database.run("SELECT setval('tenure_v1_token', 1::bigint << 42)").await;
     let number = Key::of(b"a").number();
     let (high, low) = (number >> 32, number as i32);
     let (near, far) = (database.client().await, elsewhere.client().await);
