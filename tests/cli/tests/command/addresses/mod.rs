@@ -22,7 +22,7 @@ fn postgres_addresses() {
     let [cert, key] =
         ["server.pem", "server.key"].map(|f| fs::read_to_string(table.path(f)).unwrap());
     let rules = "local all all trust\nhost all postgres all trust\nhostnossl all tls all reject\n\
-                 host all all all scram-sha-256\n";
+                 host all all all md5\n";
     let files = [("server.crt", &*cert), ("server.key", &key), ("pg_hba.conf", rules)];
     let server =
         postgres::start_with(&files, &[("ssl", "on"), ("unix_socket_directories", ".")]).unwrap();
@@ -36,10 +36,11 @@ fn postgres_addresses() {
         ]);
         execute(psql.args(statements.iter().flat_map(|statement| ["-c", statement])));
     };
-    let logins = users().chain([("tls", PASSWORD.to_owned())]);
-    let mut setup: Vec<_> = logins
-        .map(|(user, password)| format!("CREATE USER {user} SUPERUSER PASSWORD '{password}'"))
-        .collect();
+    let create = |(user, password)| format!("CREATE USER {user} SUPERUSER PASSWORD '{password}'");
+    // SCRAM is slow in a debug build, and only channel binding needs it.
+    let mut setup =
+        vec![create(("tls", PASSWORD.to_owned())), "SET password_encryption = md5".into()];
+    setup.extend(users().map(create));
     setup.extend(["app", "empty"].map(|name| format!("CREATE DATABASE {name}")));
     psql("postgres", &setup);
     psql("app", &["CREATE SCHEMA locks".to_owned()]);
