@@ -6,7 +6,7 @@ mod table;
 use std::{fs, process::Command};
 
 use tenure_mock_sqlserver::MockServer;
-use tenure_servers::{azurite, cosmos, etcd, mariadb, postgres, redis, zookeeper};
+use tenure_servers::{azurite, cosmos, etcd, mariadb, postgres, redis, redis_cluster, zookeeper};
 
 use self::table::{PASSWORD, Table, users};
 use crate::support::stderr;
@@ -115,6 +115,12 @@ fn redis_addresses() {
         &[("at", &at(open.port())), ("port", &open.port()), ("sentinel", &at(sentinel.port()))],
     );
     table.check("redis login", &[("at", &at(closed.port())), ("tls", &at(closed.peer_port()))]);
+}
+
+#[test]
+fn redis_cluster_addresses() {
+    let nodes = redis_cluster::start(1, &[]).unwrap();
+    Table::new().check("redis cluster", &[("at", &format!("127.0.0.1:{}", nodes[0].port()))]);
 }
 
 #[test]
