@@ -4,7 +4,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use tenure::{StoreAddress, StoreUrl};
+use tenure::StoreAddress;
 
 use crate::exit::Failure;
 
@@ -112,9 +112,9 @@ fn has_credentials(text: &str) -> bool {
     });
     // `user:password@tcp(host)/db`, as Go's MySQL driver writes it.
     let dsn_login = ["@tcp(", "@tcp4(", "@tcp6(", "@unix("].iter().any(|mark| text.contains(mark))
-        || (!text.contains("://")
-            && StoreAddress::parse(&text)
-                .is_ok_and(|url| url.scheme() == "mysql" && has_password(url.expose())));
+        || ["@(", "@/"].iter().filter_map(|mark| text.rsplit_once(mark)).any(|(login, _)| {
+            login.split_once(':').is_some_and(|(_, password)| !password.starts_with("//"))
+        });
     // A URL whose `://` is mistyped, or that lacks its scheme and user.
     let mistyped = text
         .split_once(":/")
@@ -123,10 +123,6 @@ fn has_credentials(text: &str) -> bool {
         || dsn_login
         || ((mistyped || text.starts_with(':')) && text.contains('@'))
         || text.match_indices('=').any(|(at, _)| is_secret_key(text.split_at(at).0))
-}
-
-fn has_password(url: &str) -> bool {
-    StoreUrl::parse(url).is_ok_and(|url| url.password().is_some())
 }
 
 /// Whether `rest`, which follows `scheme://`, starts with a login that may contain a secret.
