@@ -18,7 +18,7 @@
 
 use tenure_core::{Fence, StaleToken, Token};
 
-use super::{error_codes::read, last_token};
+use super::error_codes::read;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble};
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
@@ -63,7 +63,7 @@ impl<'a> Conversation<'a> for Offer {
 impl Offer {
     /// What is now the highest is the token, or above it.
     fn verdict(&self, last_id: u64) -> Option<Verdict> {
-        match (last_token(last_id)?, self.0) {
+        match (Token::new(last_id)?, self.0) {
             (highest, offered) if highest < offered => None,
             (highest, offered) => Some(Fence::restored(highest).admit(offered)),
         }

@@ -11,7 +11,6 @@ use tenure_core::{Failure, Nonce, Promise, Reply, Token};
 use super::{
     UserLock,
     error_codes::{NOT_PINNED, OTHER_COUNTER, read},
-    last_token,
 };
 use crate::sql::{
     Answer, Cell, Conversation, ErrorCode, ErrorReply, Key, Statement, Step, Trouble, lease::token,
@@ -209,7 +208,7 @@ impl<'a> Conversation<'a> for Acquire<'a> {
                 None => None,
             },
             (Stage::Counting { connection }, Answer::Done { last_id, .. }) => {
-                match last_token(last_id) {
+                match Token::new(last_id) {
                     Some(token) => return Step::Done(Ok(Locked::Granted { token, connection })),
                     None => None,
                 }

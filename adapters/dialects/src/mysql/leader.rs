@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use tenure_core::Leader;
 
-use super::UserLock;
+use super::{UserLock, error_codes::read};
 pub use crate::sql::leader::{Look, Proclaim};
 use crate::sql::{Key, Statement, Step};
 
@@ -85,7 +85,7 @@ pub fn proclaim<'a>(
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Proclaim { error: super::error }, step)
+    (Proclaim { error: read }, step)
 }
 
 /// Starts to read the leader and its value, and passes them to `keep`.
@@ -109,5 +109,5 @@ where
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look { keep, error: super::error }, step)
+    (Look { keep, error: read }, step)
 }

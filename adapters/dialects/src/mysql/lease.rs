@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{error_codes::read, last_token};
+use super::error_codes::read;
 pub use crate::sql::lease::{Look, Sight};
 use crate::sql::{
     Answer, Conversation, Key, Statement, Step, Trouble, lease::sight, micros, whole_micros,
@@ -66,7 +66,7 @@ impl<'a> Conversation<'a> for Lease {
                 return Step::Send(look(self.key));
             }
             (RequestKind::Renew { .. } | RequestKind::Release { .. }, 0) => Some(Reply::Gone),
-            (request, last_id) => last_token(last_id).and_then(|token| done(request, token)),
+            (request, last_id) => Token::new(last_id).and_then(|token| done(request, token)),
         };
         Step::Done(reply.ok_or(Trouble::Garbled))
     }

@@ -54,7 +54,6 @@ pub mod settings;
 
 pub use layout::{SCHEMA, SESSION, SILENCE};
 pub use lock_name::UserLock;
-use tenure_core::Token;
 
 use crate::sql::{ErrorCode, ErrorReply};
 
@@ -62,9 +61,4 @@ use crate::sql::{ErrorCode, ErrorReply};
 #[must_use]
 pub fn error(code: ErrorCode) -> ErrorReply {
     error_codes::read(code)
-}
-
-/// The token that went through `LAST_INSERT_ID`.
-fn last_token(last_id: u64) -> Option<Token> {
-    Token::new(last_id)
 }

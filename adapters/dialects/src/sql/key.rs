@@ -2,10 +2,7 @@ use core::fmt;
 
 use sha2::{Digest as _, Sha256};
 
-use super::Trouble;
-
-/// The maximum length of a lock name, in bytes.
-pub const NAME_MAX: usize = 4096;
+use super::{NAME_MAX, Trouble};
 
 /// The SHA-256 of a lock name. It is used instead of the name because 4 KB do not fit in an index,
 /// and a collation may treat different names as equal.

@@ -28,12 +28,12 @@ pub use answer::{Answer, Cell, ErrorCode};
 pub use conversation::{Conversation, Step};
 pub use error_reply::ErrorReply;
 pub(crate) use error_reply::{Meaning, Rule, rule};
-pub use key::{Key, NAME_MAX};
+pub use key::Key;
 pub(crate) use short_text::ShortText;
 pub(crate) use statement::Param;
 pub use statement::{Statement, Value};
 pub(crate) use term::{micros, whole_micros};
-pub use trouble::Trouble;
+pub use trouble::{NAME_MAX, Trouble};
 
 /// Whatever a server may put into a row.
 #[cfg(test)]

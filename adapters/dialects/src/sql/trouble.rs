@@ -2,7 +2,10 @@ use core::{error, fmt};
 
 use tenure_core::Failure;
 
-use super::{ErrorReply, NAME_MAX};
+use super::ErrorReply;
+
+/// The maximum length of a lock name, in bytes.
+pub const NAME_MAX: usize = 4096;
 
 /// The reason why an operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,15 +44,15 @@ impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NameTooLong => {
-                write!(f, "a lock's name has at most {NAME_MAX} bytes: give it a shorter one")
+                write!(f, "a lock's name has at most {NAME_MAX} bytes: use a shorter one")
             }
             Self::TermOutOfRange => f.write_str("ask for a term from 1µs to a year"),
             Self::Unsupported => f.write_str(
-                "the store does not offer this request: set the machine up by the store's profile",
+                "the store does not support this request: configure the state machine from its profile",
             ),
             Self::Answered(error) | Self::Halfway(error) => error.fmt(f),
             Self::Garbled => f.write_str(
-                "the server's answer is none of a statement of Tenure: is a proxy in between, or was \
+                "the server's answer has an unexpected form: is a proxy in between, or was \
                  a table changed?",
             ),
         }

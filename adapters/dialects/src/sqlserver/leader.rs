@@ -8,6 +8,7 @@ use core::time::Duration;
 
 use tenure_core::Leader;
 
+use super::error_codes::read;
 pub use crate::sql::leader::{Look, Proclaim};
 use crate::sql::{Key, Statement, Step};
 
@@ -30,7 +31,7 @@ pub fn proclaim<'a>(lock: &'a [u8], leader: Leader, value: &'a [u8]) -> (Proclai
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Proclaim { error: super::error }, step)
+    (Proclaim { error: read }, step)
 }
 
 /// Starts to read the leader and its value, and passes them to `keep`.
@@ -43,5 +44,5 @@ where
         Ok(key) => Step::Send(Statement::new(LOOK, [key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look { keep, error: super::error }, step)
+    (Look { keep, error: read }, step)
 }
