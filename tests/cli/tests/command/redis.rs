@@ -126,7 +126,7 @@ fn a_command_that_listens_ends_in_the_grace() {
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
     assert_eq!(holder.line(), "held");
     // From here on each renewal is refused.
-    assert_eq!(server.ask("ACL SETUSER default -evalsha"), "+OK");
+    assert_eq!(server.ask("ACL SETUSER default -evalsha -eval"), "+OK");
     for event in ["a renewal failed", "stopping the command"] {
         let told = holder.tells(event);
         assert!(told.contains("NOPERM"), "{told}");
