@@ -1,73 +1,133 @@
 // The functions that the WebAssembly module imports: see src/js/host.rs. They must not throw, because an exception would
 // unwind through Rust.
 
-type Fields = Record<string, unknown>;
+type Fields = Record<string | number, unknown>;
+
+const MAX_TOKEN = 2n ** 63n - 1n;
 
 /** Returns the imports for one instance. `memory` is called only after the instance exists. */
 export function createHost(memory: () => WebAssembly.Memory) {
   const cache = new Map<number, string[]>();
+  const stack: Fields[] = [];
+  let top: Fields = {};
+  let error: Error | undefined;
 
-  /** Reads Rust names that are separated by spaces, in camel case. They are constants, so each is decoded once. */
-  function names(address: number, length: number): string[] {
-    const key = address * 1_024 + length;
-    let found = cache.get(key);
+  /** Decodes the names at an address. They are constants. */
+  function names(address: number): string[] {
+    let found = cache.get(address);
     if (!found) {
-      const text = new TextDecoder().decode(new Uint8Array(memory().buffer, address, length));
-      found = text.trim().split(" ").map(camelCase);
-      cache.set(key, found);
+      const bytes = new Uint8Array(memory().buffer, address);
+      const text = new TextDecoder().decode(bytes.subarray(0, bytes.indexOf(0)));
+      cache.set(address, (found = text.trim().split(" ").map(camelCase)));
     }
     return found;
   }
-  const name = (address: number, length: number) => names(address, length)[0]!;
+
+  const field = (key: number) => (key < 0 ? ~key : names(key)[0]!);
+  const get = (key: number) => top[field(key)];
+
+  function put(key: number, value: unknown): void {
+    top[field(key)] = value;
+  }
+
+  function push(value: unknown): void {
+    stack.push(top);
+    top = (value ?? {}) as Fields;
+  }
+
+  function close(): void {
+    top = stack.pop()!;
+  }
+
+  function create(key: number, value: object): void {
+    put(key, value);
+    push(value);
+  }
+
+  /** Records that a field is invalid, and returns a value to go on with. */
+  function invalid<T>(key: number, fault: string, substitute: T): T {
+    error ??= new RangeError(`${describe(get(key))} ${fault}${key < 0 ? "" : ` (in ${field(key)})`}`);
+    return substitute;
+  }
+
+  function position(value: unknown, list: number): number {
+    const found = names(list).indexOf(value as string);
+    if (found >= 0) return found;
+    error ??= new TypeError(`${describe(value)} is none of ${names(list).join(", ")}`);
+    return 0;
+  }
 
   return {
-    name,
-    get: (object: Fields | undefined, address: number, length: number) => object?.[name(address, length)],
-    set(object: Fields, address: number, length: number, value: unknown) {
-      object[name(address, length)] = value;
+    load(value: unknown) {
+      error = undefined;
+      push([value]);
     },
-    has: (object: Fields | undefined, address: number, length: number) => !isAbsent(object?.[name(address, length)]),
-    variant: (address: number, length: number) => ({ kind: name(address, length) }),
-    kind_position: (object: { kind: string } | undefined, address: number, length: number) =>
-      names(address, length).indexOf(object?.kind as string),
-    get_number: (object: Fields | undefined, address: number, length: number) =>
-      toNumber(object?.[name(address, length)]),
-    set_number(object: Fields, address: number, length: number, number: number) {
-      object[name(address, length)] = number;
-    },
-    position: (value: string, address: number, length: number) => names(address, length).indexOf(value),
-    none_of: (value: unknown, address: number, length: number) =>
-      new TypeError(`${describe(value)} is none of ${names(address, length).join(", ")}`),
-    in_field(error: Error, address: number, length: number) {
-      error.message += ` (in ${name(address, length)})`;
+    unload() {
+      close();
       return error;
     },
+    take() {
+      const value = top[0];
+      close();
+      return value;
+    },
 
-    object: () => ({}),
-    array: () => [],
-    push: (array: unknown[], item: unknown) => array.push(item),
-    item: (array: unknown[] | undefined, index: number) => array?.[index],
+    open: (key: number) => push(get(key)),
+    open_variant(key: number, list: number) {
+      push(get(key));
+      return position(top["kind"], list);
+    },
+    close,
+
+    has: (key: number) => (get(key) ?? undefined) !== undefined,
+    flag: (key: number) => Boolean(get(key)),
+    whole(key: number, max: number) {
+      const number = toNumber(get(key));
+      return number >>> 0 === number && number <= max ? number : invalid(key, `is not a whole number up to ${max}`, 0);
+    },
+    micros(key: number) {
+      const number = toNumber(get(key));
+      return number >= 0 ? number : invalid(key, "is not a time from 0", 0);
+    },
+    token(key: number) {
+      const value = get(key);
+      if (typeof value === "bigint" && value > 0n && value <= MAX_TOKEN) return value;
+      return invalid(key, "is no fencing token: it must be a bigint from 1 to 2^63 - 1", 1n);
+    },
+    wide(key: number) {
+      const value = get(key);
+      if (typeof value === "bigint" && BigInt.asUintN(64, value) === value) return value;
+      return invalid(key, "is not a bigint of 64 bits", 0n);
+    },
+    bits(key: number, shift: number) {
+      const value = get(key);
+      if (typeof value !== "bigint") return invalid(key, "is not a bigint", 0n);
+      return shift === 0 ? value : value >> BigInt(shift);
+    },
+    choice: (key: number, list: number) => position(get(key), list),
+    text(key: number) {
+      const value = get(key);
+      return typeof value === "string" ? value : invalid(key, "is not a string", "");
+    },
+    bytes(key: number) {
+      const value = get(key);
+      return ArrayBuffer.isView(value) ? value : invalid(key, "is not a Uint8Array", new Uint8Array());
+    },
+
+    put_object: (key: number) => create(key, {}),
+    put_array: (key: number) => create(key, []),
+    put_variant: (key: number, kind: number) => create(key, { kind: field(kind) }),
+
+    put_undefined: (key: number) => put(key, undefined),
+    put_flag: put,
+    put_number: (key: number, number: number) => put(key, number < 2 ** 64 ? number : Infinity),
+    put_bits: (key: number, high: bigint, low: bigint) => put(key, high === 0n ? low : (high << 64n) | low),
+    put_name: (key: number, name: number) => put(key, field(name)),
+    put_text: put,
+    put_bytes: (key: number, view: Uint8Array) => put(key, view.slice()),
+
     range_error: (message: string) => new RangeError(message),
-    invalid: (value: unknown, fault: string) => new RangeError(`${describe(value)} ${fault}`),
-
-    from_number: (number: number) => number,
-    from_bits: (high: bigint, low: bigint) => (high === 0n ? low : (high << 64n) | low),
-    from_text: (text: string) => text,
-    from_bytes: (view: Uint8Array) => view.slice(),
-
-    is_absent: isAbsent,
-    is_truthy: (value: unknown) => Boolean(value),
-    is_bigint: (value: unknown) => typeof value === "bigint",
-    fits: (value: unknown) => typeof value === "bigint" && BigInt.asUintN(64, value) === value,
-    to_bits: (value: bigint, shift: number) => (shift === 0 ? value : value >> BigInt(shift)),
-    to_number: toNumber,
-    to_text: (value: unknown) => (typeof value === "string" ? value : undefined),
-    to_bytes: (value: unknown) => (ArrayBuffer.isView(value) ? value : undefined),
   };
-}
-
-function isAbsent(value: unknown): boolean {
-  return value === undefined || value === null;
 }
 
 function toNumber(value: unknown): number {

@@ -3,6 +3,10 @@
 //! JavaScript does the I/O and the module keeps no state between calls. So each call replays the
 //! operation from its start with all responses so far, and stops at the first message that has none.
 //! An operation must therefore be deterministic.
+//!
+//! The question, the responses and the outcome are fields of one object, the `History` and
+//! `Step` of
+//! `js/stores/converse.ts`, which is open during the call.
 
 use alloc::string::{String, ToString as _};
 use core::{fmt::Display, marker::PhantomData};
@@ -11,9 +15,9 @@ use tenure_core::{Failure, RequestKind as Request};
 use wasm_bindgen::JsValue;
 
 use crate::js::{
-    convert::{Bytes, Converted, FromJs, ToJs, read_field, variant, write_field},
+    convert::{Bytes, Converted, FromJs, ToJs},
     declare::js_struct,
-    host::{self, Name},
+    host::{self, index, key},
 };
 
 js_struct! {
@@ -32,89 +36,101 @@ impl Message {
     }
 }
 
-/// Why an operation has no result.
+/// Why an operation has no result. The details are already in the step.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// JavaScript must send this message, and call again.
-    Send(JsValue),
+    /// JavaScript must send a message, and call again.
+    Send,
     /// JavaScript got no response, and knows why.
-    NoResponse(Failure),
-    Failed(Failure, String),
-    /// JavaScript passed a value of the wrong type.
-    Invalid(JsValue),
+    NoResponse,
+    Failed,
 }
 
 impl Stop {
+    #[inline(never)]
     pub(crate) fn failed(failure: Failure, message: &dyn Display) -> Self {
-        Self::Failed(failure, message.to_string())
+        failure.write(key!("value"));
+        message.to_string().write(key!("message"));
+        Self::Failed
     }
 
     /// Reclassifies a missing response, for an operation whose earlier steps had an effect.
     pub(crate) fn interrupted(self, classify: impl FnOnce(Failure) -> Failure) -> Self {
-        if let Self::NoResponse(failure) = self {
-            Self::NoResponse(classify(failure))
-        } else {
-            self
+        if self == Self::NoResponse {
+            classify(Failure::read(key!("value"))).write(key!("value"));
         }
-    }
-}
-
-impl From<JsValue> for Stop {
-    fn from(error: JsValue) -> Self {
-        Self::Invalid(error)
+        self
     }
 }
 
 /// The replayed connection to a store, which takes messages `S` and gives responses `A`.
-pub(crate) struct Exchange<'a, S = Message, A = Bytes> {
-    /// An array of `{ answer }` and `{ failure }`.
-    responses: &'a JsValue,
+pub(crate) struct Exchange<S = Message, A = Bytes> {
     next: u32,
     types: PhantomData<fn(S) -> A>,
 }
 
-impl<'a, S: ToJs, A: FromJs> Exchange<'a, S, A> {
-    pub(crate) const fn new(responses: &'a JsValue) -> Self {
-        Self { responses, next: 0, types: PhantomData }
+impl<S: ToJs, A: FromJs> Exchange<S, A> {
+    pub(crate) const fn new() -> Self {
+        Self { next: 0, types: PhantomData }
     }
 
     /// Returns the response to the next message, or stops the operation so that it is sent.
     pub(crate) fn send(&mut self, message: impl FnOnce() -> S) -> Result<A, Stop> {
-        self.receive()?.ok_or_else(|| Stop::Send(message().to_js()))
+        match select_response(&mut self.next) {
+            Ok(()) => Ok(self.answer()),
+            Err(stop) => {
+                if stop == Stop::Send {
+                    message().write(key!("value"));
+                }
+                Err(stop)
+            }
+        }
     }
 
     #[inline(never)]
-    fn receive(&mut self) -> Result<Option<A>, Stop> {
-        let response = host::item(self.responses, self.next);
-        self.next += 1;
-        if host::is_absent(&response) {
-            return Ok(None);
-        }
-        match read_field(&response, "failure")? {
-            Some(failure) => Err(Stop::NoResponse(failure)),
-            None => Ok(Some(read_field(&response, "answer")?)),
-        }
+    fn answer(&self) -> A {
+        host::open(key!("answers"));
+        let answer = A::read(index(self.next - 1));
+        host::close();
+        answer
     }
 }
 
-/// Converts the outcome of a replay to the `Step` of `js/stores/converse.ts`.
+/// Advances to the next response, and checks that it is an answer. The step has the arrays
+/// `answers` and `failures`, and each response is in one of them.
 #[inline(never)]
-pub(crate) fn step(outcome: Result<JsValue, Stop>) -> Converted<JsValue> {
-    let with = |kind, value| {
-        let step = variant(kind);
-        Name("value").set(&step, value);
-        step
+fn select_response(next: &mut u32) -> Result<(), Stop> {
+    let at = *next;
+    *next += 1;
+    if at >= u32::read(key!("responses")) {
+        return Err(Stop::Send);
+    }
+    host::open(key!("failures"));
+    let failure = Option::<Failure>::read(index(at));
+    host::close();
+    let Some(failure) = failure else { return Ok(()) };
+    failure.write(key!("value"));
+    Err(Stop::NoResponse)
+}
+
+/// Runs `replay` with `step` open, and sets the step's `kind`.
+#[inline(never)]
+pub(crate) fn advance(step: &JsValue, replay: fn() -> Result<(), Stop>) -> Converted<()> {
+    host::load(step);
+    host::open(index(0));
+    let kind = match replay() {
+        Ok(()) => key!("done"),
+        Err(Stop::Send) => key!("send"),
+        Err(Stop::NoResponse | Stop::Failed) => key!("failed"),
     };
-    Ok(match outcome {
-        Ok(result) => with("done", result),
-        Err(Stop::Send(message)) => with("send", message),
-        Err(Stop::NoResponse(failure)) => with("failed", failure.to_js()),
-        Err(Stop::Failed(failure, message)) => {
-            let step = with("failed", failure.to_js());
-            write_field(&step, "message", &message);
-            step
-        }
-        Err(Stop::Invalid(error)) => return Err(error),
-    })
+    host::put_name(key!("kind"), kind);
+    host::close();
+    host::unload().map_or(Ok(()), Err)
+}
+
+/// Unwraps a value that is always there. `expect` would add its formatting code to the module.
+pub(crate) fn certain<T>(value: Option<T>) -> T {
+    value.unwrap_or_else(|| unreachable!())
 }
 
 /// The text of an HTTP head or another response that must be UTF-8. Anything else reads as empty.
@@ -130,18 +146,18 @@ macro_rules! dialect {
             -> Result<$Result:ty, Stop> $body:block
     )*) => {$(
         #[wasm_bindgen::prelude::wasm_bindgen]
-        pub fn $name(
-            question: &wasm_bindgen::JsValue,
-            responses: &wasm_bindgen::JsValue,
-        ) -> Result<wasm_bindgen::JsValue, wasm_bindgen::JsValue> {
+        pub fn $name(step: &wasm_bindgen::JsValue) -> Result<(), wasm_bindgen::JsValue> {
             fn replay(
                 $question: $Question,
-                $exchange: &mut $crate::conversation::Exchange<'_, $Send, $Answer>,
+                $exchange: &mut $crate::conversation::Exchange<$Send, $Answer>,
             ) -> Result<$Result, $crate::conversation::Stop> $body
 
-            let question = $crate::js::convert::FromJs::from_js(question)?;
-            let outcome = replay(question, &mut $crate::conversation::Exchange::new(responses));
-            $crate::conversation::step(outcome.map(|result| $crate::js::convert::ToJs::to_js(&result)))
+            $crate::conversation::advance(step, || {
+                let question = $crate::js::declare::read_field!(question: $Question);
+                let result = replay(question, &mut $crate::conversation::Exchange::new())?;
+                $crate::js::declare::write_field!(value: $Result = &result);
+                Ok(())
+            })
         }
 
         $crate::js::declare::typescript!(

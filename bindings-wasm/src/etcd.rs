@@ -2,12 +2,12 @@
 
 use tenure_dialects::etcd::{Answer, Operation, Step, gateway};
 
-use crate::conversation::{Exchange, Message, Stop};
+use crate::conversation::{Exchange, Message, Stop, certain};
 
 /// Runs an operation from its first `step`. `next` takes each response.
 pub(crate) fn run<'a, R>(
     mut step: Step<'a, R>,
-    exchange: &mut Exchange<'_>,
+    exchange: &mut Exchange,
     mut next: impl FnMut(Answer<'_>) -> Step<'a, R>,
 ) -> Result<R, Stop> {
     loop {
@@ -15,7 +15,7 @@ pub(crate) fn run<'a, R>(
             Step::Send(operation) => {
                 let mut following = None;
                 round_trip(&operation, exchange, &mut |answer| following = Some(next(answer)))?;
-                step = following.expect("every response is read");
+                step = certain(following);
             }
             Step::Done(outcome) => {
                 return outcome.map_err(|error| Stop::failed(error.failure(), &error));
@@ -28,7 +28,7 @@ pub(crate) fn run<'a, R>(
 #[inline(never)]
 fn round_trip(
     operation: &Operation<'_>,
-    exchange: &mut Exchange<'_>,
+    exchange: &mut Exchange,
     read: &mut dyn FnMut(Answer<'_>),
 ) -> Result<(), Stop> {
     let body =

@@ -80,7 +80,7 @@ pub(crate) fn published(accepted: bool) -> Result<(), Stop> {
 fn azure_leads(
     lock: &str,
     leader: Leading,
-    exchange: &mut Exchange<'_, Message, HttpResponse>,
+    exchange: &mut Exchange<Message, HttpResponse>,
 ) -> Result<bool, Stop> {
     let blob = BlobName::of(lock.as_bytes());
     Ok(ask_azure(&blob, azure::look_under(leader), exchange, azure::leads)?.0)
@@ -90,7 +90,7 @@ fn azure_leads(
 fn ask_azure<R>(
     blob: &BlobName<'_>,
     operation: Operation,
-    exchange: &mut Exchange<'_, Message, HttpResponse>,
+    exchange: &mut Exchange<Message, HttpResponse>,
     read: fn(azure_blob::Answer<'_>) -> Result<R, azure_blob::Trouble>,
 ) -> Result<(R, Bytes), Stop> {
     let HttpResponse { head, body } = exchange.send(|| Message::new(blob, &operation))?;

@@ -33,7 +33,10 @@ use crate::{
 const ROW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A statement's parameter. A `bigint` is passed as text, which every client takes.
-pub(crate) struct SqlValue(JsValue);
+pub(crate) enum SqlValue {
+    Text(String),
+    Bytes(Bytes),
+}
 
 typescript!("export type SqlValue = string | Uint8Array;");
 
@@ -54,7 +57,7 @@ js_struct! {
     struct PostgresOffer: FromJs { resource: String, token: Token }
 }
 
-type Postgres<'a> = Exchange<'a, SqlStatement, SqlResponse>;
+type Postgres = Exchange<SqlStatement, SqlResponse>;
 
 dialect! {
     fn postgres_lock(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
@@ -98,7 +101,7 @@ dialect! {
 /// Returns the channel on which releases are announced.
 #[wasm_bindgen]
 pub fn postgres_channel() -> JsValue {
-    host::from_text(CHANNEL)
+    CHANNEL.to_js()
 }
 
 /// Returns the payload with which a release of `lock` is announced.
@@ -109,7 +112,7 @@ pub fn postgres_payload(lock: &str) -> JsValue {
 
 fn run<'a, C: Conversation<'a>>(
     (mut conversation, mut step): (C, Step<'a, C::Reply>),
-    exchange: &mut Postgres<'_>,
+    exchange: &mut Postgres,
 ) -> Result<C::Reply, Stop> {
     loop {
         step = match step {
@@ -127,20 +130,18 @@ fn run<'a, C: Conversation<'a>>(
 }
 
 #[inline(never)]
-fn send(statement: &Statement<'_>, exchange: &mut Postgres<'_>) -> Result<SqlResponse, Stop> {
-    let value = |value| {
-        SqlValue(match value {
-            Value::Integer(number) => number.to_string().to_js(),
-            Value::Bytes(bytes) => host::from_bytes(bytes),
-            Value::Text(text) => host::from_text(text),
-            _ => unreachable!("the PostgreSQL dialect has no other values"),
-        })
+fn send(statement: &Statement<'_>, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
+    let value = |value| match value {
+        Value::Integer(number) => SqlValue::Text(number.to_string()),
+        Value::Bytes(bytes) => SqlValue::Bytes(Bytes(bytes.into())),
+        Value::Text(text) => SqlValue::Text(text.into()),
+        _ => unreachable!("the PostgreSQL dialect has no other values"),
     };
     let values = || statement.values().map(value).collect();
     accepted(exchange.send(|| SqlStatement { text: statement.text().into(), values: values() })?)
 }
 
-fn query(text: &str, exchange: &mut Postgres<'_>) -> Result<SqlResponse, Stop> {
+fn query(text: &str, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
     accepted(exchange.send(|| SqlStatement { text: text.into(), values: Vec::new() })?)
 }
 
@@ -164,7 +165,10 @@ impl SqlResponse {
 }
 
 impl ToJs for SqlValue {
-    fn to_js(&self) -> JsValue {
-        self.0.clone()
+    fn write(&self, key: host::Key) {
+        match self {
+            Self::Text(text) => text.write(key),
+            Self::Bytes(bytes) => bytes.write(key),
+        }
     }
 }

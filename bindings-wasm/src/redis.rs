@@ -20,7 +20,7 @@ use tenure_dialects::redis::{
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    conversation::{Exchange, Stop, dialect},
+    conversation::{Exchange, Stop, certain, dialect},
     js::{
         convert::{Bytes, FromJs, ToJs},
         declare::js_struct,
@@ -76,7 +76,7 @@ js_struct! {
     struct RedisSettings: ToJs { concerns: String, cluster: bool }
 }
 
-type Redis<'a> = Exchange<'a, Vec<String>, RedisAnswer>;
+type Redis = Exchange<Vec<String>, RedisAnswer>;
 
 dialect! {
     /// For `watch`, the first command names the channel to subscribe to.
@@ -186,7 +186,7 @@ pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
 fn run<'a, A: Ask>(
     keyspace: &RedisKeyspace,
     (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
-    exchange: &mut Redis<'_>,
+    exchange: &mut Redis,
 ) -> Result<A::Reply, Stop> {
     loop {
         step = match step {
@@ -202,14 +202,15 @@ fn run<'a, A: Ask>(
 fn send(
     keyspace: &RedisKeyspace,
     command: &Command<'_>,
-    exchange: &mut Redis<'_>,
+    exchange: &mut Redis,
 ) -> Result<RedisAnswer, Stop> {
     exchange.send(|| {
-        let namespace = Namespace::new(keyspace.prefix.as_bytes()).expect("JavaScript checked it");
+        // JavaScript has checked the prefix.
+        let namespace = certain(Namespace::new(keyspace.prefix.as_bytes()).ok());
         let namespace = namespace.with_clock_tokens(keyspace.clock);
         let namespace = if keyspace.quorum { namespace.for_quorum() } else { namespace };
         let mut buffer = vec![0; namespace.buffer_len(command)];
-        let command = namespace.apply(command, &mut buffer).expect("the buffer is long enough");
+        let command = certain(namespace.apply(command, &mut buffer));
         command.args().map(text).collect()
     })
 }
@@ -219,8 +220,9 @@ fn failed(error: Trouble) -> Stop {
     Stop::failed(error.failure(), &error)
 }
 
+/// Commands are made of strings.
 fn text(bytes: &[u8]) -> String {
-    str::from_utf8(bytes).expect("commands are made of strings").into()
+    certain(str::from_utf8(bytes).ok()).into()
 }
 
 /// Returns the key of a queue, fence or leader that belongs to `name`.

@@ -41,7 +41,7 @@ dialect! {
         match exchange.send(|| Message::new(&"", &azure::ACCOUNT_REQUEST)) {
             Ok(head) => settings.read_account(azure_blob::Answer::read(text(&head))),
             // A browser may block this request, which can only reveal warnings.
-            Err(Stop::NoResponse(_)) => {}
+            Err(Stop::NoResponse) => {}
             Err(stop) => return Err(stop),
         }
         Ok(lines(settings.concerns().map(|concern| (level(concern.is_unsafe()), concern.text()))))

@@ -5,13 +5,19 @@ import { instance, isComplete, retireIfTrapped } from "../module.js";
 import type { Call, Sight } from "../store.js";
 import type { Failure, Reply } from "../vocabulary.js";
 
-/** See `step` in src/conversation.rs. */
+/** An operation and its responses so far: see src/conversation.rs. A response is in one of the two arrays. */
+interface History {
+  question: unknown;
+  responses: number;
+  answers: unknown[];
+  failures: Failure[];
+}
+
+/** What the module adds to a `History`. */
 type Step<Send, Result> =
   | { kind: "send"; value: Send }
   | { kind: "done"; value: Result }
   | { kind: "failed"; value: Failure; message?: string };
-
-type Response = { answer: unknown } | { failure: Failure };
 
 type ByteDialect = {
   [Name in keyof Dialects]: Dialects[Name] extends { send: Message; answer: Uint8Array } ? Name : never;
@@ -54,17 +60,18 @@ export async function run<Name extends keyof Dialects>(
   question: Dialects[Name]["question"],
   send: (message: Dialects[Name]["send"]) => Promise<Dialects[Name]["answer"]>,
 ): Promise<Dialects[Name]["result"]> {
-  const responses: Response[] = [];
+  const history: History = { question, responses: 0, answers: [], failures: [] };
   let cause: unknown;
   for (;;) {
-    const step = replay(dialect, question, responses);
+    const step = replay(dialect, history);
     if (step.kind === "done") return step.value;
     if (step.kind === "failed") throw failed(step.value, step.message, cause);
+    const at = history.responses++;
     try {
-      responses.push({ answer: await send(step.value) });
+      history.answers[at] = await send(step.value);
     } catch (error) {
       cause = error;
-      responses.push({ failure: error instanceof StoreError ? error.failure : { kind: "unknown" } });
+      history.failures[at] = error instanceof StoreError ? error.failure : { kind: "unknown" };
     }
   }
 }
@@ -76,8 +83,7 @@ export function toSight(record: LeaderRecord | undefined): Sight | undefined {
 
 function replay<Name extends keyof Dialects>(
   dialect: Name,
-  question: Dialects[Name]["question"],
-  responses: Response[],
+  history: History,
 ): Step<Dialects[Name]["send"], Dialects[Name]["result"]> {
   if (!isComplete()) {
     const message = "lease.wasm has no stores: pass tenure/tenure.wasm to init()";
@@ -85,7 +91,8 @@ function replay<Name extends keyof Dialects>(
   }
   const current = instance();
   try {
-    return current.bindings[dialect](question, responses);
+    current.bindings[dialect](history);
+    return history as History & Step<Dialects[Name]["send"], Dialects[Name]["result"]>;
   } catch (error) {
     retireIfTrapped(current, error);
     throw error;

@@ -21,6 +21,21 @@ macro_rules! jsdoc {
     ($($line:literal)+) => { concat!("/**", $($line,)+ " */\n") };
 }
 
+macro_rules! read_field {
+    ($name:ident: $Field:ty) => {
+        <$Field as $crate::js::convert::FromJs>::read($crate::js::host::key!(stringify!($name)))
+    };
+}
+
+macro_rules! write_field {
+    ($name:ident: $Field:ty = $value:expr) => {
+        <$Field as $crate::js::convert::ToJs>::write(
+            $value,
+            $crate::js::host::key!(stringify!($name)),
+        )
+    };
+}
+
 /// A struct as an object. `js_struct!(struct …)` also defines the struct.
 macro_rules! js_struct {
     ($(#[doc = $doc:literal])* struct $Type:ident: $($Trait:ident),+ {
@@ -54,19 +69,22 @@ macro_rules! js_struct {
     };
     (@FromJs $Type:ident { $($(#[$_:meta])* $name:ident: $Field:ty),* $(,)? }) => {
         impl $crate::js::convert::FromJs for $Type {
-            fn from_js(object: &wasm_bindgen::JsValue) -> $crate::js::convert::Converted<Self> {
-                Ok(Self {
-                    $($name: $crate::js::convert::read_field::<$Field>(object, stringify!($name))?),*
-                })
+            #[inline(never)]
+            fn read(key: $crate::js::host::Key) -> Self {
+                $crate::js::host::open(key);
+                let read = Self { $($name: $crate::js::declare::read_field!($name: $Field)),* };
+                $crate::js::host::close();
+                read
             }
         }
     };
     (@ToJs $Type:ident { $($(#[$_:meta])* $name:ident: $Field:ty),* $(,)? }) => {
         impl $crate::js::convert::ToJs for $Type {
-            fn to_js(&self) -> wasm_bindgen::JsValue {
-                let object = $crate::js::host::object();
-                $($crate::js::convert::write_field::<$Field>(&object, stringify!($name), &self.$name);)*
-                object
+            #[inline(never)]
+            fn write(&self, key: $crate::js::host::Key) {
+                $crate::js::host::put_object(key);
+                $($crate::js::declare::write_field!($name: $Field = &self.$name);)*
+                $crate::js::host::close();
             }
         }
     };
@@ -111,32 +129,36 @@ macro_rules! js_enum {
     };
     (@FromJs $Type:ident { $($Variant:ident { $($name:ident [$($field:tt)*] $Field:ty),* })* }) => {
         impl $crate::js::convert::FromJs for $Type {
-            fn from_js(object: &wasm_bindgen::JsValue) -> $crate::js::convert::Converted<Self> {
-                let names = $crate::js::host::Name(concat!($(stringify!($Variant), " "),*));
-                let mut remaining = names.kind_position(object) + 1;
-                $(
-                    remaining -= 1;
-                    if remaining == 0 {
-                        $(let $name = $crate::js::convert::read_field::<$Field>(object, stringify!($name))?;)*
-                        return Ok(Self::$Variant { $($($field)* $name),* });
-                    }
-                )*
-                Err(names.none_of(&$crate::js::host::Name("kind").get(object)))
+            #[inline(never)]
+            fn read(key: $crate::js::host::Key) -> Self {
+                enum Position { $($Variant),* }
+
+                let names = $crate::js::host::key!($(stringify!($Variant), " "),*);
+                let read = match $crate::js::host::open_variant(key, names) {
+                    $(position if position == Position::$Variant as u32 => {
+                        $(let $name = $crate::js::declare::read_field!($name: $Field);)*
+                        Self::$Variant { $($($field)* $name),* }
+                    })*
+                    _ => unreachable!(),
+                };
+                $crate::js::host::close();
+                read
             }
         }
     };
     (@ToJs $Type:ident { $($Variant:ident { $($name:ident [$($field:tt)*] $Field:ty),* })* }) => {
         impl $crate::js::convert::ToJs for $Type {
-            fn to_js(&self) -> wasm_bindgen::JsValue {
+            #[inline(never)]
+            fn write(&self, key: $crate::js::host::Key) {
                 match self {
                     $(Self::$Variant { $($($field)* $name),* } => {
-                        let object = $crate::js::convert::variant(stringify!($Variant));
-                        $($crate::js::convert::write_field::<$Field>(&object, stringify!($name), $name);)*
-                        object
+                        $crate::js::host::put_variant(key, $crate::js::host::key!(stringify!($Variant)));
+                        $($crate::js::declare::write_field!($name: $Field = $name);)*
                     })*
                     #[allow(unreachable_patterns, reason = "only some enums are non-exhaustive")]
-                    _ => unreachable!("a variant is missing from the declaration"),
+                    _ => unreachable!(),
                 }
+                $crate::js::host::close();
             }
         }
     };
@@ -146,22 +168,20 @@ macro_rules! js_enum {
 macro_rules! js_strings {
     ($(#[doc = $doc:literal])* $Type:ident { $($Variant:ident),* $(,)? }) => {
         impl $crate::js::convert::FromJs for $Type {
-            fn from_js(value: &wasm_bindgen::JsValue) -> $crate::js::convert::Converted<Self> {
-                let names = $crate::js::host::Name(concat!($(stringify!($Variant), " "),*));
-                let position = usize::try_from(names.position(value)).ok();
-                let found = position.and_then(|position| [$(Self::$Variant),*].get(position).copied());
-                found.ok_or_else(|| names.none_of(value))
+            fn read(key: $crate::js::host::Key) -> Self {
+                let names = $crate::js::host::key!($(stringify!($Variant), " "),*);
+                [$(Self::$Variant),*][$crate::js::host::choice(key, names) as usize]
             }
         }
 
         impl $crate::js::convert::ToJs for $Type {
-            fn to_js(&self) -> wasm_bindgen::JsValue {
+            fn write(&self, key: $crate::js::host::Key) {
                 let name = match self {
-                    $(Self::$Variant => stringify!($Variant),)*
+                    $(Self::$Variant => $crate::js::host::key!(stringify!($Variant)),)*
                     #[allow(unreachable_patterns, reason = "only some enums are non-exhaustive")]
-                    _ => unreachable!("a variant is missing from the declaration"),
+                    _ => unreachable!(),
                 };
-                $crate::js::host::Name(name).to_js()
+                $crate::js::host::put_name(key, name);
             }
         }
 
@@ -172,4 +192,4 @@ macro_rules! js_strings {
     };
 }
 
-pub(crate) use {js_enum, js_strings, js_struct, jsdoc, typescript};
+pub(crate) use {js_enum, js_strings, js_struct, jsdoc, read_field, typescript, write_field};

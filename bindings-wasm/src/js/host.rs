@@ -1,104 +1,67 @@
 //! The functions that the module imports from `js/host.ts`. None of them throws.
+//!
+//! The host keeps a stack of open objects, and each function reads or writes one field of the top
+//! one. A read of an invalid value returns a harmless one, and [`unload`] returns the error.
 
 use alloc::{string::String, vec::Vec};
 
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
-// A name is passed by address and length, so that JavaScript decodes it only once.
-#[wasm_bindgen(js_namespace = host)]
-extern "C" {
-    fn get(object: &JsValue, name: *const u8, length: usize) -> JsValue;
-    fn set(object: &JsValue, name: *const u8, length: usize, value: JsValue);
-    fn set_number(object: &JsValue, name: *const u8, length: usize, number: f64);
-    fn get_number(object: &JsValue, name: *const u8, length: usize) -> f64;
-    fn has(object: &JsValue, name: *const u8, length: usize) -> bool;
-    fn variant(kind: *const u8, length: usize) -> JsValue;
-    fn kind_position(object: &JsValue, names: *const u8, length: usize) -> i32;
-    fn name(name: *const u8, length: usize) -> JsValue;
-    fn position(value: &JsValue, names: *const u8, length: usize) -> i32;
-    fn none_of(value: &JsValue, names: *const u8, length: usize) -> JsValue;
-    fn in_field(error: JsValue, name: *const u8, length: usize) -> JsValue;
+/// A field: the address of a NUL-terminated name, or the complement of an array index. JavaScript
+/// decodes each name once, and converts it to camel case.
+pub(crate) type Key = i32;
 
-    pub(crate) fn object() -> JsValue;
-    pub(crate) fn array() -> JsValue;
-    pub(crate) fn push(array: &JsValue, item: JsValue);
-    pub(crate) fn item(array: &JsValue, index: u32) -> JsValue;
-    pub(crate) fn range_error(message: &str) -> JsValue;
-    /// Returns an error that says that `value` has this `fault`.
-    pub(crate) fn invalid(value: &JsValue, fault: &str) -> JsValue;
+/// The [`Key`] of a name, or of several that are separated by spaces.
+macro_rules! key {
+    ($($text:tt)*) => { concat!($($text)*, "\0").as_ptr().addr() as $crate::js::host::Key };
+}
+pub(crate) use key;
 
-    pub(crate) fn from_number(number: f64) -> JsValue;
-    pub(crate) fn from_bits(high: u64, low: u64) -> JsValue;
-    pub(crate) fn from_text(text: &str) -> JsValue;
-    pub(crate) fn from_bytes(bytes: &[u8]) -> JsValue;
-
-    pub(crate) fn is_absent(value: &JsValue) -> bool;
-    pub(crate) fn is_truthy(value: &JsValue) -> bool;
-    pub(crate) fn is_bigint(value: &JsValue) -> bool;
-    /// Whether `value` is a `bigint` that fits in a `u64`.
-    pub(crate) fn fits(value: &JsValue) -> bool;
-    /// Returns 64 bits of a `bigint`.
-    pub(crate) fn to_bits(value: &JsValue, shift: u32) -> u64;
-    /// Returns NaN for anything that is not numeric.
-    pub(crate) fn to_number(value: &JsValue) -> f64;
-    pub(crate) fn to_text(value: &JsValue) -> Option<String>;
-    pub(crate) fn to_bytes(value: &JsValue) -> Option<Vec<u8>>;
+pub(crate) const fn index(index: u32) -> Key {
+    !index.cast_signed()
 }
 
-/// The Rust name of a field or a variant, or several separated by spaces. JavaScript sees it in
-/// camel case.
-#[derive(Clone, Copy)]
-pub(crate) struct Name(pub(crate) &'static str);
+#[wasm_bindgen(js_namespace = host)]
+extern "C" {
+    /// Opens a new array whose only item is `value`.
+    pub(crate) fn load(value: &JsValue);
+    /// Closes that array, and returns the first error since it was opened.
+    pub(crate) fn unload() -> Option<JsValue>;
+    /// Closes that array, and returns its item.
+    pub(crate) fn take() -> JsValue;
 
-impl Name {
-    pub(crate) fn get(self, object: &JsValue) -> JsValue {
-        get(object, self.0.as_ptr(), self.0.len())
-    }
-
-    pub(crate) fn set(self, object: &JsValue, value: JsValue) {
-        set(object, self.0.as_ptr(), self.0.len(), value);
-    }
-
-    pub(crate) fn set_number(self, object: &JsValue, number: f64) {
-        set_number(object, self.0.as_ptr(), self.0.len(), number);
-    }
-
-    /// Returns NaN if the field is not numeric.
-    pub(crate) fn get_number(self, object: &JsValue) -> f64 {
-        get_number(object, self.0.as_ptr(), self.0.len())
-    }
+    pub(crate) fn open(key: Key);
+    /// Opens the field, and returns the position of its `kind` among `names`.
+    pub(crate) fn open_variant(key: Key, names: Key) -> u32;
+    pub(crate) fn close();
 
     /// Whether the field is neither `undefined` nor `null`.
-    pub(crate) fn is_in(self, object: &JsValue) -> bool {
-        has(object, self.0.as_ptr(), self.0.len())
-    }
+    pub(crate) fn has(key: Key) -> bool;
+    pub(crate) fn flag(key: Key) -> bool;
+    pub(crate) fn whole(key: Key, max: u32) -> u32;
+    pub(crate) fn micros(key: Key) -> f64;
+    pub(crate) fn token(key: Key) -> u64;
+    pub(crate) fn wide(key: Key) -> u64;
+    /// Returns 64 bits of any `bigint`.
+    pub(crate) fn bits(key: Key, shift: u32) -> u64;
+    /// Returns the position of a string among `names`.
+    pub(crate) fn choice(key: Key, names: Key) -> u32;
+    pub(crate) fn text(key: Key) -> String;
+    pub(crate) fn bytes(key: Key) -> Vec<u8>;
 
-    /// Returns an object with this name as its `kind`.
-    pub(crate) fn variant(self) -> JsValue {
-        variant(self.0.as_ptr(), self.0.len())
-    }
+    /// These three also open what they create.
+    pub(crate) fn put_object(key: Key);
+    pub(crate) fn put_array(key: Key);
+    pub(crate) fn put_variant(key: Key, kind: Key);
 
-    /// Returns the position of `object.kind` among these names, or −1.
-    pub(crate) fn kind_position(self, object: &JsValue) -> i32 {
-        kind_position(object, self.0.as_ptr(), self.0.len())
-    }
+    pub(crate) fn put_undefined(key: Key);
+    pub(crate) fn put_flag(key: Key, flag: bool);
+    /// `u64::MAX` and above become `Infinity`.
+    pub(crate) fn put_number(key: Key, number: f64);
+    pub(crate) fn put_bits(key: Key, high: u64, low: u64);
+    pub(crate) fn put_name(key: Key, name: Key);
+    pub(crate) fn put_text(key: Key, text: &str);
+    pub(crate) fn put_bytes(key: Key, bytes: &[u8]);
 
-    pub(crate) fn to_js(self) -> JsValue {
-        name(self.0.as_ptr(), self.0.len())
-    }
-
-    /// Returns the position of `value` among these names, or −1.
-    pub(crate) fn position(self, value: &JsValue) -> i32 {
-        position(value, self.0.as_ptr(), self.0.len())
-    }
-
-    /// Returns the error for a `value` that is not among these names.
-    pub(crate) fn none_of(self, value: &JsValue) -> JsValue {
-        none_of(value, self.0.as_ptr(), self.0.len())
-    }
-
-    /// Adds the name of this field to an error about its value.
-    pub(crate) fn blame(self, error: JsValue) -> JsValue {
-        in_field(error, self.0.as_ptr(), self.0.len())
-    }
+    pub(crate) fn range_error(message: &str) -> JsValue;
 }
