@@ -60,10 +60,16 @@ impl<'a> Command<'a> {
         args: [Word<'a>; A],
     ) -> Self {
         const { assert!(0 < K && K <= 3 && K + A <= MOST, "no script takes more") };
-        let count = u8::try_from(K).unwrap_or(0);
+        Self::of_words(script, &keys, &args)
+    }
+
+    /// The body of [`run`](Self::run), compiled once for all its sizes.
+    #[inline(never)]
+    fn of_words(script: Script, keys: &[Word<'a>], args: &[Word<'a>]) -> Self {
         let mut rest = [Word::given(b""); MOST];
-        rest.iter_mut().zip(keys.into_iter().chain(args)).for_each(|(place, word)| *place = word);
-        Self { verb: Verb::Run { script, keys: count }, rest, len: K.saturating_add(A) }
+        rest.iter_mut().zip(keys.iter().chain(args)).for_each(|(place, word)| *place = *word);
+        let verb = Verb::Run { script, keys: u8::try_from(keys.len()).unwrap_or(0) };
+        Self { verb, rest, len: keys.len().saturating_add(args.len()) }
     }
 
     pub(super) const fn subscribe(channel: &'static str) -> Self {
