@@ -133,33 +133,33 @@ impl Ask for RequestKind {
             // Asked again, the server answers the same: the term is that of the first time (D2).
             (
                 &Self::Acquire { nonce, term, .. } | &Self::Enqueue { nonce, term },
-                [Some(b"granted"), Some(token), None],
+                ("granted", Some(token), None),
             ) => {
                 let promise = Promise::Term(whole_millis(term));
                 Some(Reply::Granted { nonce, token: number(token).and_then(Token::new)?, promise })
             }
-            (Self::Acquire { .. }, [Some(b"busy"), Some(left), Some(holder)]) => {
+            (Self::Acquire { .. }, ("busy", Some(left), Some(holder))) => {
                 Some(Reply::Busy { retry_after: time_left(left)?, holder: token(holder)? })
             }
-            (&Self::Enqueue { nonce, term }, [Some(b"queued"), Some(look), None]) => {
+            (&Self::Enqueue { nonce, term }, ("queued", Some(look), None)) => {
                 let retry_after = Some(Duration::from_millis(number(look)?));
                 Some(Reply::Enqueued { nonce, term: whole_millis(term), retry_after })
             }
             // A full term from now, and so more than is left of the place.
-            (&Self::Claim { nonce, .. }, [Some(b"granted"), Some(token), None]) => {
+            (&Self::Claim { nonce, .. }, ("granted", Some(token), None)) => {
                 let (token, promise) = (number(token).and_then(Token::new)?, Promise::Place);
                 Some(Reply::Granted { nonce, token, promise })
             }
-            (Self::Claim { .. }, [Some(b"wait"), Some(look), None]) => {
+            (Self::Claim { .. }, ("wait", Some(look), None)) => {
                 Some(Reply::NotYet { retry_after: Some(Duration::from_millis(number(look)?)) })
             }
-            (&Self::Renew { term, .. }, [Some(b"renewed"), None, None]) => {
+            (&Self::Renew { term, .. }, ("renewed", None, None)) => {
                 Some(Reply::Renewed { term: whole_millis(term) })
             }
-            (Self::Release { .. }, [Some(b"released"), None, None]) => Some(Reply::Released),
+            (Self::Release { .. }, ("released", None, None)) => Some(Reply::Released),
             (
                 Self::Claim { .. } | Self::Renew { .. } | Self::Release { .. },
-                [Some(b"gone"), None, None],
+                ("gone", None, None),
             ) => Some(Reply::Gone),
             _ => None,
         }
@@ -193,8 +193,8 @@ impl Ask for Look {
     fn read(&self, answer: Answer<'_>) -> Option<Sight> {
         let Answer::Text(text) = answer else { return None };
         match fields(text) {
-            [Some(b"free"), None, None] => Some(Sight::Free),
-            [Some(b"held"), Some(left), Some(holder)] => {
+            ("free", None, None) => Some(Sight::Free),
+            ("held", Some(left), Some(holder)) => {
                 Some(Sight::Held { token: token(holder)?, remaining: time_left(left)? })
             }
             _ => None,
@@ -249,9 +249,14 @@ pub(super) fn whole_millis(term: Duration) -> Duration {
 
 /// A script's answer: up to three words with one blank between them. What is left over makes the last
 /// word unreadable.
-pub(super) fn fields(text: &[u8]) -> [Option<&[u8]>; 3] {
+pub(super) fn fields(text: &[u8]) -> (&str, Option<&[u8]>, Option<&[u8]>) {
     let mut words = text.splitn(3, |&byte| byte == b' ');
-    [(); 3].map(|()| words.next())
+    (keyword(words.next()), words.next(), words.next())
+}
+
+/// Returns a word of a reply as a string, which takes less code to match than bytes do.
+pub(super) fn keyword(word: Option<&[u8]>) -> &str {
+    word.and_then(|word| core::str::from_utf8(word).ok()).unwrap_or_default()
 }
 
 /// A holder's token; `-` if it has none.

@@ -63,7 +63,7 @@ impl Ask for Offer {
         if text == self.accepted {
             return Some(Ok(()));
         }
-        let [Some(b"stale"), Some(highest), None] = fields(text) else { return None };
+        let ("stale", Some(highest), None) = fields(text) else { return None };
         let highest = number(highest).and_then(Token::new)?;
         match Fence::restored(highest).install(self.token) {
             Err(stale) => Some(Err(stale)),

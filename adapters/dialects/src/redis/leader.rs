@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use tenure_core::{Leader, Nonce, Token};
 
-use super::conversation::{Answer, Ask, Conversation, Step, number, time_left};
+use super::conversation::{Answer, Ask, Conversation, Step, keyword, number, time_left};
 use super::{Command, Script, Word, layout::beside};
 
 /// Returns the prefix of the key of a leader's value. Append `lock` to get the key.
@@ -70,9 +70,9 @@ impl Ask for Proclaim {
 
     fn read(&self, answer: Answer<'_>) -> Option<bool> {
         let Answer::Text(text) = answer else { return None };
-        match text {
-            b"shown" => Some(true),
-            b"gone" => Some(false),
+        match keyword(Some(text)) {
+            "shown" => Some(true),
+            "gone" => Some(false),
             _ => None,
         }
     }
@@ -100,8 +100,8 @@ impl<'v> Sight<'v> {
             return Some(None);
         }
         let mut words = text.splitn(6, |&byte| byte == b' ');
-        let [Some(b"leads"), Some(left), Some(token), Some(nonce), Some(edition), Some(value)] =
-            [(); 6].map(|()| words.next())
+        let ("leads", [Some(left), Some(token), Some(nonce), Some(edition), Some(value)]) =
+            (keyword(words.next()), [(); 5].map(|()| words.next()))
         else {
             return None;
         };

@@ -53,28 +53,28 @@ impl Ask for NodeRequest {
             // Asked again, the server answers the same: the term is that of the first time (D2).
             (
                 &Self::Lock { nonce, term, .. },
-                [Some(word @ (b"accepted" | b"locked")), Some(counter), None],
+                (word @ ("accepted" | "locked"), Some(counter), None),
             ) => Some(NodeReply::Locked {
                 nonce,
                 term: whole_millis(term),
-                accepted: word == b"accepted",
+                accepted: word == "accepted",
                 counter: token(counter)?,
             }),
-            (Self::Lock { .. }, [Some(b"busy"), Some(left), Some(counter)]) => {
+            (Self::Lock { .. }, ("busy", Some(left), Some(counter))) => {
                 Some(NodeReply::Busy { retry_after: time_left(left)?, counter: token(counter)? })
             }
-            (Self::Raise { .. }, [Some(b"raised"), None, None]) => Some(NodeReply::Raised),
-            (Self::Raise { .. }, [Some(b"higher"), Some(counter), None]) => {
+            (Self::Raise { .. }, ("raised", None, None)) => Some(NodeReply::Raised),
+            (Self::Raise { .. }, ("higher", Some(counter), None)) => {
                 let counter = tenure_core::Token::new(number(counter)?)?;
                 Some(NodeReply::Higher { counter })
             }
-            (&Self::Renew { term, .. }, [Some(b"renewed"), None, None]) => {
+            (&Self::Renew { term, .. }, ("renewed", None, None)) => {
                 Some(NodeReply::Renewed { term: whole_millis(term) })
             }
-            (Self::Release { .. }, [Some(b"released"), None, None]) => Some(NodeReply::Released),
+            (Self::Release { .. }, ("released", None, None)) => Some(NodeReply::Released),
             (
                 Self::Raise { .. } | Self::Renew { .. } | Self::Release { .. },
-                [Some(b"gone"), None, None],
+                ("gone", None, None),
             ) => Some(NodeReply::Gone),
             _ => None,
         }

@@ -1,6 +1,6 @@
 use tenure_core::{Nonce, Token};
 
-use crate::redis::conversation::{Answer, Ask, Conversation, Step, number, token};
+use crate::redis::conversation::{Answer, Ask, Conversation, Step, keyword, number, token};
 use crate::redis::{Command, Script, Word};
 
 /// The key of the hash that stores a node's membership and counters.
@@ -99,14 +99,12 @@ impl Ask for Counting {
     fn read(&self, answer: Answer<'_>) -> Option<Census> {
         let Answer::Text(text) = answer else { return None };
         let mut words = text.split(|&byte| byte == b' ');
-        match [(); 6].map(|()| words.next()) {
-            [Some(b"vacant"), None, ..] => {
-                Some(Census { standing: Standing::Vacant, highest: None })
-            }
-            [Some(b"forming"), Some(node), None, ..] => {
+        match (keyword(words.next()), [(); 5].map(|()| words.next())) {
+            ("vacant", [None, ..]) => Some(Census { standing: Standing::Vacant, highest: None }),
+            ("forming", [Some(node), None, ..]) => {
                 Some(Census { standing: Standing::Forming(Nonce::from_hex(node)?), highest: None })
             }
-            [Some(b"seated"), Some(node), Some(quorum), Some(nodes), Some(highest), None] => {
+            ("seated", [Some(node), Some(quorum), Some(nodes), Some(highest), None]) => {
                 let nodes =
                     u8::try_from(number(nodes)?).ok().filter(|nodes| (1..=9).contains(nodes));
                 let member = Member::new(Nonce::from_hex(node)?, Nonce::from_hex(quorum)?, nodes?);
@@ -127,9 +125,9 @@ impl Ask for Change {
 
     fn read(&self, answer: Answer<'_>) -> Option<bool> {
         let Answer::Text(text) = answer else { return None };
-        match text {
-            b"done" => Some(true),
-            b"other" => Some(false),
+        match keyword(Some(text)) {
+            "done" => Some(true),
+            "other" => Some(false),
             _ => None,
         }
     }

@@ -36,7 +36,7 @@ pub use self::{
     concern::{Concern, EvictionPolicy},
     query::{QUERIES, Query},
 };
-use super::{ErrorReply, Layout, Trouble, resp::Value};
+use super::{ErrorReply, Layout, Trouble, conversation::keyword, resp::Value};
 use crate::json::Json;
 
 /// What a server has revealed about its configuration. The default value knows nothing.
@@ -124,10 +124,10 @@ impl Settings {
     /// Records a field of the reply to `HELLO`, which every user may send. It shows the server's
     /// mode and role even if `INFO` is refused.
     pub fn read_hello(&mut self, name: &[u8], value: &[u8]) {
-        match (name, value) {
-            (b"mode", b"sentinel") => self.sentinel = true,
-            (b"mode", b"cluster") => self.cluster = true,
-            (b"role", b"replica") => self.replica = true,
+        match (keyword(Some(name)), keyword(Some(value))) {
+            ("mode", "sentinel") => self.sentinel = true,
+            ("mode", "cluster") => self.cluster = true,
+            ("role", "replica") => self.replica = true,
             _ => {}
         }
     }
@@ -208,16 +208,16 @@ impl Settings {
         let mut parts = line.trim_ascii().splitn(2, |&byte| byte == b':');
         let (Some(name), Some(value)) = (parts.next(), parts.next()) else { return };
         self.has_info = true;
-        match name {
+        match keyword(Some(name)) {
             _ if value.is_empty() => {}
             // Valkey writes `server_mode` unless extended-redis-compatibility is on.
-            b"redis_mode" | b"server_mode" => self.sentinel |= value == b"sentinel",
-            b"redis_version" => self.old_version = is_older_than_6_2(value),
-            b"cluster_enabled" => self.cluster = value == b"1",
-            b"role" => self.replica = matches!(value, b"slave" | b"replica"),
-            b"connected_slaves" => self.has_replicas = Some(value != b"0"),
-            b"aof_enabled" => self.append_only = Some(value == b"1"),
-            b"maxmemory_policy" => self.read_policy(value),
+            "redis_mode" | "server_mode" => self.sentinel |= value == b"sentinel",
+            "redis_version" => self.old_version = is_older_than_6_2(value),
+            "cluster_enabled" => self.cluster = value == b"1",
+            "role" => self.replica = value == b"slave" || value == b"replica",
+            "connected_slaves" => self.has_replicas = Some(value != b"0"),
+            "aof_enabled" => self.append_only = Some(value == b"1"),
+            "maxmemory_policy" => self.read_policy(value),
             _ => {}
         }
     }
