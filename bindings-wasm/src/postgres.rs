@@ -89,13 +89,29 @@ dialect! {
         let concerns = settings.concerns().filter(|&concern| concern != Concern::Pooled);
         Ok(lines(concerns.map(|concern| {
             let is_standby = concern == Concern::Standby;
-            (if is_standby { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+            (if is_standby { REPLICA } else { level(concern.is_unsafe()) }, text(concern))
         })))
     }
 
     fn postgres_init((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
         query(SCHEMA, exchange).map(drop)
     }
+}
+
+/// Returns the text of a concern. Those of advisory locks cannot arise, and stay out of the module.
+fn text(concern: Concern) -> &'static str {
+    macro_rules! texts {
+        ($($Variant:ident)*) => {
+            match concern {
+                $(Concern::$Variant => const { Concern::$Variant.text() },)*
+                _ => "the server has a setting that weakens locks; the command `tenure` names it",
+            }
+        };
+    }
+    texts!(
+        Standby TooOld Unknown FsyncOff FullPageWritesOff UnloggedTable CrashMarkerLogged
+        AsynchronousCommit StrictIsolation SynchronousStandbys Unmaintained
+    )
 }
 
 /// Returns the channel on which releases are announced.
