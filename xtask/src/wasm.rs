@@ -27,9 +27,29 @@ const FEATURES: [&str; 6] = [
 
 /// The smaller implementation of SHA-256, a stack of 128 KiB in place of 1 MiB, and no `externref`
 /// (see `bindgen/src/main.rs`).
-const RUSTFLAGS: &str = r#"target.wasm32-unknown-unknown.rustflags = [
-    '--cfg', 'sha2_backend_soft="compact"', '-Clink-arg=-zstack-size=131072',
-    '-Ctarget-feature=-reference-types']"#;
+const RUSTFLAGS: [&str; 3] = [
+    r#"--cfg=sha2_backend_soft="compact""#,
+    "-Clink-arg=-zstack-size=131072",
+    "-Ctarget-feature=-reference-types",
+];
+
+/// LLVM options that make the compressed module smaller. The first three, which replace runs of
+/// loads and stores with one instruction, save about 4 KB.
+const LLVM_OPTIONS: [(&str, &str); 9] = [
+    ("--max-store-memcpy", "1"),
+    ("--max-store-memmove", "1"),
+    ("--max-store-memset", "1"),
+    ("--enable-gvn-hoist", "true"),
+    ("--enable-pre", "false"),
+    ("--enable-load-pre", "false"),
+    ("--disable-lsr", "true"),
+    ("--phi-node-folding-threshold", "0"),
+    ("--two-entry-phi-node-folding-threshold", "1"),
+];
+
+/// The passes of `wasm-opt`. Inlining and reordering functions would make the module compress worse.
+const SHRINK: &str =
+    "--one-caller-inline-max-function-size 0 --low-memory-unused --flatten --rereloop -Oz -Oz";
 
 /// wasm-bindgen needs the names of functions, so that both modules export the same ones.
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
@@ -97,7 +117,7 @@ fn traces() -> Result<()> {
     run(command(target().join("debug/examples/traces")).arg(target().join(TRACES)))
 }
 
-fn package() -> Result<()> {
+pub(crate) fn package() -> Result<()> {
     setup::npm(&folder())?;
     compile()?;
     let built = target().join("wasm");
@@ -139,7 +159,7 @@ fn compile_module(name: &str, features: &str) -> Result<()> {
     let mut cargo = Compiler::find().cargo();
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
-    cargo.args(["--config", RUSTFLAGS, "--config", KEEP_NAMES]);
+    cargo.args(["--config", &rustflags()?, "--config", KEEP_NAMES]);
     if Compiler::find() == Compiler::Distribution {
         cargo.arg("-Zbuild-std=core,alloc");
     }
@@ -149,13 +169,24 @@ fn compile_module(name: &str, features: &str) -> Result<()> {
     Ok(())
 }
 
+/// Returns cargo's setting for the flags, without the options that this compiler's LLVM lacks.
+fn rustflags() -> Result<String> {
+    let rustc = if Compiler::find() == Compiler::Rustup { "rustc" } else { "/usr/bin/rustc" };
+    let mut help = command(rustc);
+    let known = shell::output(help.args(["-Cllvm-args=--help-list-hidden", "/dev/null"]))?;
+    let options = LLVM_OPTIONS.iter().filter(|(option, _)| known.contains(option));
+    let options = options.map(|(option, value)| format!("-Cllvm-args={option}={value}"));
+    let flags: Vec<_> = RUSTFLAGS.map(String::from).into_iter().chain(options).collect();
+    Ok(format!("target.wasm32-unknown-unknown.rustflags = {flags:?}"))
+}
+
 /// Generates the glue of a compiled module in `wasm/NAME/`, and shrinks the module to `wasm/NAME.wasm`.
 fn bind(name: &str) -> Result<()> {
     let glue = target().join("wasm").join(name);
     let mut bindgen = command(target().join("bindgen/debug/tenure-bindgen"));
     run(bindgen.arg(target().join(format!("wasm/{name}-unbound.wasm"))).arg(&glue))?;
     let mut shrink = command("wasm-opt");
-    shrink.args(["-Oz", "--reorder-functions"]).args(FEATURES).arg(glue.join("tenure_bg.wasm"));
+    shrink.args(SHRINK.split(' ')).args(FEATURES).arg(glue.join("tenure_bg.wasm"));
     run(shrink.arg("--output").arg(glue.with_extension("wasm")))
 }
 

@@ -54,13 +54,15 @@ export function ask<Name extends ByteDialect>(
   });
 }
 
-/** Runs any operation. `send` sends one message and returns the response. */
+/** Runs any operation. `send` sends one message and returns the response. `first` answers one that was sent before. */
 export async function run<Name extends keyof Dialects>(
   dialect: Name,
   question: Dialects[Name]["question"],
   send: (message: Dialects[Name]["send"]) => Promise<Dialects[Name]["answer"]>,
+  first?: Dialects[Name]["answer"],
 ): Promise<Dialects[Name]["result"]> {
   const history: History = { question, responses: 0, answers: [], failures: [] };
+  if (first !== undefined) history.answers[history.responses++] = first;
   let cause: unknown;
   for (;;) {
     const step = replay(dialect, history);
@@ -74,6 +76,15 @@ export async function run<Name extends keyof Dialects>(
       history.failures[at] = error instanceof StoreError ? error.failure : { kind: "unknown" };
     }
   }
+}
+
+/** Returns the first message of an operation, unless it ends without one. */
+export function firstMessage<Name extends keyof Dialects>(
+  dialect: Name,
+  question: Dialects[Name]["question"],
+): Dialects[Name]["send"] | undefined {
+  const step = replay(dialect, { question, responses: 0, answers: [], failures: [] });
+  return step.kind === "send" ? step.value : undefined;
 }
 
 /** Decodes the value of a leader. */

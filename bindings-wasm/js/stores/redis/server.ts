@@ -1,9 +1,8 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
 import { StoreError } from "../../errors.js";
-import { wasm } from "../../module.js";
 import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
-import { run, toSight } from "../converse.js";
+import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, permanent, withServerError } from "../failures.js";
 import { type Findings, SelfCheck, type Warn } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
@@ -103,8 +102,7 @@ export class RedisServer {
   }
 
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
-    const step = wasm()[operation]({ keyspace: this.keyspace, ...question }, []);
-    return step.kind === "send" ? step.value : undefined;
+    return firstMessage(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"]);
   }
 
   async #subscribe(listener: Listener): Promise<void> {
