@@ -42,7 +42,8 @@ export function redlock(nodes: readonly (string | URL | RedisClient)[], options:
     if (ids[index] !== undefined) return ids[index];
     const found = await member(servers[index]!, timeout);
     if (found.quorum !== quorum || found.size !== size || ids.some((id, at) => at !== index && id === found.node)) {
-      const cause = "it has lost its data, or another server has its address; readmit it, as the manual of RedLock describes";
+      const cause =
+        "it has lost its data, or another server has its address; readmit it, as the manual of RedLock describes";
       throw permanent("unsafe_settings", `server ${index + 1} of the RedLock does not vote: ${cause}`);
     }
     return (ids[index] = found.node!);
