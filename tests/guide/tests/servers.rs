@@ -30,7 +30,8 @@ mod postgresql_from_rust {
         let lock = Lock::new(store.clone(), "order:7")?;
         let stale = lock.acquire().await?;
         stale.install_fence().await?;
-        db.client.batch_execute(&super::quoted("UPDATE tenure_v1_lease SET nonce = NULL")?).await?;
+        let free = super::quoted("UPDATE tenure_v1_lease SET nonce = NULL")?;
+        db.client.batch_execute(&free.replace("nightly", "order:7")).await?;
 
         pay_order(&lock, &mut db.client).await?;
         assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
@@ -86,7 +87,9 @@ async fn sql_recipe_rejects_a_stale_token_until_the_fence_is_reset() -> Result<(
     db.client.batch_execute("COMMIT").await?;
     assert_eq!(db.number("SELECT paid FROM orders").await?, 0);
 
-    db.client.batch_execute(&quoted("DELETE FROM tenure_v1_fence")?).await?;
+    db.client
+        .batch_execute(&quoted("DELETE FROM tenure_v1_fence")?.replace("orders", "order:7"))
+        .await?;
     db.client.batch_execute(&recipe.replace(":token", "33")).await?;
     assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
     Ok(())

@@ -26,7 +26,7 @@ pub(super) fn record(
             metrics::near_miss();
         }
         Event::Stopping { .. } => {
-            tracing::warn!(%lock, token, error, "lease cannot be renewed, stopping");
+            tracing::warn!(%lock, token, error, "lease is about to end: stop the work");
         }
         Event::Lost { reason } if token.is_some() => {
             let cause = cause(reason);
