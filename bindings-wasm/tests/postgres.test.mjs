@@ -60,6 +60,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
     }
     const down = await refusal(pool(t, `postgres://127.0.0.1:${await freePort()}`), { ifAvailable: true });
     assert.deepEqual([down.kind, down.failure.kind], ["unreachable", "notSent"]);
+    assert.match((await refusal(new pg.Client(url))).message, /call connect/);
     assert.throws(() => postgres(url), /pg\.Pool/);
   });
 

@@ -13,6 +13,7 @@ import { RESP_TYPES, createClient } from "redis";
 import { LockManager, RedisFence, redis, redlock } from "tenure";
 
 import { intercepted, quiet, until } from "./behaviour/helpers.mjs";
+import { inner } from "./inner.mjs";
 import { certificates, folder, freePort, startCluster, startRedis, startSentinel } from "./servers.mjs";
 
 const limit = { timeout: 60_000 };
@@ -48,6 +49,7 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.ok(await take(redis(encrypted, { tls: pem, ...quiet })));
     assert.ok(await take(`${encrypted}?cacert=${paths.ca}&cert=${paths.cert}&key=${paths.key}`));
     assert.equal((await refusal(redis(encrypted, { tls: { ...pem, servername: "other" } }))).kind, "tls");
+    assert.match((await refusal(redis(encrypted, { tls: { ca: pem.ca } }))).message, /certificate required/);
     assert.throws(() => redis(encrypted, { tls: { ca: paths.ca } }), /not a PEM/);
     assert.throws(() => redis(encrypted, { tls: { rejectUnauthorized: false } }), /always verified/);
     assert.throws(() => redis(shared.url, { tls: pem }), /rediss/);
@@ -164,6 +166,18 @@ describe("Redis", { concurrency: 4 }, () => {
       tokens.every((token, at) => at === 0 || token > tokens[at - 1]),
       `${tokens}`,
     );
+  });
+
+  test("a client that had to wait pauses before it takes the lock again", limit, async () => {
+    const { Courtesy } = await inner("stores/redis/courtesy");
+    let now = 0;
+    const courtesy = new Courtesy(() => now);
+    const pausesAfterRelease = (name) => (courtesy.releasing(name), courtesy.pause(name) !== undefined);
+    assert.equal(pausesAfterRelease("a"), false);
+    courtesy.waiting("a");
+    assert.deepEqual(["b", "a", "a"].map(pausesAfterRelease), [false, true, true]);
+    now = 101;
+    assert.equal(pausesAfterRelease("a"), false);
   });
 
   test("clock tokens keep rising after the server loses its data", limit, async () => {

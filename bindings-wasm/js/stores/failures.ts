@@ -30,12 +30,14 @@ export function networkError(server: string, error: unknown, sent: boolean, secr
   while (root.cause instanceof Error) root = root.cause;
   const { code, message } = root;
   const detail = serverText(message || code || root.name, []);
-  if (TLS_FAILURE.test(`${code} ${message}`)) {
+  const notConnected = NOT_CONNECTED.test(code ?? "");
+  // The message may contain the host's name.
+  if (!notConnected && TLS_FAILURE.test(`${code} ${message}`)) {
     const remedy = "check the certificates of the server and the client, and which CA is trusted";
     const text = `the TLS handshake with ${server} failed: ${detail}; ${remedy}`;
     return new StoreError({ kind: "refused", permanent: true }, text, { cause, kind: "tls", code });
   }
-  const failure = { kind: sent && !NOT_CONNECTED.test(code ?? "") ? "unknown" : "notSent" } as const;
+  const failure = { kind: sent && !notConnected ? "unknown" : "notSent" } as const;
   return new StoreError(failure, `no answer from ${server}: ${detail}`, { cause, kind: "unreachable", code });
 }
 

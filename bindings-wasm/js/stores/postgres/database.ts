@@ -15,6 +15,8 @@ export interface Extras {
   totalCount?: number;
   options?: { password?: unknown };
   password?: unknown;
+  _connecting?: boolean;
+  _connected?: boolean;
   getTransactionStatus?(): string | null;
   isInTransaction?(): boolean;
   exec?(text: string): Promise<unknown>;
@@ -114,6 +116,10 @@ export class Database {
       });
       const query = async () => {
         if (abandoned) return { rows: [] };
+        // A `pg.Client` would queue the statement until it is connected.
+        if (this.#client._connected === false && this.#client._connecting === false) {
+          throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
+        }
         if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
         sent = true;
         const result = await this.#client.query(text, values);

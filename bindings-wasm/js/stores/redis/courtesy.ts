@@ -11,6 +11,8 @@ export class Courtesy {
   #contendedUntil = 0;
   #hasReleased = false;
 
+  constructor(private readonly now = () => performance.now()) {}
+
   waiting(name: string): void {
     this.#name = name;
     this.#hasWaited = true;
@@ -18,7 +20,7 @@ export class Courtesy {
 
   releasing(name: string): void {
     if (name !== this.#name) return;
-    if (this.#hasWaited) this.#contendedUntil = performance.now() + CONTENDED;
+    if (this.#hasWaited) this.#contendedUntil = this.now() + CONTENDED;
     [this.#hasWaited, this.#hasReleased] = [false, true];
   }
 
@@ -26,6 +28,6 @@ export class Courtesy {
   pause(name: string): Promise<void> | undefined {
     if (name !== this.#name || !this.#hasReleased) return undefined;
     this.#hasReleased = false;
-    return performance.now() < this.#contendedUntil ? new Promise((resolve) => setTimeout(resolve, 1)) : undefined;
+    return this.now() < this.#contendedUntil ? new Promise((resolve) => setTimeout(resolve, 1)) : undefined;
   }
 }

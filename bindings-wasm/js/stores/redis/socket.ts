@@ -19,6 +19,9 @@ const MIN_AGE = 1_000;
 /** Before Redis 7, a script's error starts with its position. */
 const READ_ONLY = /^(@user_script: \d+: -)?READONLY /;
 
+/** All sockets share it, because a chunk is decoded as soon as it is read. */
+let readBuffer: Buffer | undefined;
+
 interface Pending {
   resolve(answer: Answer): void;
   reject(error: StoreError): void;
@@ -51,7 +54,7 @@ export class RedisSocket implements Connection {
     const connected = () => this.#receive({});
     const socket = (this.#socket = tls
       ? builtin("node:tls").connect({ ...target, ...tls }, connected)
-      : builtin("node:net").connect(target, connected));
+      : builtin("node:net").connect({ ...target, ...this.#directReads() }, connected));
     socket.setNoDelay(true);
     if (listener) socket.unref();
     socket.on("data", (chunk: Buffer) => this.#decode(chunk));
@@ -93,6 +96,17 @@ export class RedisSocket implements Connection {
 
   destroy(): void {
     this.#socket.destroy();
+  }
+
+  /** In Node, this skips the stream and a new buffer for each reply. Other runtimes emit `data` events. */
+  #directReads() {
+    if ("Bun" in globalThis || "Deno" in globalThis || "WebSocketPair" in globalThis) return {};
+    const buffer = (readBuffer ??= builtin("node:buffer").Buffer.allocUnsafe(2 ** 14));
+    const callback = (length: number) => {
+      this.#decode(buffer.subarray(0, length));
+      return true;
+    };
+    return { onread: { buffer, callback } };
   }
 
   async #logIn(): Promise<this> {
