@@ -180,6 +180,13 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.equal(pausesAfterRelease("a"), false);
   });
 
+  test("a repeated request has its own TTL", limit, async () => {
+    const locks = new LockManager(shared.url, quiet);
+    const remaining = (ttl) => locks.request("repeated", { ttl }, () => shared.cli("pttl", "repeated"));
+    assert.ok((await remaining(60_000)) <= 60_000);
+    assert.ok((await remaining(600_000)) > 60_000);
+  });
+
   test("clock tokens keep rising after the server loses its data", limit, async () => {
     const { url, cli } = await startRedis();
     const before = await take(`${url}?tokens=clock`);

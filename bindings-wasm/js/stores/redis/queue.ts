@@ -3,6 +3,7 @@ import { entropy } from "../../entropy.js";
 import { StoreError } from "../../errors.js";
 import type { Call, Store } from "../../store.js";
 import type { Nonce } from "../../vocabulary.js";
+import { nonceText } from "./last-commands.js";
 import type { RedisServer } from "./server.js";
 
 export function fairQueue(server: RedisServer): Store["ask"] {
@@ -21,7 +22,7 @@ export function fairQueue(server: RedisServer): Store["ask"] {
     keyspace.client ||= entropy() >> 64n;
     const isNew = kind === "enqueue" && waiters && !queued.has(nonce);
     // The notification can overtake the reply.
-    if (isNew) queued.set(nonce, waiters.add(nonce.toString(16).padStart(32, "0"), call.hint));
+    if (isNew) queued.set(nonce, waiters.add(nonceText(request), call.hint));
     let waits = kind !== "release";
     try {
       const reply = await server.run("redis_lock", { name, request }, call, { checked: kind === "enqueue" });

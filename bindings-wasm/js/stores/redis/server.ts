@@ -6,6 +6,7 @@ import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, permanent, withServerError } from "../failures.js";
 import { type Findings, SelfCheck, type Warn } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
+import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
 
 type Operation = "redis_lock" | "redis_node" | "redis_member" | "redis_leader" | "redis_fence";
@@ -39,6 +40,7 @@ export class RedisServer {
   runId: string | undefined;
   readonly #transport: Transport;
   readonly #check: SelfCheck;
+  readonly #lastCommands = new LastCommands();
 
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
@@ -58,18 +60,21 @@ export class RedisServer {
     { checked, value }: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const { name } = question;
+    const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
     const transport = this.#transport;
     for (let redirections = 0; ; redirections++) {
       const connecting = transport.connect(name, timeout);
       const connection = connecting instanceof Promise ? await connecting : connecting;
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) await this.#ensure(connection, timeout);
-      let last: Answer | undefined;
+      const repeated = request && this.#lastCommands.get(name, request);
+      let last = repeated && (await connection.send(repeated, timeout));
       const send = async (command: Command) => {
         if (value !== undefined) command[command.length - 1] = value;
+        if (request && !last) this.#lastCommands.set(name, request, command);
         return (last = await connection.send(command, timeout));
       };
       try {
-        return await run(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"], send);
+        return await run(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"], send, last);
       } catch (error) {
         if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw this.#explained(error, last);
         if (!transport.moved) {
@@ -121,6 +126,8 @@ export class RedisServer {
     const check = (signal: AbortSignal) => (nodes ? this.#readCluster(nodes()) : this.#read(connection, signal));
     try {
       await this.#check.ensure(timeout.signal, check, connection);
+      // The check may have revealed a cluster, which has other keys.
+      this.#lastCommands.clear();
     } catch (error) {
       connection.rejected?.();
       throw error;
