@@ -52,7 +52,8 @@ async function subscribe(client: NodeRedis, channel: string, { message, ended, s
   };
   if (client.getMasterNode) {
     // It has a connection for subscriptions, which follows failovers and closes with it.
-    close(() => client.unsubscribe(channel, message));
+    // After it has closed, unsubscribing would open that connection again.
+    close(() => client.isOpen && client.unsubscribe(channel, message));
     return client.subscribe(channel, message);
   }
   const duplicate = (source: NodeRedis) =>
