@@ -87,7 +87,10 @@ async function contended(clients) {
   return (handOffs * 1_000) / CONTEST_MS;
 }
 
-const rows = Object.entries(libraries).map(([name, open]) => ({ name, clients: Array.from({ length: CLIENTS }, open) }));
+const rows = Object.entries(libraries).map(([name, open]) => ({
+  name,
+  clients: Array.from({ length: CLIENTS }, open),
+}));
 
 /** The libraries take turns, so that a change in the machine's load affects them all. */
 async function alternate(rounds, measure) {
@@ -112,9 +115,12 @@ const figures = rows.map(({ name }, index) => ({
   wakeUp: median(wakeUps[index]),
   handOffs: median(contests[index]),
 }));
-const best = (figure) => Math.max(...figures.filter(({ name }) => !name.startsWith("Tenure")).map((row) => row[figure]));
+const best = (figure) =>
+  Math.max(...figures.filter(({ name }) => !name.startsWith("Tenure")).map((row) => row[figure]));
 
-console.log(`| Node ${process.versions.node} | pairs/s | of the faster peer | CPU per pair | release to waiter | hand-offs/s |`);
+console.log(
+  `| Node ${process.versions.node} | pairs/s | of the faster peer | CPU per pair | release to waiter | hand-offs/s |`,
+);
 console.log("|---|---|---|---|---|---|");
 for (const { name, rate, cpu, wakeUp, handOffs } of figures) {
   const cells = [rate.toFixed(0), (rate / best("rate")).toFixed(2), `${cpu.toFixed(0)}µs`, `${wakeUp.toFixed(1)}ms`];

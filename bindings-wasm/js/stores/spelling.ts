@@ -48,7 +48,14 @@ export function unwrapped(text: string): string {
     }
     text = text.slice(1, end);
   }
-  return trim(text);
+  return withoutComment(trim(text));
+}
+
+/** Removes ` # comment` after a URL, unless it may belong to a password or a path. */
+function withoutComment(text: string): string {
+  const [url = "", comment] = text.split(/ # (.*)/s);
+  const isComment = comment !== undefined && !/[@&?]/.test(comment) && /:\/\/(?!\/)/.test(url);
+  return isComment && !/(pass(w(or)?d)?|pwd|key|secret|sig(nature)?)=/i.test(url) ? url.trimEnd() : text;
 }
 
 /** Returns the URL with the store's own scheme. Text of no known form is returned without its wrapping. */
@@ -69,6 +76,7 @@ export function normalise(address: string): string {
       throw new TypeError("the address mixes http:// with TLS: write etcd://HOST:PORT, or etcds://… for TLS");
     }
     hosts = hosts.map((host) => host.replaceAll(/^https?:\/\/|\/$/gi, ""));
+    if (hosts.some((host) => host.includes("://"))) throw new TypeError("write etcd's members without a scheme");
   }
   const options = query.replaceAll("&amp;", "&").replaceAll(/(?<=[?&])password[_-]?file=/gi, "password_file=");
   return `${scheme}://${login}${hosts.join(",")}${options}`;
