@@ -101,7 +101,9 @@ mod tests {
     #[cfg(feature = "memory")]
     #[tokio::test]
     async fn memory_stores_are_shared_by_name_and_need_no_upkeep() {
-        let lock = async |address| crate::Lock::new(open(address).await.unwrap(), "n").unwrap();
+        use crate::lock::Lock;
+
+        let lock = async |address| Lock::new(open(address).await.unwrap(), "n").unwrap();
         let _held = lock("memory://shared").await.acquire().await.unwrap();
         assert!(lock(" MEMORY://shared/").await.try_acquire().await.is_err());
         assert!(lock("memory://other").await.try_acquire().await.is_ok());
