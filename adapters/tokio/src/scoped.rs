@@ -13,9 +13,11 @@ use crate::{error::WithError, guard::Guard, lock::Lock};
 impl Lock {
     /// Acquires the lock, runs `work`, releases the lock, and returns the work's output.
     ///
-    /// The release is awaited whatever the work returns, and also if it panics. If the lease is
-    /// lost while the work waits, the work is dropped, as in [`Guard::run`]. To stop cleanly before
-    /// that, watch [`Guard::stopping`] or [`Guard::cancellation_token`].
+    /// The release is awaited whatever the work returns, and also if it panics. If the store does
+    /// not answer, that wait ends when the lease expires.
+    ///
+    /// If the lease is lost while the work waits, the work is dropped, as in [`Guard::run`]. To stop
+    /// cleanly before that, watch [`Guard::stopping`] or [`Guard::cancellation_token`].
     ///
     /// ```
     /// # async fn save(_: tenure::Token) -> std::io::Result<u64> { Ok(1) }

@@ -20,7 +20,7 @@ use self::{
     publisher::StatusPublisher,
 };
 use crate::{
-    context::LockContext,
+    context::{Contended, LockContext},
     error::AcquireError,
     machine::{self, Machine, Output},
     request::{self, Request, Response},
@@ -226,7 +226,11 @@ impl Engine {
             Milestone::Released => released,
             Milestone::CleanedUp if self.token.is_none() => self.is_finished(),
             Milestone::CleanedUp => {
-                let lost = matches!(self.publisher.status(), Status::Lost { .. });
+                // At the time limit the store still has the lease, whatever has failed.
+                let lost = matches!(
+                    self.publisher.status(),
+                    Status::Lost { reason } if reason != LossReason::TimeLimit
+                );
                 released || lost && self.last_error().is_some()
             }
         }
@@ -311,11 +315,12 @@ impl Engine {
         has_future
     }
 
+    /// Tells the machine first and calls the lock's callbacks last, because they may panic.
     fn respond(&mut self, entry: &Entry, response: Result<Response, StoreError>) {
         let (now, op) = (self.context.now(), entry.op);
         match response.and_then(|response| response.check_clock(now)) {
             Ok(response) => {
-                self.note_contention(&entry.request, &response);
+                let contended = response.contended();
                 let before = self.machine.deadline(now);
                 self.machine.respond(now, op, response);
                 if let Some(before) = before.filter(|it| Some(*it) < self.machine.deadline(now)) {
@@ -324,6 +329,7 @@ impl Engine {
                 if let Some(held) = self.machine.held(now) {
                     self.publisher.publish_basis(held.basis);
                 }
+                self.note_contention(&entry.request, contended);
             }
             Err(error) => {
                 self.machine.handle(now, Input::Failed { op, failure: error.failure() });
@@ -349,20 +355,20 @@ impl Engine {
 
     fn note_failure(&mut self, request: &Request, error: StoreError) {
         let active = self.phase == Phase::Active;
-        if active && request.acquires_or_renews() {
-            self.context.notify_failure(&error);
-        }
         // A failed renewal is logged with the event `AtRisk`, and an overload fails every waiter.
         let has_event = self.token.is_some() && !matches!(request, Request::Proclaim { .. });
         let warn = active && self.last_error().is_none() && !has_event && !is_overload(&error);
-        telemetry::request_failed(&self.context.name, request.name(), &error, warn);
-        self.history.get_or_insert_default().last_error = Some(error);
+        let error = &*self.history.get_or_insert_default().last_error.insert(error);
+        telemetry::request_failed(&self.context.name, request.name(), error, warn);
+        if active && request.acquires_or_renews() {
+            self.context.notify_failure(error);
+        }
     }
 
-    fn note_contention(&mut self, request: &Request, response: &Response) {
+    fn note_contention(&mut self, request: &Request, contended: Option<Contended>) {
         // After the grant, one node of a quorum may still name another holder, who has no majority.
         let waiting = self.token.is_none() && self.phase == Phase::Active;
-        let Some(contended) = response.contended().filter(|_| waiting) else { return };
+        let Some(contended) = contended.filter(|_| waiting) else { return };
         let history = self.history.get_or_insert_default();
         if history.contended.replace(contended).is_none() {
             metrics::contended();

@@ -13,7 +13,7 @@ use tenure::{Client, Election, ErrorKind, Inspection, Lock, LossReason, Store};
 use tenure_core::Waiting;
 use tenure_memory::MemoryStore;
 
-use crate::store::TestStore;
+use crate::store::{Mood, TestStore};
 
 #[test]
 fn locks_need_no_tokio_runtime() {
@@ -82,8 +82,18 @@ fn a_callback_that_panics_ends_no_other_lease() {
     let store = client(&TestStore::new());
     let guard = block_on(Lock::new(store.clone(), "lock").unwrap().acquire()).unwrap();
     let faulty = Lock::builder(store, "lock").on_contended(|_| panic!("a callback with a bug"));
-    assert!(block_on(faulty.build().unwrap().acquire_timeout(Duration::from_millis(50))).is_err());
+    let error = block_on(faulty.build().unwrap().try_acquire()).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Busy, "{error}");
     assert!(block_on(guard.release()).confirmed);
+}
+
+#[test]
+fn a_callback_that_panics_does_not_hide_the_error() {
+    let store = TestStore::new();
+    store.set_mood(Mood::Refusing("no permission"));
+    let faulty = Lock::builder(client(&store), "lock").on_failure(|_| panic!("a bug"));
+    let error = block_on(faulty.build().unwrap().try_acquire()).unwrap_err();
+    assert!(error.to_string().contains("no permission"), "{error}");
 }
 
 fn client(store: &(impl Store + Clone)) -> Client {

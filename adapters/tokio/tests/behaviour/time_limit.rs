@@ -61,6 +61,23 @@ async fn a_scope_ends_at_the_limit_with_the_lock_free() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_scope_awaits_the_retry_of_a_release_at_the_limit() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let lock = store.builder(&clock).at_most(LIMIT).build().unwrap();
+    let outage = store.clone();
+    tokio::spawn(async move {
+        sleep(LIMIT - Duration::from_millis(10)).await;
+        outage.set_mood(Mood::Unreachable("connection reset"));
+        sleep(Duration::from_millis(20)).await;
+        outage.set_mood(Mood::Well);
+    });
+    let result = soon(lock.with(async |_| pending::<()>().await)).await;
+    let Err(WithError::Lost { error, .. }) = result else { panic!("{result:?}") };
+    assert_eq!(error.reason, LossReason::TimeLimit);
+    assert!(store.is_free(), "{:?}", store.requests());
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_limit_never_extends_a_lease() {
     let (store, clock) = (TestStore::new(), VirtualClock::new());
     let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
