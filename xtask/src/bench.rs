@@ -8,6 +8,7 @@ use crate::{
     report::Report,
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
+    wasm,
 };
 
 /// Runs every benchmark, and writes the page of what they printed.
@@ -21,9 +22,13 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("bench: Redis, a million leases", || on_redis("leases", &mut leases));
     report.step("bench: instructions for one renewal", renewal);
     report.step("bench: one lock among many clients", || contended(&mut turns));
+    let mut javascript = String::new();
+    report.step("bench: JavaScript beside two peers", || in_node(&mut javascript));
     report.step("bench: the page", || {
         ensure!(
-            [&pairs, &blocking, &held, &leases, &turns].iter().all(|text| !text.is_empty()),
+            [&pairs, &blocking, &held, &leases, &turns, &javascript]
+                .iter()
+                .all(|text| !text.is_empty()),
             "figures are missing"
         );
         let processors = available_parallelism()?;
@@ -35,6 +40,7 @@ pub(crate) fn steps(report: &mut Report) {
             blocking = blocking,
             held = held,
             leases = leases,
+            javascript = javascript,
             turns = turns.trim_end(),
         );
         Ok(fs::write(root().join("docs/benchmarks.md"), page)?)
@@ -46,6 +52,13 @@ fn on_redis(program: &str, printed: &mut String) -> Result<()> {
     let (_redis, url) = servers::start("redis")?;
     let bench = ["run", "--release", "--quiet", "--locked", "--package", "tenure-bench", "--bin"];
     record(cargo(bench).args([program, "--features=rslock"]).env("TENURE_STORE", url), printed)
+}
+
+/// The npm package and two other libraries, in one process and on one Redis.
+fn in_node(printed: &mut String) -> Result<()> {
+    wasm::package()?;
+    let (_redis, url) = servers::start("redis")?;
+    record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
 }
 
 /// One lock goes round on each server.
