@@ -168,7 +168,7 @@ describe("Redis", { concurrency: 4 }, () => {
     );
   });
 
-  test("a client that had to wait pauses before it takes the lock again", limit, async () => {
+  test("a client pauses before it takes a lock again: after a wait, and now and then", limit, async () => {
     const { Courtesy } = await inner("stores/redis/courtesy");
     let now = 0;
     const courtesy = new Courtesy(() => now);
@@ -176,8 +176,8 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.equal(pausesAfterRelease("a"), false);
     courtesy.waiting("a");
     assert.deepEqual(["b", "a", "a"].map(pausesAfterRelease), [false, true, true]);
-    now = 101;
-    assert.equal(pausesAfterRelease("a"), false);
+    const pausesAt = (time) => ((now = time), pausesAfterRelease("a"));
+    assert.deepEqual([99, 101, 148, 150, 151].map(pausesAt), [true, false, false, true, false]);
   });
 
   test("a repeated request has its own TTL", limit, async () => {
