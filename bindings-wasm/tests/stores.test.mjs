@@ -8,6 +8,7 @@ import { env } from "node:process";
 import { after, describe, test } from "node:test";
 
 import { LeaseDeniedError, LockManager, PageBlobFence, azureBlob, etcd, redis } from "tenure";
+import { Election } from "tenure/election";
 
 import { ACCOUNT, KEY, azurite } from "./azurite.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
@@ -234,5 +235,22 @@ test("a server that is not there was never asked", patience, async () => {
       assert.equal(error.cause?.failure?.kind, "notSent", `${error}`);
       return true;
     });
+  }
+});
+
+test("Azure Blob: an observer sees the leader and each of its values", patience, async () => {
+  const [candidate, observer] = [1, 2].map(() => new Election(azureBlob(azure.container), "office"));
+  const sees = async (value) => {
+    while ((await observer.leader())?.value !== value) await new Promise((resolve) => setTimeout(resolve, 20));
+  };
+  assert.equal(await observer.leader(), null);
+  for (const first of ["10.0.0.7 é", ""]) {
+    await candidate.campaign(first, async (leadership) => {
+      await sees(first);
+      leadership.proclaim("moved");
+      await sees("moved");
+      assert.equal((await observer.leader()).token, leadership.token);
+    });
+    assert.equal(await observer.leader(), null);
   }
 });
