@@ -4,8 +4,7 @@ use tenure_core::{Held, Input, LossReason, Token};
 
 use crate::{
     Lost,
-    lock::Attempt,
-    slot::{State, Told},
+    slot::{Slot, State, Told},
 };
 
 /// A granted lease. The [`Runner`](crate::Runner) renews it until it is released, dropped or lost.
@@ -101,4 +100,13 @@ pub struct Released {
     /// Whether the server confirmed the release. If not, the lease was already lost, or it expired
     /// before the server replied. In every case it is not held.
     pub confirmed: bool,
+}
+
+/// An acquire in progress, or its grant. Dropping it releases the lease.
+pub(crate) struct Attempt<'a>(pub(crate) &'a Slot<'a>);
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.0.handle(Input::Release);
+    }
 }

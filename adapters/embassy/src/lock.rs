@@ -1,9 +1,10 @@
 use core::fmt;
 
-use tenure_core::{DenyReason, Input, LossReason, Wait};
+use tenure_core::{DenyReason, LossReason, Wait};
 
 use crate::{
-    Denied, Guard,
+    Denied,
+    guard::{Attempt, Guard},
     slot::{Slot, Told},
 };
 
@@ -65,14 +66,5 @@ impl<'a> Lock<'a> {
 impl fmt::Debug for Lock<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Lock").field(&self.slot.name).finish()
-    }
-}
-
-/// What was begun, or granted. Given up when it is dropped.
-pub(crate) struct Attempt<'a>(pub(crate) &'a Slot<'a>);
-
-impl Drop for Attempt<'_> {
-    fn drop(&mut self) {
-        self.0.handle(Input::Release);
     }
 }

@@ -7,11 +7,10 @@ use percent_encoding::percent_decode_str;
 use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
 use tenure_support::tls::install_default_provider;
 
+use self::option_files::Environment;
+
 const PORT: u16 = 3306;
 const ACCESS_DENIED: u16 = 1045;
-
-/// Looks up a variable. An empty one counts as unset.
-type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// The server and the login. Shows no secret.
 #[derive(Clone)]

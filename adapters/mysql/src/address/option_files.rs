@@ -5,7 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::Environment;
+/// Looks up a variable. An empty one counts as unset.
+pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Longer files are not read.
 const MAX_LEN: u64 = 1 << 20;
