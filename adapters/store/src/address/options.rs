@@ -7,7 +7,7 @@ use super::{
     rules::{self, Rule, TlsMode},
     scheme::{Family, lists},
 };
-use crate::ConnectError;
+use crate::{ConnectError, url::mentions_secret};
 
 /// Returns the clean URL. `jdbc` says that the address was written for a JDBC driver.
 pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectError> {
@@ -62,11 +62,28 @@ pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectE
             }
         }
     }
+    if matches!(family, Family::Postgres | Family::MySql | Family::SqlServer) {
+        refuse_misplaced_password(&parts)?;
+    }
     tls.write(&mut parts, jdbc)?;
     if let Some(path) = search_path.filter(|path| !path.is_empty()) {
         add_search_path(&mut parts, &path)?;
     }
     Ok(parts.to_string())
+}
+
+/// Refuses `user=me;password=…`, because servers quote user and database names in their errors.
+fn refuse_misplaced_password(parts: &Parts) -> Result<(), ConnectError> {
+    let is_quoted = |name: &str| lists("user dbname host", name);
+    let options = parts.options.iter().filter(|(name, _)| is_quoted(name));
+    let mut values = options.filter_map(|(_, value)| value.as_ref()).chain(&parts.user);
+    if values.any(|value| mentions_secret(&decode(value))) {
+        return invalid(
+            "a user, database or host name is followed by a password with the wrong separator: in a \
+             URL, options start with ? and are separated by &",
+        );
+    }
+    Ok(())
 }
 
 /// What the options say about TLS. The strictest wins, so that none is weakened.
