@@ -17,8 +17,7 @@ pub(crate) const VARIABLE: &str = "TENURE_STORE";
 pub(crate) const WITHHELD: &str = "withheld://";
 
 /// The options of a URL that choose among a server's stores. None is a secret.
-const CHOOSING: [&str; 8] =
-    ["db", "dbname", "host", "hostaddr", "options", "port", "prefix", "socket"];
+const CHOOSING: [&str; 7] = ["db", "dbname", "host", "hostaddr", "options", "port", "socket"];
 
 /// Aliases that the first release kept in its output and in the names of its state files.
 const KEPT_SCHEMES: [&str; 6] =
@@ -118,11 +117,8 @@ impl Address {
         let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
         // The login goes first, because a password may contain a `#`.
         let place = place.rsplit('@').next()?.split('#').next()?.trim_end_matches('/');
-        let chooses = |option: &&str| {
-            option.split_once('=').is_some_and(|(name, _)| CHOOSING.contains(&name))
-        };
         let start = format!("{}://{place}", self.scheme());
-        Some(options.split('&').filter(chooses).fold(start, |all, option| all + "&" + option))
+        Some(options.split('&').filter_map(choice).fold(start, |all, option| all + "&" + &option))
     }
 
     fn scheme(&self) -> &str {
@@ -137,6 +133,21 @@ impl fmt::Display for Address {
         }
         f.write_str(&self.clean.to_string().replacen(self.clean.scheme(), self.scheme(), 1))
     }
+}
+
+/// Returns `option` as it is written in an identity, if it chooses among a server's stores.
+fn choice(option: &str) -> Option<String> {
+    let (name, value) = option.split_once('=')?;
+    if CHOOSING.contains(&name) {
+        return Some(option.to_owned());
+    }
+    // Redis takes these options in several spellings.
+    let name = match &*name.replace(['_', '-', '.'], "").to_ascii_lowercase() {
+        "prefix" | "keyprefix" => "prefix",
+        "master" | "mastername" | "servicename" | "sentinelservice" | "sentinelmaster" => "master",
+        _ => return None,
+    };
+    (!value.is_empty()).then(|| format!("{name}={value}"))
 }
 
 fn default_folder() -> Option<PathBuf> {
@@ -179,6 +190,9 @@ mod tests {
             ("redis://h:1/", "redis://h:1"),
             ("'VALKEY://h:1'\r", "redis://h:1"),
             ("redis://h?prefix=a", "redis://h&prefix=a"),
+            ("redis://h?keyPrefix=a", "redis://h&prefix=a"),
+            ("redis://h?prefix=", "redis://h"),
+            ("redis+sentinel://h?master_name=a", "redis+sentinel://h&master=a"),
             ("postgresql://u:secret@h/d", "postgresql://h/d"),
             (
                 "Host=h;Database=d;Password=secret;Search Path=a",
@@ -194,7 +208,16 @@ mod tests {
 
     #[test]
     fn no_error_repeats_a_password() {
-        for url in ["http://user:secret@h", "user:secret@h", "secret", "se cret://h"] {
+        for url in [
+            "http://user:secret@h",
+            "user:secret@h",
+            "secret",
+            "se cret://h",
+            "jdbc:postgresql://h/d?user=u;password=secret",
+            "mysql://h/d?user=u;pwd=secret",
+            "postgres://h?dbname=d;password=secret",
+            "postgres://u;password=secret@h/d",
+        ] {
             let error = Address::parse(OsStr::new(url)).err().map(|failure| failure.text);
             assert!(error.is_some_and(|text| !text.contains("cret")), "{url}");
         }
