@@ -169,7 +169,7 @@ fn tcp_database(url: &StoreUrl, form: Form, options: &mut UrlOptions) -> Result<
         number => form.database(number)?,
     };
     for name in ["db", "database", "default_database"] {
-        for value in options.take_like(name) {
+        for value in options.take_like(name).into_iter().filter(|value| !value.is_empty()) {
             let number = form.database(&value)?;
             if number != in_path {
                 return Err(ConnectError::Invalid(format!(
@@ -258,7 +258,7 @@ mod tests {
             ("valkeys://:pw@[::1]:1?ssl=true&ssl_cert_reqs=required", ":pw@[::1]:1/0 tls"),
             ("redis://host?ssl=True", ":@host:6379/0 tls"),
             ("redis://host/3?password=p%23w&userName=u", "u:p#w@host:6379/3"),
-            ("redis://:pw@host?ssl=&password=", ":pw@host:6379/0"),
+            ("redis://:pw@host?ssl=&password=&db=", ":pw@host:6379/0"),
             ("redis://a,b:1", ":@a:6379/0, :@b:1/0"),
             ("redis+sentinel://a/m", ":@the Sentinels' primary \"m\"/0, :@a:26379/0"),
             (

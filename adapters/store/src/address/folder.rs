@@ -7,7 +7,7 @@ use std::{
 
 use percent_encoding::{percent_decode_str, percent_encode};
 
-use super::parts::{RESERVED_IN_PATH, invalid};
+use super::parts::{RESERVED_IN_PATH, invalid, shown};
 use crate::{ConnectError, url::mentions_secret};
 
 /// Returns the `file:` URL, if `text` is one or is a path.
@@ -77,10 +77,12 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
         return invalid("a file store is on this machine: write file:///FOLDER");
     }
     if !matches!(extra, "" | "?" | "#" | "?#") {
-        return invalid(
-            "a file:// URL takes no options and no fragment: remove them, or write ? as %3F and # as \
-             %23 if they are part of the folder's name",
-        );
+        let option = extra.strip_prefix('?').and_then(|query| query.split_once('='));
+        let them = option.map_or_else(|| "them".to_owned(), |(name, _)| shown(name));
+        return invalid(format!(
+            "a file:// URL takes no options and no fragment: remove {them}, or write ? as %3F and # \
+             as %23 if they are part of the folder's name"
+        ));
     }
     let mut segments: Vec<Vec<u8>> = Vec::new();
     let mut ends_with_dots = false;

@@ -106,7 +106,7 @@ const SQL: &[(&str, Rule)] = &[
         "charset characterset characterencoding encoding clientencoding collation timezone \
          statementcachesize statementcachecapacity preparedstatements prepare autocommit \
          atomicrequests serverversion persistsecurityinfo driver provider applicationname appname \
-         app programname",
+         app programname asyncfallback xmigrationstable",
         Skip,
     ),
 ];
@@ -199,6 +199,7 @@ const MYSQL: &[(&str, Rule)] = &[
     (CA, Keep("ssl-ca")),
     ("sslcert", Keep("ssl-cert")),
     ("sslkey", Keep("ssl-key")),
+    ("authplugin defaultauth", SkipIf("mysqlnativepassword cachingsha2password")),
     (
         "parsetime loc servertimezone connectiontimezone useunicode usetimezone \
          uselegacydatetimecode usejdbccomplianttimezoneshift connectioncollation \
@@ -210,7 +211,8 @@ const MYSQL: &[(&str, Rule)] = &[
          decimalnumbers cacheprepstmts prepstmtcachesize prepstmtcachesqllimit useserverprepstmts \
          rewritebatchedstatements usecursorfetch createdatabaseifnotexist failoverreadonly \
          compress compression usecompression localinfile allowloadlocalinfile sqlmode \
-         binaryprefix prefersocket stmtcachesize enablekeepalive trustservercertificate",
+         binaryprefix prefersocket stmtcachesize enablekeepalive trustservercertificate usepure \
+         raiseonwarnings buffered",
         Skip,
     ),
 ];
