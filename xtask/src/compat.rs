@@ -3,6 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use anyhow::{Context as _, Result};
+use tempfile::TempDir;
 
 use crate::{
     report::Report,
@@ -10,7 +11,7 @@ use crate::{
 };
 
 /// The commit whose API and stored data every later version must keep working.
-const RELEASED: &str = "09fa933";
+pub(crate) const RELEASED: &str = "09fa933";
 
 /// Checks that the two exclude each other, and that tokens rise across both.
 pub(crate) fn steps(report: &mut Report) {
@@ -24,16 +25,22 @@ pub(crate) fn steps(report: &mut Report) {
     report.tests("compat: released and current clients together", &mut compat);
 }
 
-fn build_released() -> Result<()> {
-    if released().exists() {
-        return Ok(());
-    }
+/// Unpacks the released commit into a temporary folder.
+pub(crate) fn released_source() -> Result<TempDir> {
     // Outside the checkout, where cargo does not take it for a part of this workspace.
     let source = tempfile::tempdir()?;
     let archive = source.path().join("source.tar");
     run(command("git").args(["archive", RELEASED, "--output"]).arg(&archive))
         .with_context(|| format!("this needs a clone whose history contains {RELEASED}"))?;
     run(command("tar").arg("-xf").arg(&archive).current_dir(source.path()))?;
+    Ok(source)
+}
+
+fn build_released() -> Result<()> {
+    if released().exists() {
+        return Ok(());
+    }
+    let source = released_source()?;
     let mut build = cargo(["build", "--quiet", "--locked", "--package=tenure-cli"]);
     run(build.current_dir(source.path()).env("CARGO_TARGET_DIR", source.path().join("target")))?;
     fs::create_dir_all(target().join(RELEASED))?;

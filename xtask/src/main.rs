@@ -92,7 +92,7 @@ Other
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table
                           or cosmos, and run COMMAND with its URL in TENURE_STORE
-  bench                   run the benchmarks and write docs/benchmarks.md
+  bench [NAME…]           run the benchmarks and update docs/benchmarks.md
   verification [PART…]    measure and write docs/verification; --page only writes the pages, and
                           --check compares them with the recorded figures
 ";
@@ -137,7 +137,7 @@ fn main() -> ExitCode {
         ["servers", name, "--", command, args @ ..] => servers::run(name, command, args),
         ["servers", name] => servers::wait(name),
         ["servers"] => servers::wait("redis"),
-        ["bench"] => report::of(bench::steps),
+        ["bench", names @ ..] => bench::run_with(names),
         ["setup"] => setup::run(&["long"]),
         ["setup", parts @ ..] => setup::run(parts),
         [] | ["help" | "--help" | "-h"] => {

@@ -185,6 +185,7 @@ fn ci_steps(report: &mut Report, length: Length) {
             sim::step(report, length.seeds);
             cross::steps(report, compiler);
             determinism::step(report, compiler);
+            report.step("build: the WebAssembly modules", wasm::compile);
         },
     );
     firmware::steps(report, compiler);

@@ -1,55 +1,85 @@
-//! What a lock costs.
+//! The benchmarks, and their figures on the benchmark page.
 
-use std::{env::consts::ARCH, fs, process::Command, thread::available_parallelism};
+mod released;
+
+use std::{fs, process::Command};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
-    report::Report,
+    report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
     wasm,
 };
 
-/// Runs every benchmark, and writes the page of what they printed.
+/// A benchmark appends its figures, as Markdown, to the string.
+type Benchmark = fn(&mut String) -> Result<()>;
+
+/// Each name marks the place of its figures on the page.
+const BENCHMARKS: &[(&str, Benchmark)] = &[
+    ("pairs", |figures| on_server("redis", "tenure-bench", figures)),
+    ("blocking", |figures| on_server("redis", "blocking", figures)),
+    ("renewals", |figures| as_text(figures, |text| on_server("redis", "renewals", text))),
+    ("leases", |figures| on_server("redis", "leases", figures)),
+    ("overload", |figures| as_text(figures, |text| on_server("postgres", "overload", text))),
+    ("released", released::compare),
+    ("javascript", in_node),
+    ("contended", contended),
+];
+
+/// Runs the named benchmarks, or all.
+pub(crate) fn run_with(names: &[&str]) -> Result<()> {
+    if names.is_empty() {
+        return report::of(steps);
+    }
+    let all: Vec<_> = BENCHMARKS.iter().map(|(name, _)| *name).collect();
+    ensure!(names.iter().all(|name| all.contains(name)), "the benchmarks are {}", all.join(", "));
+    let chosen = BENCHMARKS.iter().filter(|(name, _)| names.contains(name));
+    report::of(|report| chosen.for_each(|benchmark| step(report, *benchmark)))
+}
+
+/// Runs every benchmark.
 pub(crate) fn steps(report: &mut Report) {
-    let [mut pairs, mut blocking, mut held, mut leases, mut turns] = [const { String::new() }; 5];
-    report.step("bench: Redis, ratio to a raw client", || on_redis("tenure-bench", &mut pairs));
-    report.step("bench: Redis, 1,000 locks held for a minute", || on_redis("renewals", &mut held));
-    report.step("bench: Redis, the blocking API beside rslock", || {
-        on_redis("blocking", &mut blocking)
-    });
-    report.step("bench: Redis, a million leases", || on_redis("leases", &mut leases));
+    BENCHMARKS.iter().for_each(|benchmark| step(report, *benchmark));
     report.step("bench: instructions for one renewal", renewal);
-    report.step("bench: one lock among many clients", || contended(&mut turns));
-    let mut javascript = String::new();
-    report.step("bench: JavaScript beside two peers", || in_node(&mut javascript));
-    report.step("bench: the page", || {
-        ensure!(
-            [&pairs, &blocking, &held, &leases, &turns, &javascript]
-                .iter()
-                .all(|text| !text.is_empty()),
-            "figures are missing"
-        );
-        let processors = available_parallelism()?;
-        let page = format!(
-            include_str!("benchmarks.md"),
-            processors = processors,
-            arch = ARCH,
-            pairs = pairs,
-            blocking = blocking,
-            held = held,
-            leases = leases,
-            javascript = javascript,
-            turns = turns.trim_end(),
-        );
-        Ok(fs::write(root().join("docs/benchmarks.md"), page)?)
+}
+
+fn step(report: &mut Report, (name, benchmark): (&str, Benchmark)) {
+    report.step(&format!("bench: {name}"), || {
+        let mut figures = String::new();
+        let outcome = benchmark(&mut figures);
+        if !figures.is_empty() {
+            write_figures(name, &figures)?;
+        }
+        outcome
     });
 }
 
-/// A program of `tenure-bench`, with a Redis of its own.
-fn on_redis(program: &str, printed: &mut String) -> Result<()> {
-    let (_redis, url) = servers::start("redis")?;
+fn write_figures(name: &str, figures: &str) -> Result<()> {
+    let path = root().join("docs/benchmarks.md");
+    let (page, start) = (fs::read_to_string(&path)?, format!("<!-- {name} -->"));
+    let (before, rest) = page.split_once(&start).with_context(|| format!("no {start}"))?;
+    let (_, after) = rest.split_once("<!-- end -->").context("no <!-- end -->")?;
+    Ok(fs::write(
+        path,
+        format!("{before}{start}\n\n{}\n\n<!-- end -->{after}", figures.trim_end()),
+    )?)
+}
+
+/// Puts the output of `benchmark` in a code block.
+fn as_text(figures: &mut String, benchmark: Benchmark) -> Result<()> {
+    let mut text = String::new();
+    let outcome = benchmark(&mut text);
+    if !text.is_empty() {
+        *figures = format!("```text\n{text}```");
+    }
+    outcome
+}
+
+/// Runs a program of `tenure-bench` on a server of its own.
+fn on_server(server: &str, program: &str, printed: &mut String) -> Result<()> {
+    let (_server, url) = servers::start(server)?;
     let bench = ["run", "--release", "--quiet", "--locked", "--package", "tenure-bench", "--bin"];
     record(cargo(bench).args([program, "--features=rslock"]).env("TENURE_STORE", url), printed)
 }
