@@ -115,8 +115,9 @@ fn names(line: &str, path: &str) -> bool {
         let before = line.get(..at).and_then(|text| text.chars().next_back());
         let after = line.get(at + path.len()..).and_then(|text| text.chars().next());
         let part_of_a_word = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-        // `mysql://name@…` names a user.
-        !before.is_some_and(part_of_a_word) && !after.is_some_and(|c| part_of_a_word(c) || c == '@')
+        // `mysql://name@…` and `etcd://name:password@…` name a user.
+        let is_login = before == Some('/') && matches!(after, Some('@' | ':'));
+        !is_login && !before.is_some_and(part_of_a_word) && !after.is_some_and(part_of_a_word)
     })
 }
 
@@ -135,5 +136,6 @@ mod tests {
         assert!(!names("https://example.org/srv/tenure", "/srv/tenure"));
         assert!(!names("/srv/tenure-rs", "/srv/tenure"));
         assert!(!names("mysql://tenure@127.0.0.1", "/tenure"));
+        assert!(!names("etcd://tenure:password@127.0.0.1", "/tenure"));
     }
 }
