@@ -49,7 +49,7 @@ export class PendingCall<Request> {
   }
 
   get finished(): AbortSignal {
-    return this.#caller.finished;
+    return this[SELF].#caller.finished;
   }
 
   /** Why the call was aborted, if it was. */
@@ -58,9 +58,10 @@ export class PendingCall<Request> {
   }
 
   whenAborted(listener: () => void): () => void {
-    if (this.#reason) listener();
-    else (this.#listeners ??= new Set()).add(listener);
-    return () => this.#listeners?.delete(listener);
+    const self = this[SELF];
+    if (self.#reason) listener();
+    else (self.#listeners ??= new Set()).add(listener);
+    return () => self.#listeners?.delete(listener);
   }
 
   abort(reason: Error): void {
