@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { env } from "node:process";
 import { after, test } from "node:test";
@@ -81,6 +81,72 @@ test("a Redis check that fails temporarily is repeated", limit, async (t) => {
   ];
   const flaky = async (url, request) => failures.shift()?.() ?? fetch(url, request);
   await assert.rejects(take(redis(rest, { token: TOKEN, fetch: flaky })), /allkeys-lru/);
+});
+
+/** The ways in which a gateway fails a request that it does not know. */
+const unsupported = [
+  () => new Promise(() => {}),
+  () => Promise.reject(new TypeError("fetch failed")),
+  () => new Response("Forbidden", { status: 403 }),
+  () => Response.json({ error: "not supported" }, { status: 500 }),
+  () => new Response("<html>", { status: 502 }),
+];
+
+const tryOnce = (store, name) => new LockManager(store).request(name, { ifAvailable: true }, (lease) => lease.token);
+
+test("a gateway that passes on only the requests of locks works, with a warning", limit, async (t) => {
+  const { rest } = await ownRedis(t);
+  const through = async (fail, index) => {
+    const warnings = [];
+    const options = {
+      onWarning: (message) => warnings.push(message),
+      fetch: async (url, request) =>
+        /^\["(INFO|CONFIG|PUBSUB|HELLO)/.test(request.body) || /maintenance|cluster/.test(url)
+          ? fail()
+          : fetch(url, request),
+    };
+    const stores = [redis(rest, { token: TOKEN, ...options }), etcd(gateway, options)];
+    await Promise.all(stores.map((store) => take(store, `gateway ${index}`)));
+    for (const expected of [/INFO was refused/, /status is unknown/]) assert.match(warnings.join("\n"), expected);
+  };
+  await Promise.all(unsupported.map(through));
+});
+
+test("what a gateway does reveal is still judged", limit, async (t) => {
+  const { rest } = await ownRedis(t, "--maxmemory-policy", "allkeys-lru");
+  const noConfig = async (url, request) => (request.body.includes("CONFIG") ? unsupported[1]() : fetch(url, request));
+  await assert.rejects(take(redis(rest, { token: TOKEN, fetch: noConfig })), /allkeys-lru/);
+});
+
+test("a gateway that truncates replies gets no query that is answered by an array", limit, async (t) => {
+  const { rest } = await ownRedis(t);
+  const commands = new Set();
+  const firstLine = async (url, request) => {
+    commands.add(JSON.parse(request.body)[0].replace("SHA", ""));
+    return request.body === '["INFO"]' ? Response.json({ result: "# Server" }) : fetch(url, request);
+  };
+  assert.equal(await tryOnce(redis(rest, { token: TOKEN, fetch: firstLine, ...quiet }), "truncated"), 1n);
+  assert.deepEqual([...commands], ["INFO", "EVAL"]);
+});
+
+test("a proxy that closes the connection for the check's queries works", limit, async (t) => {
+  const { tcp } = await ownRedis(t);
+  const proxy = createServer((client) => {
+    const server = connect(new URL(tcp).port, "127.0.0.1");
+    for (const socket of [client, server]) socket.on("error", () => {}).unref();
+    client.on("close", () => server.destroy());
+    client.on("data", (bytes) => (/^\*\d+\r\n\$\d+\r\nEVAL/.test(bytes) ? server.write(bytes) : client.destroy()));
+    server.pipe(client);
+  }).listen(0, "127.0.0.1");
+  await once(proxy.unref(), "listening");
+  assert.equal(await tryOnce(redis(`redis://127.0.0.1:${proxy.address().port}`, quiet), "proxied"), 1n);
+});
+
+test("a store that wraps another can pass on a derived call", limit, async (t) => {
+  const { tcp } = await ownRedis(t);
+  const store = redis(tcp, quiet);
+  const derived = (call) => Object.assign(Object.create(call), { lock: `app:${call.lock}` });
+  assert.equal(await tryOnce({ ask: (call) => store.ask(derived(call)) }, "derived"), 1n);
 });
 
 test("etcd with the CORRUPT alarm is refused, also after a failed check", limit, async () => {

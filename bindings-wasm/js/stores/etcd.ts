@@ -1,9 +1,11 @@
+import { entropy } from "../entropy.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, converse, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
+import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
-import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
+import { type Findings, SelfCheck, checkFailed, isTemporary, warner } from "./self-check.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
@@ -60,16 +62,25 @@ function readError({ status }: Response, body: string): ServerError {
 }
 
 async function readSettings(base: string, options: HttpOptions, signal: AbortSignal): Promise<Findings> {
-  let failedWith: number | undefined;
+  const queries = new OptionalQueries(HTTP_SILENCE);
+  const probe = (signal: AbortSignal) =>
+    ask(
+      "etcd_gateway",
+      { lock: "probe", request: { kind: "release", nonce: entropy() } },
+      async (path, body) => new Uint8Array(await (await post(base + path, body, signal, options)).arrayBuffer()),
+    );
   const concerns = await ask("etcd_settings", undefined, async (path, query) => {
-    const response = await post(base + path, query, signal, options);
-    const body = await response.text();
-    // Some releases deny access with status 500.
-    const temporary = isTemporary(response.status) || /invalid auth token/.test(body);
-    if (temporary && !/permission denied|user name is empty/.test(body)) failedWith = response.status;
-    return new TextEncoder().encode(body);
+    const send = async (signal: AbortSignal) => {
+      const response = await post(base + path, query, signal, options);
+      const body = await response.text();
+      // Some releases deny access with status 500.
+      const temporary = isTemporary(response.status) || /invalid auth token/.test(body);
+      if (temporary && !/permission denied|user name is empty/.test(body)) throw checkFailed(response.status);
+      return body;
+    };
+    return new TextEncoder().encode((await queries.ask(path, signal, send, probe)) ?? "");
   });
-  return { concerns, failedWith };
+  return { concerns };
 }
 
 /** Gives back the first line, and takes what comes later for a hint, and so the end, after a pause. */

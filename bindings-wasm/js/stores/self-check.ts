@@ -91,13 +91,16 @@ export class SelfCheck {
       const permanent = !(this.#everPassed && refusal.startsWith("r"));
       throw new StoreError({ kind: "refused", permanent }, refusal.slice(1), { kind: "unsafe_settings" });
     }
-    if (failedWith) {
-      const message = `the store's settings could not be checked: HTTP status ${failedWith}`;
-      throw new StoreError({ kind: "notSent" }, message, { kind: httpKind(failedWith), code: `${failedWith}` });
-    }
+    if (failedWith) throw checkFailed(failedWith);
     for (const line of lines) this.#warn(line.slice(1));
     this.#everPassed = true;
   }
+}
+
+/** Returns the error for a query of a check that got a temporary HTTP status. */
+export function checkFailed(status: number): StoreError {
+  const message = `the store's settings could not be checked: HTTP status ${status}`;
+  return new StoreError({ kind: "notSent" }, message, { kind: httpKind(status), code: `${status}` });
 }
 
 function timedOut(): StoreError {

@@ -2,6 +2,7 @@
 // `{"result": …}` or `{"error": "…"}`.
 import { StoreError } from "../../errors.js";
 import { httpKind } from "../failures.js";
+import { HTTP_SILENCE } from "../optional-queries.js";
 import { type HttpOptions, httpAddress, httpSecrets, post } from "../post.js";
 import { isTemporary } from "../self-check.js";
 import { type Answer, type Command, type Timeout, type Transport, toAnswer } from "./transport.js";
@@ -28,5 +29,5 @@ export function restTransport(url: string, options: HttpOptions): Transport {
   }
 
   const connection = { send };
-  return { secrets: httpSecrets(url, options), connect: () => connection };
+  return { secrets: httpSecrets(url, options), silence: HTTP_SILENCE, connect: () => connection };
 }

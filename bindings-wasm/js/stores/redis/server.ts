@@ -1,10 +1,12 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
+import { entropy } from "../../entropy.js";
 import { StoreError } from "../../errors.js";
 import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, permanent, withServerError } from "../failures.js";
-import { type Findings, SelfCheck, type Warn } from "../self-check.js";
+import { OptionalQueries } from "../optional-queries.js";
+import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
@@ -40,12 +42,14 @@ export class RedisServer {
   runId: string | undefined;
   readonly #transport: Transport;
   readonly #check: SelfCheck;
+  readonly #queries: OptionalQueries;
   readonly #lastCommands = new LastCommands();
 
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
     this.keyspace = keyspace;
     this.#check = new SelfCheck(warn);
+    this.#queries = new OptionalQueries(transport.silence);
     this.waiters = transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn);
   }
 
@@ -65,7 +69,11 @@ export class RedisServer {
     for (let redirections = 0; ; redirections++) {
       const connecting = transport.connect(name, timeout);
       const connection = connecting instanceof Promise ? await connecting : connecting;
-      if (checked && !connection.refusal && !this.#check.hasPassed(connection)) await this.#ensure(connection, timeout);
+      if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
+        await this.#ensure(connection, name, timeout);
+        // A proxy may close the connection when it gets a query that it does not know.
+        if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
+      }
       const repeated = request && this.#lastCommands.get(name, request);
       let last = repeated && (await connection.send(repeated, timeout));
       const send = async (command: Command) => {
@@ -121,9 +129,14 @@ export class RedisServer {
     throw this.#explained(new StoreError(failure, "SUBSCRIBE was refused"), answer);
   }
 
-  async #ensure(connection: Connection, timeout: Timeout): Promise<void> {
+  async #ensure(connection: Connection, name: string, timeout: Timeout): Promise<void> {
     const { nodes } = connection;
-    const check = (signal: AbortSignal) => (nodes ? this.#readCluster(nodes()) : this.#read(connection, signal));
+    const check = (signal: AbortSignal) => {
+      if (nodes) return this.#readCluster(nodes());
+      return this.#read((query) =>
+        this.keyspace.quorum ? sendQuery(connection, query, signal) : this.#query(connection, name, query, signal),
+      );
+    };
     try {
       await this.#check.ensure(timeout.signal, check, connection);
       // The check may have revealed a cluster, which has other keys.
@@ -134,27 +147,40 @@ export class RedisServer {
     }
   }
 
-  async #read(connection: Connection, signal: AbortSignal): Promise<Findings> {
+  /** Returns `undefined` if a gateway does not support the query. */
+  #query(connection: Connection, name: string, query: string[], signal: AbortSignal): Promise<Answer | undefined> {
+    const send = async (signal: AbortSignal) =>
+      sendQuery(connection.retired ? await this.#transport.connect(name, { signal }) : connection, query, signal);
+    const probe = (signal: AbortSignal) =>
+      this.run("redis_lock", { name, request: { kind: "release", nonce: entropy() } }, { signal }, { checked: false });
+    return this.#queries.ask(query[0]!, signal, send, probe);
+  }
+
+  /** After a query that is not supported, the remaining settings count as hidden. */
+  async #read(send: (query: string[]) => Promise<Answer | undefined>): Promise<Findings> {
     let last: Answer | undefined;
-    let failedWith: number | undefined;
+    let limited = false;
     const settings = await run("redis_settings", undefined, async (query) => {
-      last = await connection.send(query, { signal });
-      failedWith ??= last.failedWith;
-      if (query[0] === "INFO") this.runId = /^run_id:(\w+)/m.exec(last.text ?? "")?.[1];
-      return last;
+      last = limited ? undefined : await send(query);
+      if (query[0] === "INFO") this.runId = /^run_id:(\w+)/m.exec(last?.text ?? "")?.[1];
+      // A gateway that passes on only the first line of INFO cannot read the arrays that answer the other queries.
+      limited = !last || /^# \w+$/.test(last.text ?? "");
+      return limited ? {} : last!;
     }).catch((error: unknown) => Promise.reject(this.#explained(error, last)));
     if (settings.cluster && this.keyspace.quorum) {
       throw permanent("unsafe_settings", "a RedLock needs independent servers, but this one is a node of a cluster");
     }
     this.keyspace.cluster ||= settings.cluster;
-    return { concerns: settings.concerns, failedWith };
+    return { concerns: settings.concerns };
   }
 
   /** Replicas count, because they may take over. */
   async #readCluster(nodes: Connection[]): Promise<Findings> {
     this.keyspace.cluster = true;
     const signal = AbortSignal.timeout(NODE_TIMEOUT);
-    const results = await Promise.allSettled(nodes.map((node) => this.#read(node, signal)));
+    const results = await Promise.allSettled(
+      nodes.map((node) => this.#read((query) => sendQuery(node, query, signal))),
+    );
     const [first] = results;
     if (first?.status === "rejected" && results.every(({ status }) => status === "rejected")) throw first.reason;
     const lines = results.map((result) =>
@@ -173,4 +199,10 @@ export class RedisServer {
     const text = line.split(", with args beginning with")[0]!;
     return withServerError(error, { kind: kindOf(line, KINDS), code, text }, this.#transport.secrets);
   }
+}
+
+async function sendQuery(connection: Connection, query: string[], signal: AbortSignal): Promise<Answer> {
+  const answer = await connection.send(query, { signal });
+  if (answer.failedWith) throw checkFailed(answer.failedWith);
+  return answer;
 }

@@ -23,6 +23,8 @@ export interface Connection {
   send(command: Command, timeout: Timeout): Promise<Answer>;
   /** The error with which the server refused the login. Every command gets it as its reply. */
   readonly refusal?: Answer | undefined;
+  /** Set once no more commands should be sent. */
+  readonly retired?: boolean;
   /** The nodes to check instead of the connection itself, if it leads to a whole cluster. */
   nodes?(): Connection[];
   /** Reports that the server failed its check. Its name may lead to another server by now. */
@@ -34,6 +36,8 @@ export interface Transport {
   readonly secrets: string[];
   /** The prefix that the user's client is configured with. Commands already contain it. */
   readonly keyPrefix?: string;
+  /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
+  readonly silence?: number;
   /** Returns a connection for the lock or resource `name`. */
   connect(name: string, timeout: Timeout): Connection | Promise<Connection>;
   /** Follows a cluster's `MOVED` error for `name`. Without it, the client is expected to do that. */
