@@ -25,6 +25,7 @@ test("options that agree with the URL are accepted, and harmless ones are report
     "redis://host/3?db=3",
     "rediss://host?ssl=true",
     "https://host?api_key=a",
+    "https://host?account=a@host",
     "redis://host?ttl=5s",
   ]) {
     redis(url, { onWarning });

@@ -27,11 +27,12 @@ function tryParse(text: string): URL | undefined {
   }
 }
 
-function mayContinuePassword({ username, searchParams, search, hash }: URL): boolean {
+function mayContinuePassword({ protocol, username, searchParams, search, hash }: URL): boolean {
   // In `host,password=first@rest`, the rest of the password would be taken for the host.
   if (/(password|passwd|pass|pwd)(=|%3D)/i.test(username)) return true;
-  const suspect = ([name, value]: [string, string]) =>
-    name.includes("@") || (value.includes("@") && !TAKES_AT.test(name));
+  // Over HTTP the query is the server's own, and any value may be an e-mail address.
+  const takesAt = (name: string) => /^https?:$/.test(protocol) || TAKES_AT.test(name);
+  const suspect = ([name, value]: [string, string]) => name.includes("@") || (value.includes("@") && !takesAt(name));
   return hash.includes("@") || (search.includes("@") && [...searchParams].some(suspect));
 }
 
