@@ -171,7 +171,10 @@ test("etcd: an address may have several members and a login", patience, async ()
   const next = locks("p%40ss").request("login", ({ token }) => token);
   // This invalidates the tokens.
   await etcdctl("--user", "root:p@ss", "auth", "disable");
+  const early = locks("p%40ss");
+  await early.request("before the login is needed", () => {});
   await etcdctl("auth", "enable");
+  assert.ok(await early.request("after it is needed", ({ token }) => token));
   assert.equal(await lease.release(), true);
   assert.ok(await next);
   await assert.rejects(locks("wrong").acquire("login"), ({ cause }) => cause.kind === "authentication");

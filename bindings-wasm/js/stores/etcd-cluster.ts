@@ -4,8 +4,8 @@ import { parsed } from "./address.js";
 import { etcd } from "./etcd.js";
 import type { StoreOptions } from "./self-check.js";
 
-/** etcd's words for a token that has expired or that another member issued. */
-const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
+/** etcd's words for a token that has expired, that another member issued, or that was not needed before. */
+const STALE_TOKEN = /invalid auth token|revision of auth store is old|user name is empty/;
 
 /** Uses one member until a request to it fails, and then the next. */
 export function etcdCluster(
@@ -28,7 +28,7 @@ export function etcdCluster(
       const headers = { ...(init.headers as object), ...(token && { Authorization: token }) };
       const response = await fetch(origin + path, { ...init, headers });
       // A keep-alive is a stream, which reports an error in its body. A watch is too, but it does not end.
-      if (!token || fresh || (response.ok && !path.endsWith("/keepalive"))) return response;
+      if (!login || fresh || (response.ok && !path.endsWith("/keepalive"))) return response;
       const body = await response.text();
       // A request that is refused for its token was not executed.
       if (!STALE_TOKEN.test(body)) return new Response(body, response);
