@@ -91,7 +91,7 @@ fn copy_as(failure: Failure, error: &StoreError) -> StoreError {
 pub(crate) fn combine(errors: &[StoreError]) -> StoreError {
     let text = errors.iter().map(StoreError::to_string).collect::<Vec<_>>().join("; ");
     let specific = errors.iter().find(|error| error.kind() != ErrorKind::Unreachable);
-    match specific.or(errors.first()) {
+    match specific.or_else(|| errors.first()) {
         Some(error) if errors.len() == 1 || errors.iter().all(is_permanent) => {
             before_request(like(error, error.failure(), text))
         }

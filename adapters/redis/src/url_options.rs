@@ -71,7 +71,7 @@ pub(crate) fn logins(
         (Some(given), Some(option)) if given != option => {
             Err(invalid(names[0], "contradicts the login before the @"))
         }
-        (given, option) => Ok(given.map(Secret::new).or(option.map(Secret::new))),
+        (given, option) => Ok(given.map(Secret::new).or_else(|| option.map(Secret::new))),
     };
     let user = merge(user, &["username", "user"])?;
     let password = merge(password.map(Secret::expose), &["password", "pass"])?;

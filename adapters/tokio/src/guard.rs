@@ -112,7 +112,8 @@ impl Guard {
         StatusReceiver(self.view().subscribe())
     }
 
-    /// Returns a token that is cancelled when the work should stop: at [`Status::Stopping`], when
+    /// Returns a token that is cancelled when the work should stop: at
+    /// [`Status::Stopping`](crate::Status::Stopping), when
     /// the lease is lost, or when the guard is released or dropped, whichever comes first.
     ///
     /// The renewal task cancels the token, so a busy runtime can delay the cancellation.

@@ -295,6 +295,8 @@ impl LockBuilder {
     /// A store that takes its own timestamps must read the same clock. Pass it to
     /// `EtcdStore::connect_with` for etcd. ZooKeeper and the fair queue of Redis always read
     /// [`SystemClock`].
+    ///
+    /// [`SystemClock`]: crate::SystemClock
     pub fn clock(mut self, clock: impl Clock) -> Self {
         self.options.get_or_insert_default().clock = Some(Box::new(clock));
         self

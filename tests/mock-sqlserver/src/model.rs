@@ -394,8 +394,10 @@ impl State {
     }
 
     fn count(&mut self, key: &[u8], nonce: &[u8]) -> i64 {
-        let token =
-            self.counters.get(key).map_or(self.counter_floor(), |counter| counter.token + 1);
+        let token = self
+            .counters
+            .get(key)
+            .map_or_else(|| self.counter_floor(), |counter| counter.token + 1);
         self.keep(format_args!("counter {} {token} {}", Hex(key), Hex(nonce)));
         token
     }

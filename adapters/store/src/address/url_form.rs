@@ -25,9 +25,10 @@ pub(super) fn normalise(
     {
         return options::translate(parts, jdbc).map(Some);
     }
-    let rest = match scheme.family {
-        Family::Etcd => without_member_schemes(&mut scheme, rest, name == "http")?,
-        _ => rest.to_owned(),
+    let rest = if scheme.family == Family::Etcd {
+        without_member_schemes(&mut scheme, rest, name == "http")?
+    } else {
+        rest.to_owned()
     };
     let Some(mut parts) = Parts::split(scheme, &rest) else {
         return Ok(Some(format!("{}://{rest}", scheme.name)));

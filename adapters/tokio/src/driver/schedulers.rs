@@ -36,7 +36,8 @@ pub(super) fn of(runtime: &Handle) -> Arc<LeaseScheduler> {
 }
 
 fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
-    static ALL: PerProcess<Mutex<Vec<(Id, Weak<LeaseScheduler>)>>> = PerProcess::new();
+    type ByRuntime = Vec<(Id, Weak<LeaseScheduler>)>;
+    static ALL: PerProcess<Mutex<ByRuntime>> = PerProcess::new();
     let mut all = locked(ALL.get());
     all.retain(|(_, scheduler)| scheduler.strong_count() > 0);
     let known = all.iter().filter(|(id, _)| *id == runtime.id()).find_map(|(_, it)| it.upgrade());

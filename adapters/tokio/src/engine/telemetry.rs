@@ -41,7 +41,7 @@ pub(super) fn record(
             tracing::warn!(%lock, %seen, %got, "token went back: the store lost data");
         }
         Event::Closed => {}
-        other => tracing::debug!(%lock, token, event = ?other, "event"),
+        Event::Lost { .. } | _ => tracing::debug!(%lock, token, ?event, "event"),
     }
 }
 

@@ -66,7 +66,12 @@ impl TimeLimited {
                 self.end = Instant::NEVER;
                 Some(event)
             }
-            other => Some(other),
+            Event::AtRisk
+            | Event::Released { .. }
+            | Event::Denied { .. }
+            | Event::TokenWentBack { .. }
+            | Event::Closed
+            | _ => Some(event),
         }
     }
 }
