@@ -24,6 +24,9 @@ pub(crate) const STORES: &[&str] = &[
     "cosmos",
 ];
 
+/// The case that loads the machine for longest. Only the long suite's part `load` runs it.
+pub(crate) const LOAD_CASE: &str = "a_thousand_leases_are_kept_by_one_client";
+
 /// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let name = match args {
@@ -69,12 +72,23 @@ pub(crate) fn store_steps(report: &mut Report, store: &str) {
     report.tests(&format!("tests: {store}"), tests.env("TENURE_PYTHON", setup::python_program()));
 }
 
+/// Runs [`LOAD_CASE`] on every store, holding the leases for `seconds` if that is given.
+pub(crate) fn load(report: &mut Report, seconds: Option<&str>) {
+    let mut suite = cargo_test(&shell::selection(&["--package=tenure-catalogue".into()]));
+    suite.envs(seconds.map(|seconds| ("TENURE_BEHAVIOUR_SECONDS", seconds)));
+    report.tests("behaviour: a thousand leases", suite.args(["--test=stores", LOAD_CASE]));
+}
+
 /// Runs every configuration of a store on a current release of its server.
 pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
     let step = format!("behaviour: {}", server.name);
     match server.programs() {
         Ok(programs) => {
-            report.tests(&step, suite(server.store).env(server.selector, &programs));
+            let mut suite = suite(server.store);
+            report.tests(
+                &step,
+                suite.args(["--", "--skip", LOAD_CASE]).env(server.selector, &programs),
+            );
             if server.store == "mysql" {
                 // The adapter's tests of what MySQL does differently from MariaDB.
                 let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));

@@ -123,7 +123,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 14] = [
+const LONG: [(&str, Steps); 15] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -132,6 +132,7 @@ const LONG: [(&str, Steps); 14] = [
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
     }),
+    ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
     ("interop", |report, _| interop::steps(report)),
     ("chaos", |report, length| chaos::steps(report, &["--seconds", length.chaos_seconds])),
@@ -172,8 +173,8 @@ pub(crate) fn soak() -> Result<()> {
 fn ci_steps(report: &mut Report, length: Length) {
     report.step("build: the tests", || shell::run(cargo_test(&WORKSPACE).arg("--no-run")));
     let mut workspace = cargo_test(&WORKSPACE);
+    workspace.args(["--", "--skip", behaviour::LOAD_CASE]);
     workspace.env("TENURE_PYTHON", setup::python_program());
-    workspace.envs(length.behaviour_seconds.map(|seconds| ("TENURE_BEHAVIOUR_SECONDS", seconds)));
     let compiler = Compiler::find();
     report.overlapped(
         |report| {

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The timeout of one case, including its wait for a turn to load the machine.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_secs(600);
 
 /// The default number of concurrent cases. They mostly wait for a TTL to pass.
 const CONCURRENCY: usize = 20;

@@ -133,12 +133,7 @@ const REDIS_CLUSTER_QUEUE: Entry = Entry {
 /// A primary, its replica and their Sentinel, with a prefix and tokens that follow the clock.
 const REDIS_SENTINEL: Entry = Entry {
     name: "redis-sentinel",
-    traits: Traits {
-        fencing: Fencing::LostWithData,
-        crowded: false,
-        served: false,
-        ..REDIS_CLUSTER.traits
-    },
+    traits: Traits { crowded: false, served: false, ..REDIS_CLUSTER.traits },
     start: || {
         // Long enough that a busy machine causes no failover.
         let group = redis_sentinel::Group::start(DURABLE, Duration::from_secs(60))?;

@@ -247,6 +247,8 @@ async fn the_rights_that_the_readme_names_are_enough() {
     let server = Server::start(&[]);
     let readme = include_str!("../../README.md");
     let named = readme.split(['`', ' ', '\n']).filter(|word| word.starts_with('+'));
+    // The rest is for the Sentinels' own user.
+    let named = named.take_while(|rule| !rule.starts_with("+sentinel"));
     let user = ["ACL", "SETUSER", "app", "on", ">pw", "resetchannels", "&__tenure:*", "resetkeys"];
     let rules: Vec<_> = user.into_iter().chain(["~lock:*", "~__tenure:*"]).chain(named).collect();
     server.raw::<()>(&rules).await;

@@ -75,7 +75,7 @@ async fn a_holder_that_stands_still_keeps_its_session(ground: &Ground) -> Result
 async fn a_thousand_leases_are_kept_by_one_client(ground: &Ground) -> Result<()> {
     const LEASES: usize = 1_000;
     const CONNECTIONS: usize = 5;
-    let turn = heavy_load().await?;
+    let _turn = heavy_load().await?;
     let proxied = if ground.traits().proxied { Some(ground.proxied().await?) } else { None };
     let (client, proxies) = match proxied {
         Some((client, proxies)) => (client, Some(proxies)),
@@ -92,13 +92,11 @@ async fn a_thousand_leases_are_kept_by_one_client(ground: &Ground) -> Result<()>
     while let Some(guard) = within("a grant", taking.join_next()).await? {
         guards.push(guard??);
     }
-    drop(turn);
     sleep(Ground::long().max(term + term / 3)).await;
     let lost = guards.iter().filter(|guard| guard.held().is_none()).count();
     ensure!(lost == 0, "{lost} of {LEASES} were lost");
     let connections = proxies.as_ref().map_or(0, Proxies::connections);
     ensure!(connections <= CONNECTIONS, "{connections} connections");
-    let _turn = heavy_load().await?;
     let mut releasing = tokio::task::JoinSet::new();
     guards.into_iter().for_each(|guard| {
         releasing.spawn(give_back(guard));
