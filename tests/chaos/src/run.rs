@@ -112,13 +112,15 @@ impl Scene {
     /// All faults, and the end. How long the lock was not to be had then.
     async fn play(&mut self, plan: &Plan) -> Result<Duration> {
         self.depose_a_writer().await?;
+        let failover = self.store == "redis-sentinel";
         let targets = Targets {
             workers: WORKERS,
-            servers: self.crew.servers.len(),
+            // Not the Sentinel, which comes last: after a pause it promotes nothing for 30 s.
+            servers: self.crew.servers.len() - usize::from(failover),
             term: self.term,
             restart: plan.store.traits.served,
             flush: self.store == FLUSHED,
-            failover: self.store == "redis-sentinel",
+            failover,
         };
         for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
             sleep(pause).await;
