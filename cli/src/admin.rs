@@ -47,7 +47,7 @@ fn schema(store: Option<OsString>) -> Result<u8, Failure> {
     let store = store.or_else(|| env::var_os(VARIABLE)).ok_or_else(|| {
         Failure::usage("name the database: tenure store schema postgres, mysql or sqlserver")
     })?;
-    print(tenure::schema(&store.to_string_lossy())?.as_bytes())
+    print(tenure::schema(store.to_string_lossy())?.as_bytes())
 }
 
 async fn prune(all_clients_upgraded: bool, store: StoreOperand) -> Result<u8, Failure> {

@@ -228,7 +228,7 @@ fn reason_word(reason: LossReason) -> &'static str {
         LossReason::SessionLost => "session_lost",
         LossReason::SessionUnknown => "session_unknown",
         LossReason::ClockWentBack => "clock_went_back",
-        _ => "other",
+        LossReason::TimeLimit | LossReason::Forked | _ => "other",
     }
 }
 
@@ -239,7 +239,7 @@ fn reason_text(reason: LossReason) -> &'static str {
         LossReason::SessionLost => "the session with the store has ended",
         LossReason::SessionUnknown => "the session with the store may have ended",
         LossReason::ClockWentBack => "this machine's clock went back",
-        _ => "for a reason that this version has no words for",
+        LossReason::TimeLimit | LossReason::Forked | _ => "for an unknown reason",
     }
 }
 

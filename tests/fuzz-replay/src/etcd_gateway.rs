@@ -58,7 +58,7 @@ fn run<'a, R>(
             Step::Done(result) => return result,
         };
         let request = gateway::body(&operation).to_string();
-        serde_json::from_str::<Value>(&request).expect("the request is valid JSON");
+        assert!(serde_json::from_str::<Value>(&request).is_ok(), "invalid JSON: {request}");
         let response = script.response();
         step = gateway::read(&operation, response, |answer| {
             if let Operation::Range(_) = operation {

@@ -67,9 +67,10 @@ async fn a_queue_takes_every_token_from_the_clock() {
     let server = Server::start(&[]);
     let (store, lock) =
         (connect(format!("{}?queue=fair&tokens=clock", server.url())).await, name("a"));
-    let token = async |request| match ask(&store, &lock, request).await.unwrap() {
-        Reply::Granted { token, .. } => token.get(),
-        other => panic!("{other:?}"),
+    let token = async |request| {
+        let reply = ask(&store, &lock, request).await.unwrap();
+        let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+        token.get()
     };
     let before = micros(&server).await;
     let first = token(enqueue(1)).await;

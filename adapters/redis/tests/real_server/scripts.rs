@@ -92,7 +92,8 @@ fn run_cases(name: &str) {
                     None => send(&mut admin, words),
                 },
             };
-            let ok = expected.map_or(!reply.starts_with('-'), |expected| matches(expected, &reply));
+            let ok = expected
+                .map_or_else(|| !reply.starts_with('-'), |expected| matches(expected, &reply));
             assert!(ok, "got `{reply}` for `{line}` in:\n{case}");
         }
     }

@@ -86,7 +86,8 @@ impl Judge {
             ElectionInput::Proclaimed { op } => drop(answered(&mut self.proclaim, op)),
             ElectionInput::Seen { op, leader, remaining } => {
                 let Some(look) = answered(&mut self.look, op) else { return };
-                let usable = self.deductions.usable(remaining.unwrap_or(self.config.term()));
+                let usable =
+                    self.deductions.usable(remaining.unwrap_or_else(|| self.config.term()));
                 self.seen = leader.map(|leader| (leader, nanos(look.sent) + usable));
             }
         }

@@ -60,8 +60,17 @@ async fn open_gate(admin: &mut Conn) {
 
 async fn until_state(admin: &mut Conn, state: &str) {
     let query = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = ?";
-    soon(async { while admin.exec_first::<u8, _, _>(query, (state,)).await.unwrap().is_none() {} })
-        .await;
+    soon(async {
+        loop {
+            match admin.exec_first::<u8, _, _>(query, (state,)).await {
+                // MySQL 9 cannot list the processes while any of them has a binary parameter.
+                Err(mysql_async::Error::Server(error)) if error.code == 3854 => {}
+                found if found.as_ref().unwrap().is_some() => break,
+                _ => {}
+            }
+        }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -103,7 +103,7 @@ async fn a_get_lock_shows_only_its_own_holders_token() {
     let [a, b] = ["a", "b"].map(|lock| format!("{}/{lock}", database.name()));
     let shown = async |lock| match store.inspect(&name(lock)).await.unwrap() {
         Inspection::Held { token, .. } => token.map(Token::get),
-        other => panic!("{other:?}"),
+        other @ (Inspection::Free | _) => panic!("{other:?}"),
     };
     for (lock, request) in [(&a, acquire(1)), (&b, acquire(1)), (&b, release(1)), (&b, acquire(1))]
     {

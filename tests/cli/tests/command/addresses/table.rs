@@ -97,6 +97,7 @@ impl Table {
     }
 
     /// Returns what is wrong with the row's result.
+    #[expect(clippy::unwrap_in_result, reason = "a malformed row must fail the test")]
     fn try_row(&self, row: &str, fill: impl Fn(&str) -> String) -> Option<String> {
         let mut columns = row.split('\t').map(fill);
         let (address, expected) = (columns.next().unwrap(), columns.next().unwrap());
