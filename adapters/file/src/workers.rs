@@ -125,7 +125,9 @@ mod tests {
         let (workers, all_running) = (Arc::<Workers>::default(), Arc::new(Barrier::new(4)));
         let job = || {
             let all_running = Arc::clone(&all_running);
-            workers.run(move || drop(all_running.wait()))
+            workers.run(move || {
+                all_running.wait();
+            })
         };
         drop([job(), job(), job()]);
         block_on(job());
