@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Longer than anything takes that is not stuck.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest that every store grants.
 pub(crate) const TERM: Duration = Duration::from_secs(60);
@@ -200,8 +200,8 @@ impl Proxies {
 
 /// What must come to an end.
 pub(crate) async fn within<T>(what: &str, work: impl Future<Output = T>) -> Result<T> {
-    let done = tokio::time::timeout(PATIENCE, work).await;
-    done.with_context(|| format!("waited {PATIENCE:?} for {what}"))
+    let done = tokio::time::timeout(TIMEOUT, work).await;
+    done.with_context(|| format!("waited {TIMEOUT:?} for {what}"))
 }
 
 /// Polls `work` this often, or until it waits for something that may never come, then drops it, unless
@@ -225,9 +225,9 @@ pub(crate) async fn dropped_after<T>(polls: usize, work: impl Future<Output = T>
     tokio::time::timeout(QUIET, polled).await.ok().flatten()
 }
 
-/// Acquires, or says why not within [`PATIENCE`].
+/// Acquires, or says why not within [`TIMEOUT`].
 pub(crate) async fn take(lock: &Lock) -> Result<Guard> {
-    lock.acquire_timeout(PATIENCE).await.with_context(|| format!("{lock:?} is not to be had"))
+    lock.acquire_timeout(TIMEOUT).await.with_context(|| format!("{lock:?} is not to be had"))
 }
 
 /// Acquires a lock that nobody has any more. A lease of [`TERM`] that was left behind is still there when this gives

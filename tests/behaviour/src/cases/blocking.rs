@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     case::cases,
-    ground::{Ground, PATIENCE as TIMEOUT, TERM},
+    ground::{Ground, TERM, TIMEOUT},
 };
 
 cases![
