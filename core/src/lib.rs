@@ -13,6 +13,7 @@ mod nonce;
 mod op;
 mod output;
 mod quorum;
+mod shared_fence;
 mod time;
 mod token;
 
@@ -30,5 +31,6 @@ pub use nonce::Nonce;
 pub use op::OpId;
 pub use output::{Basis, DenyReason, Event, LossReason, Output, RequestKind};
 pub use quorum::{NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput};
+pub use shared_fence::{ReadNote, ReadToken, SharedFence};
 pub use time::{Drift, Instant};
 pub use token::{Token, TokenOutOfRange};

@@ -46,6 +46,12 @@ impl StoreError {
         Self::new(Failure::Refused { permanent: false, retry_after: None }, source)
     }
 
+    /// Creates the error for an operation that the store does not offer. Say why, and what to do
+    /// instead.
+    pub fn unsupported(reason: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        Self::refused(reason).with_kind(ErrorKind::Unsupported)
+    }
+
     /// Creates the error for a rejected leader value: the caller has lost the lock, or has already
     /// published a later value.
     #[must_use]

@@ -1,6 +1,6 @@
 use std::{error::Error, fmt, pin::Pin, time::Duration};
 
-use tenure_core::{Failure, StaleToken, Token};
+use tenure_core::{Failure, ReadToken, StaleToken, Token};
 
 use crate::{Clock as _, ErrorKind, LockName, StoreError, SystemClock};
 
@@ -40,6 +40,31 @@ pub trait Fences: Send + Sync {
         // What is admitted is installed as well, so the two are the same.
         self.install(resource, token)
     }
+
+    /// Installs a reader's token at the fence of `resource`, so that earlier writers are rejected
+    /// from then on (invariant S37). See [`SharedFence`](tenure_core::SharedFence).
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if the fence has seen a later writer, and [`FenceError::Store`] if the
+    /// request fails. By default the request fails with [`ErrorKind::Unsupported`].
+    fn install_read<'a>(&'a self, _resource: &'a [u8], _token: ReadToken) -> Admitting<'a> {
+        Box::pin(async { Err(no_read_fences()) })
+    }
+
+    /// Checks that the fence of `resource` has seen no writer after this reader. It changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`install_read`](Self::install_read).
+    fn admit_read<'a>(&'a self, _resource: &'a [u8], _token: ReadToken) -> Admitting<'a> {
+        Box::pin(async { Err(no_read_fences()) })
+    }
+}
+
+fn no_read_fences() -> FenceError {
+    let advice = "this store keeps no fences for readers; keep a SharedFence with the data instead";
+    StoreError::unsupported(advice).into()
 }
 
 /// The future returned by [`Fences::install`] and [`Fences::admit`].

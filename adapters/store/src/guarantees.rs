@@ -14,13 +14,15 @@ pub struct Guarantees {
     pub failover: Failover,
     /// The order in which waiters acquire the lock.
     pub fairness: Fairness,
+    /// Whether readers can share a lock.
+    pub sharing: Sharing,
     /// The self-check's warnings.
     #[doc(alias = "warnings")]
     pub findings: Vec<Finding>,
 }
 
 impl Guarantees {
-    /// Creates guarantees with no findings.
+    /// Creates guarantees with no findings and no shared mode.
     #[must_use]
     pub const fn new(
         fencing: Fencing,
@@ -28,7 +30,14 @@ impl Guarantees {
         failover: Failover,
         fairness: Fairness,
     ) -> Self {
-        Self { fencing, tenancy, failover, fairness, findings: Vec::new() }
+        Self { fencing, tenancy, failover, fairness, sharing: Sharing::None, findings: Vec::new() }
+    }
+
+    /// Sets the store's shared mode.
+    #[must_use]
+    pub const fn with_sharing(mut self, sharing: Sharing) -> Self {
+        self.sharing = sharing;
+        self
     }
 
     /// Checks that these guarantees satisfy `required`.
@@ -166,6 +175,29 @@ impl fmt::Display for Tenancy {
         f.write_str(match self {
             Self::Session => "a session, no term",
             Self::Term => "a bounded term",
+        })
+    }
+}
+
+/// Whether readers can share a lock, and what keeps them from starving a writer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Sharing {
+    /// The store has only exclusive locks.
+    None,
+    /// Readers can share a lock. A waiting writer holds off new readers with a second lock, the
+    /// turnstile, which only a reader-writer lock takes.
+    Turnstile,
+    /// Readers can share a lock, and the store itself queues new readers behind a waiting writer.
+    Queued,
+}
+
+impl fmt::Display for Sharing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::None => "exclusive locks only",
+            Self::Turnstile => "readers can share a lock",
+            Self::Queued => "readers can share a lock, and queue behind writers",
         })
     }
 }

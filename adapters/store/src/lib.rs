@@ -1,11 +1,14 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod admin;
 mod clock;
 mod error;
 mod error_kind;
 mod fences;
 mod guarantees;
+mod holder_info;
+mod inspection;
 mod leaders;
 mod name;
 mod nodes;
@@ -19,13 +22,16 @@ mod unanswered;
 mod url;
 
 pub use address::StoreAddress;
+pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
 pub use clock::{Clock, SystemClock};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
 pub use fences::{Admitting, FenceError, Fences, Holder, until_committed};
 pub use guarantees::{
-    Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Tenancy, Unmet,
+    Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Sharing, Tenancy, Unmet,
 };
+pub use holder_info::HolderInfo;
+pub use inspection::{Grant, Inspection, LockStatus};
 pub use leaders::{Leaders, Looking, Proclaiming, Shown};
 pub use name::{EmptyName, LockName};
 pub use nodes::{Asking, NodeCall, Nodes};
@@ -34,6 +40,6 @@ pub use prune::{Pruner, Pruning};
 pub use renewals::{Renewal, Renewals, Renewing};
 pub use secret::Secret;
 pub use secret_file::read_secret_file;
-pub use store::{Answer, Call, Executing, Inspecting, Inspection, Profile, Store};
+pub use store::{Answer, Call, Executing, Inspecting, Profile, Store};
 pub use unanswered::Unanswered;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};

@@ -2,9 +2,12 @@
 use std::os::fd::OwnedFd;
 use std::{fmt, pin::Pin, sync::Arc, time::Duration};
 
-use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Token, Waiting};
+use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Waiting};
 
-use crate::{Fences, Guarantees, Leaders, LockName, Nodes, Notices, Pruner, Renewals, StoreError};
+use crate::{
+    Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Pruner, Renewals,
+    StoreError,
+};
 
 /// A lock store, as a driver uses it.
 ///
@@ -64,6 +67,22 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
     /// Returns the store's pruner, if it can remove what free locks leave behind. The default is
     /// `None`.
     fn pruner(&self) -> Option<&dyn Pruner> {
+        None
+    }
+
+    /// Returns a view of this store, on the same connections, in which every `Acquire` asks for a
+    /// shared grant. The default is `None`, for a store without a shared mode.
+    ///
+    /// Shared grants of a name exclude its exclusive grants, also those of clients that know no shared
+    /// mode, and each draws its own token from the name's counter. The view has no
+    /// [`renewals`](Self::renewals) and no [`leaders`](Self::leaders). A store that has one says so in
+    /// [`Guarantees::sharing`].
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        None
+    }
+
+    /// Returns the operations for operators, if the store has any. The default is `None`.
+    fn admin(&self) -> Option<&dyn Admin> {
         None
     }
 
@@ -127,6 +146,14 @@ impl<S: Store + ?Sized> Store for Arc<S> {
         (**self).pruner()
     }
 
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        (**self).shared()
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        (**self).admin()
+    }
+
     fn uses_background_thread(&self) -> bool {
         (**self).uses_background_thread()
     }
@@ -142,24 +169,6 @@ pub type Executing<'a> = Pin<Box<dyn Future<Output = Result<Answer, StoreError>>
 
 /// The future returned by [`Store::inspect`].
 pub type Inspecting<'a> = Pin<Box<dyn Future<Output = Result<Inspection, StoreError>> + Send + 'a>>;
-
-/// The state of a lock, as read by [`Store::inspect`]. It may be out of date when it arrives.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Inspection {
-    /// The lock is free.
-    Free,
-    /// The lock is held.
-    Held {
-        /// The holder's fencing token. `None` if the holder does not use Tenure, such as a plain
-        /// `SET NX PX` client.
-        token: Option<Token>,
-        /// The remaining TTL, if the lock has one.
-        remaining: Option<Duration>,
-        /// A description of the holder for people to read, such as a process or a host.
-        holder: Option<String>,
-    },
-}
 
 /// One request from a state machine to a store.
 #[derive(Clone, Copy, Debug)]

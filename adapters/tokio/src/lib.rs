@@ -38,7 +38,7 @@ pub use status::{Released, Status, StatusReceiver, Stopping, TokenWentBack};
 pub use tenure_azure_blob as azure_blob;
 pub use tenure_core::{
     Basis, ConfigError, Drift, Failure, Fence, Held, Instant, LeaseConfig, LossReason, OutOfOrder,
-    StaleToken, Token, TokenOutOfRange, WorstCase, WriteRefused,
+    ReadNote, ReadToken, SharedFence, StaleToken, Token, TokenOutOfRange, WorstCase, WriteRefused,
 };
 #[cfg(feature = "cosmos")]
 pub use tenure_cosmos as cosmos;
@@ -58,9 +58,9 @@ pub use tenure_redis as redis;
 pub use tenure_sqlserver as sqlserver;
 pub use tenure_store::{
     AtAfterSlash, Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError,
-    Fences, Fencing, Finding, Guarantees, Holder, Host, Inspection, LockName, Requirements, Secret,
-    Store, StoreAddress, StoreError, StoreUrl, SystemClock, Tenancy, TlsFiles, Unmet, UrlError,
-    UrlOptions,
+    Fences, Fencing, Finding, Grant, Guarantees, Holder, HolderInfo, Host, Inspection, LockName,
+    LockStatus, Requirements, Secret, Sharing, Store, StoreAddress, StoreError, StoreUrl,
+    SystemClock, Tenancy, TlsFiles, Unmet, UrlError, UrlOptions,
 };
 #[cfg(feature = "zookeeper")]
 pub use tenure_zookeeper as zookeeper;

@@ -162,7 +162,7 @@ impl Lock {
 /// Puts `store` behind an `Arc`, unless it is behind one already.
 fn shared(store: impl Store) -> Arc<dyn Store> {
     let any: &dyn Any = &store;
-    let known = any.downcast_ref().map(Client::shared).or_else(|| any.downcast_ref().cloned());
+    let known = any.downcast_ref().map(Client::as_store).or_else(|| any.downcast_ref().cloned());
     known.unwrap_or_else(|| Arc::new(store))
 }
 

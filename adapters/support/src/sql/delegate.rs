@@ -45,6 +45,14 @@ macro_rules! delegate_sql_store {
             fn pruner(&self) -> Option<&dyn ::tenure_store::Pruner> {
                 self.0.pruner()
             }
+
+            fn shared(&self) -> Option<::std::sync::Arc<dyn ::tenure_store::Store>> {
+                self.0.shared()
+            }
+
+            fn admin(&self) -> Option<&dyn ::tenure_store::Admin> {
+                self.0.admin()
+            }
         }
     };
 }

@@ -32,6 +32,7 @@ pub(super) struct Description {
     pub(super) has_leaders: bool,
     pub(super) has_renewals: bool,
     pub(super) has_pruner: bool,
+    pub(super) has_admin: bool,
 }
 
 #[derive(Default)]
@@ -51,7 +52,7 @@ impl Connection {
         thread::run(opening).await.map_err(ConnectError::Unreachable)?
     }
 
-    pub(super) fn shared(&self) -> Option<Arc<Self>> {
+    pub(super) fn to_arc(&self) -> Option<Arc<Self>> {
         self.this.upgrade()
     }
 
@@ -76,7 +77,7 @@ impl Connection {
         E: From<StoreError> + Send + 'static,
         F: Future<Output = Result<T, E>> + Send,
     {
-        let this = self.shared().ok_or_else(|| StoreError::not_sent("the client is closed"))?;
+        let this = self.to_arc().ok_or_else(|| StoreError::not_sent("the client is closed"))?;
         thread::run(async move { request(this.get_or_open(time_left).await?).await }).await?
     }
 
@@ -118,6 +119,7 @@ impl Description {
             has_leaders: store.leaders().is_some(),
             has_renewals: store.renewals().is_some(),
             has_pruner: store.pruner().is_some(),
+            has_admin: store.admin().is_some(),
         }
     }
 }

@@ -7,11 +7,11 @@
 use std::os::fd::OwnedFd;
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Leader, Token};
+use tenure_core::{Leader, Nonce, ReadToken, Token};
 use tenure_store::{
-    Admitting, Asking, Call, ErrorKind, Executing, Fences, Guarantees, Inspecting, Leaders,
-    LockName, Looking, NodeCall, Nodes, Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals,
-    Renewing, Store, StoreError,
+    Admin, AdminFuture, Admitting, Asking, BreakOutcome, Call, Executing, Fences, Guarantees,
+    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Looking, NodeCall, Nodes, Page,
+    Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals, Renewing, Store, StoreError,
 };
 
 use super::connection::Connection;
@@ -58,11 +58,15 @@ impl Store for Connection {
     }
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        self.shared().filter(|_| self.description.has_renewals).map(|this| this as _)
+        self.to_arc().filter(|_| self.description.has_renewals).map(|this| this as _)
     }
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         self.description.has_pruner.then_some(self as _)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        self.description.has_admin.then_some(self as _)
     }
 
     fn uses_background_thread(&self) -> bool {
@@ -139,6 +143,20 @@ impl Fences for Connection {
             supported(store.fences())?.admit(&resource, token).await
         }))
     }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let resource = resource.to_vec();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.fences())?.install_read(&resource, token).await
+        }))
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let resource = resource.to_vec();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.fences())?.admit_read(&resource, token).await
+        }))
+    }
 }
 
 impl Leaders for Connection {
@@ -168,9 +186,42 @@ impl Pruner for Connection {
     }
 }
 
+impl Admin for Connection {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        nonce: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        let (lock, info) = (lock.clone(), info.clone());
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.admin())?.record_holder(&lock, nonce, token, &info).await
+        }))
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        let lock = lock.clone();
+        Box::pin(
+            self.run(None, |store| async move { supported(store.admin())?.status(&lock).await }),
+        )
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        let (prefix, cursor) = (prefix.to_vec(), cursor.map(<[u8]>::to_vec));
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin())?.list(&prefix, cursor.as_deref()).await
+        }))
+    }
+
+    fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
+        let lock = lock.clone();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.admin())?.break_lock(&lock, token).await
+        }))
+    }
+}
+
 fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {
-    feature.ok_or_else(|| {
-        StoreError::refused("the store no longer supports this request")
-            .with_kind(ErrorKind::Unsupported)
-    })
+    feature.ok_or_else(|| StoreError::unsupported("the store no longer supports this request"))
 }

@@ -8,7 +8,7 @@ use std::os::fd::OwnedFd;
 use std::{fmt, sync::Arc};
 
 use tenure_store::{
-    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Nodes,
+    Admin, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Nodes,
     Profile, Pruner, Renewals, Store,
 };
 
@@ -38,7 +38,7 @@ impl Client {
     }
 
     /// Returns the store without a new allocation, which counts when there are a million locks.
-    pub(crate) fn shared(&self) -> Arc<dyn Store> {
+    pub(crate) fn as_store(&self) -> Arc<dyn Store> {
         Arc::clone(&self.connection) as _
     }
 }
@@ -82,6 +82,10 @@ impl Store for Client {
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         self.connection.pruner()
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        self.connection.admin()
     }
 
     fn uses_background_thread(&self) -> bool {

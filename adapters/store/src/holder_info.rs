@@ -1,0 +1,111 @@
+use std::time::{Duration, SystemTime};
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
+
+const PREFIX: &str = "tenure:1:";
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// What a holder says about itself, for operators. Nothing verifies it, and its text may contain
+/// any character, so escape it before printing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HolderInfo {
+    /// The name of the holder's machine.
+    pub host: String,
+    /// The holder's process ID.
+    pub pid: u32,
+    /// A text that the holder chose.
+    pub label: Option<String>,
+    /// When the lock was acquired, by the holder's clock.
+    pub since: SystemTime,
+}
+
+impl HolderInfo {
+    /// The longest host name or label that is kept, in bytes.
+    pub const MAX_TEXT: usize = 255;
+
+    /// The longest result of [`encode`](Self::encode), in bytes.
+    pub const MAX_ENCODED: usize = 6 * Self::MAX_TEXT + 70;
+
+    /// Creates the description of a holder.
+    #[must_use]
+    pub const fn new(host: String, pid: u32, label: Option<String>, since: SystemTime) -> Self {
+        Self { host, pid, label, since }
+    }
+
+    /// Returns the form that stores keep: ASCII without spaces, quotes or backslashes, such as
+    /// `tenure:1:host=web-1&pid=7&since=1700000000000&label=nightly%20backup`.
+    #[must_use]
+    pub fn encode(&self) -> String {
+        let since = self.since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let since = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
+        let label = self.label.as_deref().map(|label| format!("&label={}", escape(label)));
+        let (host, pid, label) = (escape(&self.host), self.pid, label.unwrap_or_default());
+        format!("{PREFIX}host={host}&pid={pid}&since={since}{label}")
+    }
+
+    /// Reads what [`encode`](Self::encode) wrote, ignoring unknown fields. Returns `None` for
+    /// anything else.
+    #[must_use]
+    pub fn decode(stored: &[u8]) -> Option<Self> {
+        let fields = str::from_utf8(stored).ok()?.strip_prefix(PREFIX)?;
+        let field = |name: &str| {
+            let value =
+                fields.split('&').find_map(|it| it.strip_prefix(name)?.strip_prefix('='))?;
+            Some(percent_decode(value.as_bytes()).decode_utf8_lossy().into_owned())
+        };
+        let since = Duration::from_millis(field("since")?.parse().ok()?);
+        Some(Self {
+            host: field("host")?,
+            pid: field("pid")?.parse().ok()?,
+            label: field("label"),
+            since: SystemTime::UNIX_EPOCH.checked_add(since)?,
+        })
+    }
+}
+
+fn escape(text: &str) -> String {
+    let kept = (0..=HolderInfo::MAX_TEXT.min(text.len())).rev().find_map(|end| text.get(..end));
+    utf8_percent_encode(kept.unwrap_or_default(), ESCAPED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn info(host: &str, label: Option<&str>) -> HolderInfo {
+        let since = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
+        HolderInfo::new(host.into(), 7, label.map(Into::into), since)
+    }
+
+    #[test]
+    fn the_stored_form_is_fixed() {
+        assert_eq!(
+            info("web-1", Some("nightly backup")).encode(),
+            "tenure:1:host=web-1&pid=7&since=1700000000000&label=nightly%20backup"
+        );
+    }
+
+    #[test]
+    fn any_text_survives_a_round_trip() {
+        for info in [info("a&pid=9", None), info("é\n", Some("\u{1b}[2J&=%41")), info("", Some(""))]
+        {
+            assert_eq!(HolderInfo::decode(info.encode().as_bytes()), Some(info));
+        }
+    }
+
+    #[test]
+    fn long_text_is_cut_between_characters() {
+        let long = "é".repeat(1000);
+        let encoded = info(&long, Some(&long)).encode();
+        assert!(encoded.len() <= HolderInfo::MAX_ENCODED);
+        assert_eq!(HolderInfo::decode(encoded.as_bytes()).unwrap().host, "é".repeat(127));
+    }
+
+    #[test]
+    fn other_data_is_not_a_holder() {
+        for stored in [&b""[..], b"\xff", b"tenure:1:host=a", b"tenure:2:host=a&pid=1&since=1"] {
+            assert_eq!(HolderInfo::decode(stored), None);
+        }
+    }
+}
