@@ -29,7 +29,10 @@ async fn a_failed_connect_says_why() {
         for error in [lease, MySqlGetLockStore::connect(&url).await.unwrap_err()] {
             let text = error.to_string();
             assert_eq!(error.kind(), kind, "{text}");
-            assert!(error.code().unwrap().contains(code) && text.contains(code), "{text}");
+            assert!(
+                error.code().is_some_and(|it| it.contains(code)) && text.contains(code),
+                "{text}"
+            );
             assert!(words.iter().all(|words| text.contains(words)), "{text}");
             assert!(!format!("{text} {error:?}").contains("hunter"), "{text}");
         }
