@@ -34,6 +34,20 @@ pub(crate) enum Need {
     OwnServers,
     /// The store's own check at the resource.
     Fence,
+    /// A store without fences.
+    NoFence,
+    /// A shared mode.
+    Readers,
+    /// A store without a shared mode.
+    NoReaders,
+    /// Fences for readers.
+    ReadFence,
+    /// A record of who holds a lock.
+    HolderInfo,
+    /// A listing of the held locks.
+    List,
+    /// Breaking a lock.
+    Break,
     /// A place for the value of whoever has a lock.
     Elections,
     /// Servers that bear a crowd.
@@ -57,6 +71,13 @@ impl Need {
             Self::RoundTrips => traits.proxied && traits.round_trips.is_some(),
             Self::OwnServers => traits.served,
             Self::Fence => traits.fenced,
+            Self::NoFence => !traits.fenced,
+            Self::Readers => traits.readers,
+            Self::NoReaders => !traits.readers,
+            Self::ReadFence => traits.read_fences,
+            Self::HolderInfo => traits.holder_info,
+            Self::List => traits.list,
+            Self::Break => traits.break_lock,
             Self::Elections => traits.elections,
             Self::Crowd => traits.crowded,
             Self::Prune => traits.prunes,

@@ -27,6 +27,16 @@ pub struct Traits {
     pub elections: bool,
     /// The store has a [`pruner`](tenure::Store::pruner).
     pub prunes: bool,
+    /// The store has a [`shared`](tenure::Store::shared) mode.
+    pub readers: bool,
+    /// The store's fences have [`install_read`](tenure::Fences::install_read).
+    pub read_fences: bool,
+    /// The store keeps what a holder says about itself.
+    pub holder_info: bool,
+    /// The store can list its locks.
+    pub list: bool,
+    /// The store can break a lock.
+    pub break_lock: bool,
     /// The servers can take a thousand locks, and hundreds of waiters. Emulators cannot.
     pub crowded: bool,
     /// The store answers [`execute`](tenure::Store::execute) itself, and is not a quorum of nodes.
@@ -55,6 +65,11 @@ impl Traits {
         fenced: false,
         elections: false,
         prunes: false,
+        readers: false,
+        read_fences: false,
+        holder_info: false,
+        list: false,
+        break_lock: false,
         crowded: false,
         whole: true,
         shared: false,
