@@ -13,6 +13,7 @@ mod http;
 mod json;
 pub mod mysql;
 pub mod postgres;
+pub mod readers;
 pub mod record;
 pub mod redis;
 pub mod sql;
