@@ -2,6 +2,7 @@
 #![cfg_attr(all(unix, feature = "file"), doc = include_str!("../README.md"))]
 #![cfg_attr(not(all(unix, feature = "file")), doc = "Distributed locks and leader election.")]
 
+pub mod admin;
 pub mod blocking;
 mod client;
 mod connect;
@@ -15,6 +16,7 @@ mod lock;
 mod machine;
 pub mod metric_names;
 mod observer;
+mod period;
 mod process;
 mod registry;
 mod request;
@@ -22,6 +24,7 @@ mod scoped;
 mod sleep;
 mod status;
 pub mod store;
+mod turn;
 
 pub use client::Client;
 pub use connect::{AllClientsUpgraded, connect, connect_with, init, prune, schema};
@@ -31,8 +34,10 @@ pub use error::{AcquireError, LockError, Lost, WithError};
 pub use guard::Guard;
 pub use lock::{Lock, LockBuilder};
 pub use observer::{Leader, Observer};
+pub use period::{Begin, Due, Period, TurnError};
 pub use process::exit::finish_releases;
 pub use status::{Released, Status, StatusReceiver, Stopping, TokenWentBack};
+pub use turn::Turn;
 
 #[cfg(feature = "azure-blob")]
 pub use tenure_azure_blob as azure_blob;

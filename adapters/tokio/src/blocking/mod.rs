@@ -26,10 +26,12 @@
 //! synchronous I/O. They cannot wait in a callback that runs on Tenure's thread, such as
 //! [`LockBuilder::on_contended`], and say so.
 
+pub mod admin;
 mod election;
 mod guard;
 mod lock;
 mod pending;
+mod turn;
 
 use tenure_store::{ConnectError, Store};
 
@@ -38,6 +40,7 @@ pub use self::{
     guard::Guard,
     lock::{Lock, LockBuilder},
     pending::Pending,
+    turn::Turn,
 };
 use crate::client::Client;
 

@@ -15,6 +15,7 @@ mod holding;
 mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
+mod periods;
 mod queue;
 mod release;
 mod runtime;

@@ -8,6 +8,7 @@ mod fence;
 mod granting;
 mod holding;
 mod names;
+mod periods;
 mod pruning;
 mod releasing;
 mod restarts;
@@ -27,6 +28,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("tokens", tokens::CASES),
     ("fence", fence::CASES),
     ("elections", elections::CASES),
+    ("periods", periods::CASES),
     ("pruning", pruning::CASES),
     ("blocking", blocking::CASES),
     ("faults", faults::CASES),

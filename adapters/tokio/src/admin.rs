@@ -1,0 +1,92 @@
+//! Finding out who holds a lock, listing locks, and freeing one.
+//!
+//! What these functions return may be out of date when it arrives. It is for people and monitoring;
+//! never base a locking decision on it. A holder is named only if it opted in with
+//! `LockBuilder::identify`, as `tenure run` does.
+
+use tenure_core::Token;
+pub use tenure_store::BreakOutcome;
+use tenure_store::{Admin, LockName, LockStatus, Store, StoreError};
+
+/// Returns the holders of the lock `name`.
+///
+/// # Errors
+///
+/// The store does not answer, or refuses the request.
+pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
+    match store.admin() {
+        Some(admin) => admin.status(name).await,
+        None => Ok(LockStatus::new(name.clone(), store.inspect(name).await?)),
+    }
+}
+
+/// Starts a listing of the held locks whose names start with `prefix`.
+///
+/// ```
+/// # async fn example(store: tenure::Client) -> Result<(), tenure::StoreError> {
+/// let mut listing = tenure::admin::list(&store, "jobs/");
+/// while let Some(page) = listing.next_page().await? {
+///     page.iter().for_each(|lock| println!("{}", lock.name));
+/// }
+/// # Ok(())
+/// # }
+/// ```
+pub fn list(store: &dyn Store, prefix: impl AsRef<[u8]>) -> Listing<'_> {
+    Listing { store, prefix: prefix.as_ref().to_vec(), cursor: None, finished: false }
+}
+
+/// Frees the grant of the lock `name` that has this token, and no other. The token counter stays.
+///
+/// **This is an exception to the time guarantee.** The holder relies on its lease until its next
+/// renewal fails, so it can overlap with its successor. Fences still reject its writes.
+///
+/// # Errors
+///
+/// The kind is [`Unsupported`](crate::ErrorKind::Unsupported) if the store cannot compare the token
+/// and free the lock in one step. The message then says what to do instead.
+pub async fn break_lock(
+    store: &dyn Store,
+    name: &LockName,
+    token: Token,
+) -> Result<BreakOutcome, StoreError> {
+    let refusal = "this store cannot break a lock: stop the holder instead";
+    admin(store, refusal)?.break_lock(name, token).await
+}
+
+/// The held locks of a store, read in pages of bounded size and in no particular order.
+///
+/// A lock that is held during the whole listing appears at least once.
+#[derive(Debug)]
+#[must_use = "nothing is read before the first page is asked for"]
+pub struct Listing<'a> {
+    store: &'a dyn Store,
+    prefix: Vec<u8>,
+    cursor: Option<Vec<u8>>,
+    finished: bool,
+}
+
+impl Listing<'_> {
+    /// Returns the next page, which is never empty, or `None` after the last.
+    ///
+    /// # Errors
+    ///
+    /// The kind is [`Unsupported`](crate::ErrorKind::Unsupported) if the store cannot list its locks.
+    /// After any other error, calling again repeats the request.
+    pub async fn next_page(&mut self) -> Result<Option<Vec<LockStatus>>, StoreError> {
+        let refusal = "this store cannot list its locks: ask for the status of each name instead";
+        let admin = admin(self.store, refusal)?;
+        while !self.finished {
+            let page = admin.list(&self.prefix, self.cursor.as_deref()).await?;
+            self.finished = page.next.is_none();
+            self.cursor = page.next;
+            if !page.locks.is_empty() {
+                return Ok(Some(page.locks));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn admin<'a>(store: &'a dyn Store, refusal: &'static str) -> Result<&'a dyn Admin, StoreError> {
+    store.admin().ok_or_else(|| StoreError::unsupported(refusal))
+}

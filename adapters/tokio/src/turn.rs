@@ -1,0 +1,130 @@
+//! Running a job once per period.
+
+use std::{ops::Deref, sync::Arc, time::Duration};
+
+use crate::{
+    guard::Guard,
+    lock::Lock,
+    period::{Begin, Due, Period, TurnError},
+    status::Released,
+};
+
+/// The lock, and the duty to run the job in the current period. It dereferences to the [`Guard`].
+///
+/// Call [`done`](Self::done) when the job has succeeded. Otherwise the next caller runs it again.
+#[derive(Debug)]
+#[must_use = "without `done`, the next caller runs the job again"]
+pub struct Turn {
+    guard: Guard,
+    due: Due,
+}
+
+impl Lock {
+    /// Acquires the lock, and returns a [`Turn`] unless the job is done for the current period.
+    ///
+    /// Any number of machines can call this for the same schedule, however their clocks differ. One
+    /// runs the job while the others wait. They take over if it fails or dies, and get `None` once it
+    /// has succeeded. A holder that dies between the job's end and [`Turn::done`] causes a second
+    /// run; [`Period::no_retry`] rules that out, at the price of the retries.
+    ///
+    /// ```
+    /// # async fn backup(_: tenure::Token) -> std::io::Result<()> { Ok(()) }
+    /// # async fn example(lock: tenure::Lock) -> Result<(), Box<dyn std::error::Error>> {
+    /// let day = std::time::Duration::from_secs(86_400);
+    /// if let Some(turn) = lock.once_per(tenure::Period::of(day)).await? {
+    ///     turn.run(backup(turn.token())).await??;
+    ///     turn.done().await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`TurnError::Acquire`] as for [`acquire`](Self::acquire), and the errors of [`Period::current`]
+    /// and [`Due::begin`].
+    #[doc(alias("cron", "at_least"))]
+    pub async fn once_per(&self, period: Period) -> Result<Option<Turn>, TurnError> {
+        self.take_turn(period, None).await
+    }
+
+    /// Like [`once_per`](Self::once_per), but does not wait for another holder.
+    ///
+    /// # Errors
+    ///
+    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock
+    /// is held.
+    pub async fn try_once_per(&self, period: Period) -> Result<Option<Turn>, TurnError> {
+        self.take_turn(period, Some(Duration::ZERO)).await
+    }
+
+    /// Like [`once_per`](Self::once_per), but waits at most `timeout` for the lock.
+    ///
+    /// # Errors
+    ///
+    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock
+    /// stays held.
+    pub async fn once_per_timeout(
+        &self,
+        period: Period,
+        timeout: Duration,
+    ) -> Result<Option<Turn>, TurnError> {
+        self.take_turn(period, Some(timeout)).await
+    }
+
+    pub(crate) async fn take_turn(
+        &self,
+        period: Period,
+        timeout: Option<Duration>,
+    ) -> Result<Option<Turn>, TurnError> {
+        let (store, name) = (Arc::clone(self.store()), self.name().clone());
+        let due = period.current_in(store, name, self.context().background)?;
+        let guard = self.acquire_while(self.wait(timeout), None).await?;
+        let outcome = match (due.begin().await, guard.check()) {
+            (Ok(Begin::Run), Ok(())) => return Ok(Some(Turn { guard, due })),
+            (Ok(Begin::Run), Err(lost)) => Err(TurnError::Lost(lost)),
+            (Ok(Begin::Done { .. }), _) => Ok(None),
+            (Err(error), _) => Err(error),
+        };
+        guard.clean_up().await;
+        outcome
+    }
+}
+
+impl Turn {
+    /// Records that the job has succeeded in this period, and releases the lock.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`Due::finish`]. The lock is released in any case.
+    pub async fn done(self) -> Result<Released, TurnError> {
+        let recorded = self.due.finish().await;
+        let released = self.guard.clean_up().await;
+        recorded.map(|()| released)
+    }
+
+    /// Releases the lock after a failed run, so that the next caller runs the job.
+    pub async fn release(self) -> Released {
+        self.guard.clean_up().await
+    }
+
+    /// Returns the period that this turn is for.
+    #[must_use]
+    pub const fn due(&self) -> &Due {
+        &self.due
+    }
+
+    /// Splits the turn into the lock's guard and the period.
+    #[must_use = "dropping the guard releases the lock"]
+    pub fn into_parts(self) -> (Guard, Due) {
+        (self.guard, self.due)
+    }
+}
+
+impl Deref for Turn {
+    type Target = Guard;
+
+    fn deref(&self) -> &Guard {
+        &self.guard
+    }
+}

@@ -1,0 +1,214 @@
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex},
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use tenure::{
+    ErrorKind, Fence, Lock, Period, TurnError, blocking,
+    store::{
+        Admitting, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Store,
+        StoreError, Token,
+    },
+};
+
+use crate::{store::TestStore, time::VirtualClock};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// A store with fences, whose next replies can be lost or refused.
+#[derive(Clone, Debug)]
+struct Fenced {
+    locks: TestStore,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    fences: HashMap<Vec<u8>, Fence>,
+    lost_requests: u32,
+    refusing: bool,
+    delay: Duration,
+}
+
+impl Fenced {
+    fn new() -> Self {
+        Self { locks: TestStore::new(), state: Arc::default() }
+    }
+
+    fn lock(&self) -> Lock {
+        Lock::builder(self.clone(), "job").clock(VirtualClock::new()).build().unwrap()
+    }
+
+    fn record(&self) -> u64 {
+        self.state.lock().unwrap().fences[&b"job~done"[..]].highest().unwrap().get()
+    }
+}
+
+impl Store for Fenced {
+    fn profile(&self) -> Profile {
+        self.locks.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.locks.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        self.locks.execute(call)
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.locks.inspect(lock)
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        Some(self)
+    }
+}
+
+impl Fences for Fenced {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        Box::pin(async move {
+            let delay = self.state.lock().unwrap().delay;
+            tokio::time::sleep(delay).await;
+            let mut state = self.state.lock().unwrap();
+            if state.refusing {
+                return Err(StoreError::refused("read-only").into());
+            }
+            if let Some(fewer) = state.lost_requests.checked_sub(1) {
+                state.lost_requests = fewer;
+                return Err(StoreError::unknown("no reply").into());
+            }
+            Ok(state.fences.entry(resource.to_vec()).or_default().install(token)?)
+        })
+    }
+}
+
+fn at(seconds: u64) -> SystemTime {
+    UNIX_EPOCH + Duration::from_secs(seconds)
+}
+
+/// Runs the job successfully if it is due, and returns whether it ran.
+async fn runs(lock: &Lock, period: Period) -> bool {
+    let Some(turn) = lock.once_per(period).await.unwrap() else { return false };
+    turn.done().await.unwrap();
+    true
+}
+
+#[test]
+fn periods_count_from_the_epoch_and_the_offset() {
+    let bounds = |offset, time| {
+        let period = Period::of(HOUR).offset(Duration::from_secs(offset)).due(at(time));
+        let due = period.current(Fenced::new(), "job").unwrap();
+        (due.start(), due.end())
+    };
+    assert_eq!(bounds(0, 7_200), (at(7_200), at(10_800)));
+    assert_eq!(bounds(0, 10_799), (at(7_200), at(10_800)));
+    assert_eq!(bounds(600, 7_799), (at(4_200), at(7_800)));
+    assert_eq!(bounds(4_200, 7_800), (at(7_800), at(11_400)));
+    assert_eq!(bounds(600, 5), (at(0), at(600)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_period_that_is_done_stays_done() {
+    let store = Fenced::new();
+    let (lock, hourly) = (store.lock(), |time| Period::of(HOUR).due(at(time)));
+    assert!(runs(&lock, hourly(7_300)).await);
+    assert_eq!(store.record(), 10_800);
+    assert!(!runs(&lock, hourly(7_200)).await && !runs(&lock, hourly(10_799)).await);
+    assert!(store.locks.is_free());
+    assert!(runs(&lock, hourly(10_800)).await);
+    assert!(!runs(&lock, hourly(7_300)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_takes_over_only_after_a_failure() {
+    for succeeds in [false, true] {
+        let (lock, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_200)));
+        let turn = lock.once_per(period).await.unwrap().unwrap();
+        assert_eq!(lock.try_once_per(period).await.unwrap_err().kind(), ErrorKind::Busy);
+        let (standby_ran, _) = tokio::join!(runs(&lock, period), async {
+            if succeeds { turn.done().await.unwrap() } else { turn.release().await }
+        });
+        assert_eq!(standby_ran, !succeeds);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_retries_a_failed_run_counts() {
+    let (lock, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_200)));
+    lock.once_per(period.no_retry()).await.unwrap().unwrap().release().await;
+    assert!(!runs(&lock, period).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_minimum_interval_counts_from_the_start_of_any_run() {
+    let (lock, hourly) = (Fenced::new().lock(), Period::at_least(HOUR));
+    let start = at(7_300) + Duration::from_millis(500);
+    lock.once_per(hourly.due(start)).await.unwrap().unwrap().release().await;
+    assert!(!runs(&lock, hourly.due(start + HOUR - Duration::from_millis(1))).await);
+    assert!(runs(&lock, hourly.due(start + HOUR + Duration::from_secs(1))).await);
+    assert!(runs(&lock, hourly).await && !runs(&lock, hourly).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_record_far_ahead_is_an_error() {
+    let (store, hourly) = (Fenced::new(), Period::of(HOUR));
+    let lock = store.lock();
+    assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR / 2)).await);
+    assert!(!runs(&lock, hourly).await);
+    assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR * 5)).await);
+    let error = lock.once_per(hourly).await.unwrap_err();
+    assert!(matches!(error, TurnError::RecordAhead { .. }), "{error}");
+    assert!(error.to_string().contains("job~done") && store.locks.is_free(), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn recording_is_retried_for_a_bounded_time() {
+    for (lost_requests, refusing, recorded) in
+        [(5, false, true), (u32::MAX, false, false), (0, true, false)]
+    {
+        let store = Fenced::new();
+        let turn = store.lock().once_per(Period::of(HOUR).due(at(7_200))).await.unwrap().unwrap();
+        store.state.lock().unwrap().lost_requests = lost_requests;
+        store.state.lock().unwrap().refusing = refusing;
+        assert_eq!(turn.done().await.is_ok(), recorded);
+        assert_eq!(store.record(), if recorded { 10_800 } else { 7_200 });
+        assert!(store.locks.is_free());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_run_starts_after_the_lease_is_lost() {
+    let store = Fenced::new();
+    store.state.lock().unwrap().delay = HOUR;
+    let builder = Lock::builder(store, "job").clock(VirtualClock::new());
+    let lock = builder.at_most(HOUR / 2).build().unwrap();
+    assert_eq!(lock.once_per(Period::of(HOUR)).await.unwrap_err().kind(), ErrorKind::LeaseLost);
+}
+
+#[tokio::test(start_paused = true)]
+async fn bad_periods_and_stores_without_fences_are_refused() {
+    let (lock, fraction) = (Fenced::new().lock(), Duration::from_millis(1_500));
+    for period in
+        [Period::of(Duration::ZERO), Period::of(fraction), Period::of(HOUR).offset(fraction)]
+    {
+        assert_eq!(lock.once_per(period).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
+    }
+    assert!(runs(&lock, Period::of(Duration::from_secs(u64::MAX))).await);
+    let unfenced = Lock::new(TestStore::new(), "job").unwrap();
+    assert_eq!(
+        unfenced.once_per(Period::of(HOUR)).await.unwrap_err().kind(),
+        ErrorKind::Unsupported
+    );
+}
+
+#[test]
+fn the_blocking_form_needs_no_runtime() {
+    let lock = blocking::Lock::new(Fenced::new(), "job").unwrap();
+    let period = Period::of(HOUR).due(at(7_200));
+    lock.once_per(period).unwrap().unwrap().release();
+    lock.once_per(period).unwrap().unwrap().done().unwrap();
+    assert!(lock.once_per(period).unwrap().is_none());
+}
