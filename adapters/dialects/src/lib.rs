@@ -12,6 +12,7 @@ pub mod etcd;
 mod http;
 mod json;
 pub mod mysql;
+pub mod places;
 pub mod postgres;
 pub mod readers;
 pub mod record;
