@@ -1,6 +1,6 @@
 use std::{
     fs::{self, File},
-    io::{self, Write},
+    io::{self, Read as _, Write},
     os::unix::fs::{MetadataExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
     process,
@@ -8,13 +8,14 @@ use std::{
 };
 
 use rustix::fs::OFlags;
-use tenure_core::{Fence, Token};
+use tenure_core::{Fence, ReadNote, ReadToken, SharedFence, Token};
 use tenure_store::{ConnectError, FenceError, StoreError};
 
 use crate::{
     counter::{decode, encode, read_short},
     failure::{Doing, Failure, attempt},
-    folder::{Folder, names},
+    folder::Folder,
+    guard::Guard,
     medium::Medium,
 };
 
@@ -25,6 +26,8 @@ use crate::{
 /// `orders.json.fence.guard` while it checks the token and renames, but not while the caller writes
 /// the content. The operating system releases that lock if the process is killed. A process that is
 /// *stopped* while it holds the lock blocks the other writers.
+///
+/// Readers that hold a shared lock leave a note in `orders.json.fence.read`.
 ///
 /// Every writer of the file must use the fence. All methods block.
 #[derive(Clone, Debug)]
@@ -108,19 +111,42 @@ impl FileFence {
         })
     }
 
+    /// Durably installs a reader's token, so that earlier writers are refused. Call it once, before
+    /// the first [`read`](Self::read).
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if the fence has seen a later writer: the caller has lost the lock.
+    /// After [`FenceError::Store`], the token may or may not be installed.
+    pub fn install_read(&self, token: ReadToken) -> Result<(), FenceError> {
+        let folder = Folder::open(&self.folder)?;
+        self.enter(&folder)?.install_read(token)
+    }
+
+    /// Checks a reader's token and opens the file in one atomic step. Returns `None` if the file does
+    /// not exist. Later writes replace the file, so they do not change what was opened.
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if the fence has seen a later writer, and [`FenceError::Store`] if the
+    /// fence or the file cannot be read.
+    pub fn read(&self, token: ReadToken) -> Result<Option<File>, FenceError> {
+        let folder = Folder::open(&self.folder)?;
+        let bar = self.enter(&folder)?;
+        bar.shared_fence()?.admit_read(token)?;
+        Ok(folder.open_existing(&self.file, OFlags::RDONLY)?)
+    }
+
+    /// Checks a reader's token, for a resource that has no file.
+    pub(crate) fn admit_read(&self, token: ReadToken) -> Result<(), FenceError> {
+        let folder = Folder::open(&self.folder)?;
+        Ok(self.enter(&folder)?.shared_fence()?.admit_read(token)?)
+    }
+
     /// Waits for its turn at the bar.
     fn enter<'a>(&'a self, folder: &'a Folder) -> Result<Bar<'a>, Failure> {
-        let name = format!("{}.fence.guard", self.file);
-        let path = folder.path_of(&name);
-        loop {
-            let guard = folder.open_file(&name, OFlags::RDWR | OFlags::CREATE)?;
-            attempt(Doing::Lock, &path, || guard.lock())?;
-            let bar = Bar { folder, file: &self.file, guard };
-            // If it was replaced while we waited, others lock the new one.
-            if names(&path, &bar.guard)? {
-                return Ok(bar);
-            }
-        }
+        let _guard = Guard::lock(folder, &format!("{}.fence.guard", self.file))?;
+        Ok(Bar { folder, file: &self.file, _guard })
     }
 }
 
@@ -128,14 +154,7 @@ impl FileFence {
 struct Bar<'a> {
     folder: &'a Folder,
     file: &'a str,
-    guard: File,
-}
-
-impl Drop for Bar<'_> {
-    fn drop(&mut self) {
-        // Closing is not enough: a process that was forked meanwhile has the descriptor too.
-        let _ = self.guard.unlock();
-    }
+    _guard: Guard,
 }
 
 impl Bar<'_> {
@@ -143,10 +162,40 @@ impl Bar<'_> {
         let highest = self.highest()?;
         highest.map_or_else(Fence::new, Fence::restored).install(token)?;
         if highest != Some(token) {
-            self.set(token)?;
+            self.replace("fence", &encode(token))?;
             remove_abandoned(self.folder, self.file, token);
         }
         Ok(())
+    }
+
+    /// Writes the note first. After a crash in between, it does not apply, which refuses more.
+    fn install_read(&self, token: ReadToken) -> Result<(), FenceError> {
+        let before = self.shared_fence()?;
+        let mut fence = before;
+        fence.install_read(token)?;
+        let Some(ReadNote { at, written }) = fence.note().filter(|_| fence != before) else {
+            return Ok(());
+        };
+        self.replace("fence.read", &(encode(at) + &written.map(encode).unwrap_or_default()))?;
+        Ok(self.replace("fence", &encode(at))?)
+    }
+
+    /// A damaged note is ignored, which refuses more.
+    fn shared_fence(&self) -> Result<SharedFence, Failure> {
+        const LIMIT: u64 = 64;
+        let name = format!("{}.fence.read", self.file);
+        let mut bytes = Vec::new();
+        if let Some(file) = self.folder.open_existing(&name, OFlags::RDONLY)? {
+            let path = self.folder.path_of(&name);
+            attempt(Doing::Read, &path, || file.take(LIMIT).read_to_end(&mut bytes))?;
+        }
+        let lines = bytes.split_inclusive(|&byte| byte == b'\n');
+        let note = match lines.map(decode).collect::<Option<Vec<_>>>().as_deref() {
+            Some(&[at]) => Some(ReadNote { at, written: None }),
+            Some(&[at, written]) => Some(ReadNote { at, written: Some(written) }),
+            Some(_) | None => None,
+        };
+        Ok(SharedFence::restored(self.highest()?, note))
     }
 
     fn highest(&self) -> Result<Option<Token>, Failure> {
@@ -166,13 +215,14 @@ impl Bar<'_> {
         })
     }
 
-    fn set(&self, token: Token) -> Result<(), Failure> {
-        let (new, old) = (format!("{}.fence.new", self.file), format!("{}.fence", self.file));
+    /// Durably replaces the fence's file with this extension.
+    fn replace(&self, extension: &str, text: &str) -> Result<(), Failure> {
+        let (new, old) = (format!("{}.fence.new", self.file), format!("{}.{extension}", self.file));
         let path = self.folder.path_of(&new);
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC;
         let mut file = self.folder.open_file(&new, flags)?;
-        keep_access(self.folder, &old, &file, &path)?;
-        attempt(Doing::Write, &path, || file.write_all(encode(token).as_bytes()))?;
+        keep_access(self.folder, &format!("{}.fence", self.file), &file, &path)?;
+        attempt(Doing::Write, &path, || file.write_all(text.as_bytes()))?;
         attempt(Doing::Sync, &path, || file.sync_all())?;
         self.folder.replace(&new, &old)
     }
@@ -268,14 +318,5 @@ mod tests {
             fence.write(Token::MAX, |file| file.write_all(b"two")).unwrap();
             assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, after, "{before:o}");
         }
-    }
-
-    #[test]
-    fn a_process_that_was_forked_meanwhile_does_not_keep_the_guard() {
-        let temp = tempfile::tempdir().unwrap();
-        let fence = FileFence::beside(temp.path().join("orders")).unwrap();
-        let folder = Folder::open(&fence.folder).unwrap();
-        let _inherited = fence.enter(&folder).unwrap().guard.try_clone().unwrap();
-        File::open(temp.path().join("orders.fence.guard")).unwrap().try_lock().unwrap();
     }
 }

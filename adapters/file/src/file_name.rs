@@ -6,7 +6,7 @@ use tenure_store::LockName;
 /// A short name in small letters is its own file name. Any other is a readable part, a `~`, and the
 /// SHA-256 of the whole name: `~` is in no short name, so the two kinds never meet, and nothing
 /// depends on case, so a file system that ignores it keeps them apart too.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FileName {
     stem: String,
 }
@@ -64,6 +64,21 @@ impl FileName {
     /// What its holder shows as the leader. No resource's name has a `~` there.
     pub(crate) fn leader(&self) -> String {
         format!("{}~leader", self.stem)
+    }
+
+    /// What a reader locks while it draws a token.
+    pub(crate) fn readers_guard(&self) -> String {
+        format!("{}~readers", self.stem)
+    }
+
+    /// The entry of one reader. Entries are numbered from 0, without gaps.
+    pub(crate) fn reader(&self, number: usize) -> String {
+        format!("{}~reader-{number}", self.stem)
+    }
+
+    /// Returns the lock's name if it is short and plain, and otherwise its readable part and hash.
+    pub(crate) fn stem(&self) -> &str {
+        &self.stem
     }
 
     /// The counter's next value, before it replaces the counter.

@@ -56,17 +56,21 @@ impl Folder {
     pub(crate) fn unfit(&self) -> Result<Option<String>, Failure> {
         let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstat(&self.fd))?;
         let path = self.path.display();
-        let user = geteuid().as_raw();
+        let (user, mode) = (geteuid().as_raw(), Mode::from_raw_mode(stat.st_mode));
         Ok(if stat.st_uid != user {
             Some(format!(
                 "{path} belongs to user {}, who could take any lock in it away; \
                  use a folder that belongs to this user ({user})",
                 stat.st_uid
             ))
-        } else if Mode::from_raw_mode(stat.st_mode).intersects(Mode::WGRP | Mode::WOTH) {
-            Some(format!(
-                "others may write to {path} and take any lock in it away; run: chmod go-w {path}"
-            ))
+        } else if mode.intersects(Mode::WGRP | Mode::WOTH) {
+            // Never `chmod`: other programs may depend on a folder such as /run/lock.
+            let advice = if mode.contains(Mode::SVTX) {
+                format!("use a folder of your own inside it, such as {path}/tenure-{user}")
+            } else {
+                "use a folder that only this user can write to".to_owned()
+            };
+            Some(format!("others may write to {path} and take any lock in it away; {advice}"))
         } else {
             None
         })

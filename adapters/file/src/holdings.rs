@@ -7,7 +7,12 @@ use std::{
 use tenure_core::{Nonce, Token};
 use tenure_store::{LockName, Notices};
 
-use crate::{folder::FileId, lock_file::LockFile};
+use crate::{
+    failure::Failure,
+    folder::FileId,
+    lock_file::LockFile,
+    record::{Holder, Record},
+};
 
 /// What this store holds and what it is taking, by attempt. Never locked during I/O, so that a disk
 /// that hangs under one lock holds up no other.
@@ -31,6 +36,37 @@ pub(crate) struct Holding {
     pub(crate) token: Token,
     /// The last value that it showed as the leader.
     pub(crate) shown: Mutex<u32>,
+    /// The reader's entry, if the lock is shared.
+    pub(crate) entry: Option<LockFile>,
+    /// Locked while the record is written, which must not happen after the release.
+    released: Mutex<bool>,
+}
+
+impl Holding {
+    pub(crate) fn new(file: LockFile, token: Token, entry: Option<LockFile>) -> Self {
+        Self { file, token, shown: Mutex::default(), entry, released: Mutex::new(false) }
+    }
+
+    /// Rewrites the record that names the holder, unless the lock was released.
+    pub(crate) fn describe(&self, lock: &LockName, holder: Holder) -> Result<(), Failure> {
+        let released = self.released.lock().unwrap_or_else(PoisonError::into_inner);
+        if *released {
+            return Ok(());
+        }
+        let record = Record { token: self.token, holder: Some(holder) };
+        self.entry.as_ref().unwrap_or(&self.file).write(&record, lock)
+    }
+
+    /// Unlocks, also for processes that inherited the lock. Closing the files follows, so errors are
+    /// ignored.
+    pub(crate) fn release(&self, lock: &LockName) {
+        *self.released.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        let _ = match &self.entry {
+            Some(entry) => entry.unlock(),
+            None => self.file.write(&Record { token: self.token, holder: None }, lock),
+        };
+        let _ = self.file.unlock();
+    }
 }
 
 /// What the monitor needs of a holding. It has no descriptor, so it cannot keep the lock held.

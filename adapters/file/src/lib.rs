@@ -3,19 +3,23 @@
 #[cfg(not(unix))]
 compile_error!("tenure-file rests on the file locks, modes and folder syncs of Unix");
 
+mod admin;
 mod counter;
 mod failure;
 mod fence;
 mod file_name;
 mod folder;
+mod guard;
 mod holdings;
 mod leaders;
 mod lock_file;
 mod medium;
 mod monitor;
 mod prune;
+mod readers;
 mod record;
 mod seen;
+mod status;
 mod store;
 mod workers;
 

@@ -1,6 +1,6 @@
 use std::{
     fs::{File, TryLockError},
-    io,
+    io::{self, Read as _},
     os::{
         fd::{AsFd, OwnedFd},
         unix::fs::FileExt,
@@ -48,37 +48,53 @@ impl LastGrant {
 
 impl LockFile {
     pub(crate) fn open(folder: &Folder, name: &FileName) -> Result<Self, Failure> {
-        let name = name.lock();
-        let file = folder.open_file(&name, OFlags::RDWR | OFlags::CREATE)?;
-        Ok(Self { file, path: folder.path_of(&name) })
+        Self::open_named(folder, &name.lock())
+    }
+
+    /// Opens a file that is locked and written like a lock file, such as a reader's entry.
+    pub(crate) fn open_named(folder: &Folder, name: &str) -> Result<Self, Failure> {
+        let file = folder.open_file(name, OFlags::RDWR | OFlags::CREATE)?;
+        Ok(Self { file, path: folder.path_of(name) })
     }
 
     /// Opens it for [`is_locked`](Self::is_locked); `None` if nobody ever asked for the lock.
     pub(crate) fn look(folder: &Folder, name: &FileName) -> Result<Option<Self>, Failure> {
-        let name = name.lock();
-        let file = folder.open_existing(&name, OFlags::RDONLY)?;
-        Ok(file.map(|file| Self { file, path: folder.path_of(&name) }))
+        Self::look_named(folder, &name.lock())
+    }
+
+    pub(crate) fn look_named(folder: &Folder, name: &str) -> Result<Option<Self>, Failure> {
+        let file = folder.open_existing(name, OFlags::RDONLY)?;
+        Ok(file.map(|file| Self { file, path: folder.path_of(name) }))
     }
 
     /// Takes the lock, or tells that somebody has it.
     pub(crate) fn try_lock(&self) -> Result<bool, Failure> {
-        self.try_lock_past_looks(|| thread::sleep(Duration::from_millis(1)))
+        self.try_lock_unless(|| Ok(false))
     }
 
-    /// A holder's lock is exclusive. One that can be shared is an instant's look (`is_locked`), which
-    /// must not pass for a holder; unless it is stopped in that very instant.
-    fn try_lock_past_looks(&self, mut pause: impl FnMut()) -> Result<bool, Failure> {
+    /// Takes the lock exclusively. A shared lock may be a brief look (`is_locked`), which must not
+    /// count as a holder, so this retries for about 100 ms unless `has_readers` says otherwise.
+    pub(crate) fn try_lock_unless(
+        &self,
+        mut has_readers: impl FnMut() -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
         const LOOKS: u32 = 100;
         for _ in 0..LOOKS {
-            if attempt(Doing::Lock, &self.path, || granted(self.file.try_lock()))? {
+            if self.try_lock_once()? {
                 return Ok(true);
             }
-            if self.is_locked()? {
+            if self.is_locked()? || has_readers()? {
                 return Ok(false);
             }
-            pause();
+            thread::sleep(Duration::from_millis(1));
         }
         Ok(false)
+    }
+
+    /// Takes the lock exclusively, unless it is locked in any way. A shared lock on this opening is
+    /// given up in either case.
+    pub(crate) fn try_lock_once(&self) -> Result<bool, Failure> {
+        attempt(Doing::Lock, &self.path, || granted(self.file.try_lock()))
     }
 
     /// Takes a shared lock unless the lock is held. Acquirers wait briefly for it to end.
@@ -120,6 +136,14 @@ impl LockFile {
     /// The same, where somebody else may have the lock: on SMB nobody but he can read the file then.
     pub(crate) fn last_grant_of_another(&self) -> LastGrant {
         self.last_grant().unwrap_or(LastGrant::Unreadable)
+    }
+
+    /// Returns the name of the lock whose files are `name`, if this file records it.
+    pub(crate) fn recorded_name(&self, name: &FileName) -> Option<LockName> {
+        const LIMIT: u64 = 1 << 20;
+        let mut bytes = Vec::new();
+        (&self.file).take(LIMIT).read_to_end(&mut bytes).ok()?;
+        Record::names(&bytes).find(|lock| FileName::of(lock) == *name)
     }
 
     pub(crate) fn write(&self, record: &Record, lock: &LockName) -> Result<(), Failure> {
@@ -168,9 +192,13 @@ mod tests {
 
         let look = File::open(folder.path_of(&name.lock())).unwrap();
         look.lock_shared().unwrap();
-        assert!(file.try_lock_past_looks(|| look.unlock().unwrap()).unwrap());
+        let end_look = || {
+            look.unlock().unwrap();
+            Ok(false)
+        };
+        assert!(file.try_lock_unless(end_look).unwrap());
 
         let other = LockFile::open(&folder, &name).unwrap();
-        assert!(!other.try_lock_past_looks(|| panic!("a holder was taken for a look")).unwrap());
+        assert!(!other.try_lock_unless(|| panic!("a holder was taken for a look")).unwrap());
     }
 }

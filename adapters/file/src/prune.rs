@@ -2,10 +2,11 @@
 //!
 //! The floor is raised durably to the highest token of any free lock before a file is removed, and
 //! every grant is above the floor. A lock's files are removed under a *shared* lock on its lock file.
-//! That excludes holders, but an acquirer waits for it instead of reporting the lock as busy. The
-//! lock file goes last, so no new holder can exist while the other files are being removed.
+//! That excludes writers, but one that arrives waits for it instead of reporting the lock as busy.
+//! The readers' guard excludes new readers. The lock file goes last, so no new holder can exist while
+//! the other files are being removed.
 
-use std::{fs::File, sync::Arc};
+use std::sync::Arc;
 
 use rustix::fs::OFlags;
 use tenure_core::Token;
@@ -13,10 +14,12 @@ use tenure_store::{Pruner, Pruning};
 
 use crate::{
     counter,
-    failure::{Doing, Failure, attempt},
+    failure::Failure,
     file_name::FileName,
     folder::Folder,
+    guard::Guard,
     lock_file::{LastGrant, LockFile},
+    readers,
     store::FileStore,
 };
 
@@ -35,12 +38,11 @@ impl Pruner for FileStore {
 
 /// Reads the folder twice and remembers no names, so its memory does not grow with the folder.
 fn prune(folder: &Folder) -> Result<u64, Failure> {
-    let guard = Unlocking(folder.open_file(GUARD, OFlags::RDWR | OFlags::CREATE)?);
-    attempt(Doing::Lock, &folder.path_of(GUARD), || guard.0.lock())?;
+    let _guard = Guard::lock(folder, GUARD)?;
 
     let old_floor = counter::floor(folder)?;
     let mut floor = old_floor;
-    for_each_free_lock(folder, old_floor, |_, token| {
+    for_each_free_lock(folder, old_floor, |_, _, token| {
         floor = floor.max(Some(token));
         Ok(())
     })?;
@@ -49,9 +51,9 @@ fn prune(folder: &Folder) -> Result<u64, Failure> {
     counter::set_floor(folder, floor)?;
 
     let mut removed = 0;
-    for_each_free_lock(folder, old_floor, |name, token| {
+    for_each_free_lock(folder, old_floor, |name, file, token| {
         // A higher token was granted since the first pass.
-        if token <= floor && remove(folder, name)? {
+        if token <= floor && remove_unless_shared(folder, name, file, floor)? {
             removed += 1;
         }
         Ok(())
@@ -59,11 +61,11 @@ fn prune(folder: &Folder) -> Result<u64, Failure> {
     Ok(removed)
 }
 
-/// Calls `visit` with each free lock and its last token, while no client can acquire that lock.
+/// Calls `visit` with each free lock and its last token, while no writer can acquire that lock.
 fn for_each_free_lock(
     folder: &Folder,
     floor: Option<Token>,
-    mut visit: impl FnMut(&FileName, Token) -> Result<(), Failure>,
+    mut visit: impl FnMut(&FileName, &LockFile, Token) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     for file_name in folder.file_names()? {
         let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
@@ -72,7 +74,7 @@ fn for_each_free_lock(
             continue;
         }
         let visited = unless_damaged(last_token(folder, &name, &file, floor))
-            .and_then(|token| token.map_or(Ok(()), |token| visit(&name, token)));
+            .and_then(|token| token.map_or(Ok(()), |token| visit(&name, &file, token)));
         let unlocked = file.unlock();
         visited.and(unlocked)?;
     }
@@ -105,31 +107,39 @@ fn unless_damaged<T>(result: Result<Option<T>, Failure>) -> Result<Option<T>, Fa
     result.or_else(|failure| if failure.is_permanent() { Ok(None) } else { Err(failure) })
 }
 
+/// Removes the files of a lock that has no writer, unless it has readers.
+fn remove_unless_shared(
+    folder: &Folder,
+    name: &FileName,
+    file: &LockFile,
+    floor: Token,
+) -> Result<bool, Failure> {
+    let guard_name = name.readers_guard();
+    let Some(_guard) = Guard::try_lock(folder, &guard_name)? else { return Ok(false) };
+    // Only the lock file knows of a reader whose descriptor another process has inherited. A reader
+    // may also have come and gone since the counter was read.
+    let is_free = (!readers::were_there(folder, name)? || file.try_lock_once()?)
+        && counter::current(folder, name)? <= Some(floor);
+    let removed = is_free && remove(folder, name)?;
+    folder.remove(&guard_name)?;
+    Ok(removed)
+}
+
 /// Removes a free lock's files, unless a deposed leader is still writing its value.
 fn remove(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
     let leader = name.leader();
     let leader_guard = format!("{leader}.fence.guard");
-    if let Some(guard) = folder.open_existing(&leader_guard, OFlags::RDWR)?.map(Unlocking) {
-        if guard.0.try_lock().is_err() {
-            return Ok(false);
-        }
+    if folder.open_existing(&leader_guard, OFlags::RDWR)?.is_some() {
+        let Some(_guard) = Guard::try_lock(folder, &leader_guard)? else { return Ok(false) };
         for file in [format!("{leader}.fence"), leader, leader_guard] {
             folder.remove(&file)?;
         }
     }
+    readers::remove_entries(folder, name)?;
     for file in [name.next_counter(), name.counter(), name.lock()] {
         folder.remove(&file)?;
     }
     Ok(true)
-}
-
-/// Unlocks a file when dropped. Closing is not enough if the process has forked meanwhile.
-struct Unlocking(File);
-
-impl Drop for Unlocking {
-    fn drop(&mut self) {
-        let _ = self.0.unlock();
-    }
 }
 
 #[cfg(test)]
@@ -139,7 +149,7 @@ mod tests {
     use rustix::io::Errno;
 
     use super::*;
-    use crate::failure::fault;
+    use crate::failure::{Doing, fault};
 
     #[test]
     fn nothing_is_removed_before_the_floor_is_durable() {

@@ -1,7 +1,7 @@
 use std::fmt::{self, Write};
 
 use tenure_core::Token;
-use tenure_store::LockName;
+use tenure_store::{HolderInfo, LockName};
 
 /// What the lock file says about the last grant: for people, and to notice a counter that went back.
 /// Whether the lock is held it cannot say; only the operating system can.
@@ -18,6 +18,8 @@ pub(crate) struct Record {
 pub(crate) struct Holder {
     pub(crate) pid: u32,
     pub(crate) host: String,
+    /// What it recorded for operators.
+    pub(crate) info: Option<HolderInfo>,
 }
 
 impl fmt::Display for Holder {
@@ -34,16 +36,33 @@ impl Record {
     /// What comes after it is left over from a longer record.
     const LAST: &str = "end\n";
 
+    /// The most characters of the name in the record itself.
+    const MAX_NAME: usize = 512;
+
+    /// A longer name follows the record in full, where it does not count towards `MAX_LEN`.
     pub(crate) fn encode(&self, lock: &LockName) -> String {
-        let name: String = lock.to_string().chars().take(512).collect();
+        let full_name = lock.to_string();
+        let name: String = full_name.chars().take(Self::MAX_NAME).collect();
         let mut text = format!("{}name {name}\ntoken {}\n", Self::FIRST, self.token);
         if let Some(holder) = &self.holder {
             let host: String =
                 holder.host.chars().filter(char::is_ascii_graphic).take(256).collect();
             let _ = write!(text, "pid {}\nhost {host}\n", holder.pid);
+            if let Some(info) = &holder.info {
+                let _ = writeln!(text, "info {}", info.encode());
+            }
         }
         text.push_str(Self::LAST);
+        if name != full_name {
+            let _ = writeln!(text, "name {full_name}");
+        }
         text
+    }
+
+    /// Returns the names in a record, one of which may be cut short.
+    pub(crate) fn names(bytes: &[u8]) -> impl Iterator<Item = LockName> {
+        let lines = bytes.split(|&byte| byte == b'\n');
+        lines.filter_map(|line| LockName::new(unescape(line.strip_prefix(b"name ")?)?).ok())
     }
 
     /// `None` if these bytes are no whole record.
@@ -57,13 +76,36 @@ impl Record {
         let token = Token::new(value("token")?.parse().ok()?)?;
         let holder = match (value("pid"), value("host")) {
             (Some(pid), Some(host)) if host.chars().all(|char| char.is_ascii_graphic()) => {
-                Some(Holder { pid: pid.parse().ok()?, host: host.to_owned() })
+                let info = value("info").and_then(|info| HolderInfo::decode(info.as_bytes()));
+                Some(Holder { pid: pid.parse().ok()?, host: host.to_owned(), info })
             }
             (None, None) => None,
             _ => return None,
         };
         Some(Self { token, holder })
     }
+}
+
+/// Reverses `escape_ascii`.
+fn unescape(text: &[u8]) -> Option<Vec<u8>> {
+    let (mut bytes, mut plain) = (text.iter().copied(), Vec::new());
+    while let Some(byte) = bytes.next() {
+        plain.push(if byte == b'\\' {
+            match bytes.next()? {
+                b'n' => b'\n',
+                b'r' => b'\r',
+                b't' => b'\t',
+                b'x' => {
+                    let digits = [bytes.next()?, bytes.next()?];
+                    u8::from_str_radix(str::from_utf8(&digits).ok()?, 16).ok()?
+                }
+                quoted => quoted,
+            }
+        } else {
+            byte
+        });
+    }
+    Some(plain)
 }
 
 #[cfg(test)]
@@ -73,7 +115,7 @@ mod tests {
     use super::*;
 
     fn record(token: u64, holder: Option<(u32, &str)>) -> Record {
-        let holder = holder.map(|(pid, host)| Holder { pid, host: host.to_owned() });
+        let holder = holder.map(|(pid, host)| Holder { pid, host: host.to_owned(), info: None });
         Record { token: Token::new(token).unwrap(), holder }
     }
 
@@ -100,9 +142,13 @@ mod tests {
             holder in prop::option::of((any::<u32>(), "[!-~]{0,256}")),
         ) {
             let record = record(token, holder.as_ref().map(|(pid, host)| (*pid, host.as_str())));
-            let text = record.encode(&LockName::new(name).unwrap());
-            prop_assert!(text.len() <= Record::MAX_LEN);
-            prop_assert_eq!(Record::decode(text.as_bytes()), Some(record));
+            let (mut record, name) = (record, LockName::new(name).unwrap());
+            let longest = "%".repeat(HolderInfo::MAX_TEXT);
+            let info = HolderInfo::new(longest.clone(), 7, Some(longest), std::time::UNIX_EPOCH);
+            record.holder.iter_mut().for_each(|holder| holder.info = Some(info.clone()));
+            let text = record.encode(&name).into_bytes();
+            prop_assert_eq!(Record::names(&text).last(), Some(name));
+            prop_assert_eq!(Record::decode(&text[..text.len().min(Record::MAX_LEN)]), Some(record));
         }
 
         #[test]

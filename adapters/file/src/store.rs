@@ -2,15 +2,15 @@ use std::{
     fmt,
     os::fd::OwnedFd,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
-use tenure_core::{Promise, Reply, RequestKind, Token, Waiting};
+use tenure_core::{Promise, ReadToken, Reply, RequestKind, Token, Waiting};
 use tenure_store::{
-    Admitting, Answer, Call, ConnectError, ErrorKind, Executing, Failover, Fairness, Fences,
-    Fencing, Finding, Guarantees, Inspecting, Inspection, Leaders, LockName, Notices, Profile,
-    Pruner, Store, StoreError, Tenancy,
+    Admin, Admitting, Answer, Call, ConnectError, ErrorKind, Executing, Failover, Fairness,
+    FenceError, Fences, Fencing, Finding, Guarantees, HolderInfo, Inspecting, Inspection, Leaders,
+    LockName, Notices, Profile, Pruner, Sharing, Store, StoreError, Tenancy,
 };
 
 use crate::{
@@ -19,12 +19,15 @@ use crate::{
     fence::FileFence,
     file_name::FileName,
     folder::{FileId, Folder, absolute},
+    guard::Guard,
     holdings::{Grant, Holding, Holdings, Key, Taking},
     lock_file::{LastGrant, LockFile},
     medium::Medium,
     monitor::Monitor,
+    readers,
     record::{Holder, Record},
     seen::SeenTokens,
+    status,
     workers::Workers,
 };
 
@@ -43,6 +46,14 @@ const MAX_REOPENS: usize = 8;
 pub struct FileStore {
     pub(crate) inner: Arc<Inner>,
     pub(crate) workers: Arc<Workers>,
+    mode: Mode,
+}
+
+/// What an acquire asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Exclusive,
+    Shared,
 }
 
 impl FileStore {
@@ -118,7 +129,7 @@ impl FileStoreBuilder {
         let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
         let seen = SeenTokens::default();
         let inner = Inner { folder: path, host, scope, guarantees, holdings, monitor, seen };
-        Ok(FileStore { inner: Arc::new(inner), workers: Arc::default() })
+        Ok(FileStore { inner: Arc::new(inner), workers: Arc::default(), mode: Mode::Exclusive })
     }
 
     fn guarantees(self, path: &Path, medium: Medium) -> Result<Guarantees, ConnectError> {
@@ -128,7 +139,8 @@ impl FileStoreBuilder {
             Tenancy::Session,
             Failover::Impossible,
             Fairness::None,
-        );
+        )
+        .with_sharing(Sharing::Turnstile);
         match medium {
             Medium::Local => {}
             Medium::Memory => {
@@ -183,12 +195,14 @@ impl Store for FileStore {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         let inner = Arc::clone(&self.inner);
-        let request = call.request;
+        let (request, mode) = (call.request, self.mode);
         let key = Key { lock: call.lock.clone(), nonce: request.nonce() };
         Box::pin(async move {
             let reply = match request {
                 // On a disk that hangs each thread that waits is missing to the other locks.
-                RequestKind::Acquire { .. } if inner.holdings.is_contended(&key) => {
+                RequestKind::Acquire { .. }
+                    if mode == Mode::Exclusive && inner.holdings.is_contended(&key) =>
+                {
                     Ok(Reply::Busy { retry_after: None, holder: None })
                 }
                 RequestKind::Release { .. } | RequestKind::Disconnect { .. }
@@ -201,7 +215,7 @@ impl Store for FileStore {
                     // Known from the first poll on, so that a release that overtakes it waits for it.
                     let taking = inner.holdings.begin(&key);
                     let notices = call.notices.clone();
-                    self.workers.run(move || inner.acquire(&key, taking, notices)).await
+                    self.workers.run(move || inner.acquire(&key, mode, taking, notices)).await
                 }
                 RequestKind::Renew { term, .. } => {
                     self.workers.run(move || inner.renew(&key, term)).await
@@ -230,6 +244,14 @@ impl Store for FileStore {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
+        (self.mode == Mode::Exclusive).then_some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self { mode: Mode::Shared, ..self.clone() }))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
         Some(self)
     }
 
@@ -248,6 +270,24 @@ impl Store for FileStore {
 /// [`FileFence`].
 impl Fences for FileStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        self.at_fence(resource, move |fence| fence.install(token))
+    }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.at_fence(resource, move |fence| fence.install_read(token))
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.at_fence(resource, move |fence| fence.admit_read(token))
+    }
+}
+
+impl FileStore {
+    fn at_fence(
+        &self,
+        resource: &[u8],
+        check: impl FnOnce(FileFence) -> Result<(), FenceError> + Send + 'static,
+    ) -> Admitting<'_> {
         let inner = Arc::clone(&self.inner);
         let resource = LockName::new(resource);
         Box::pin(async move {
@@ -255,8 +295,10 @@ impl Fences for FileStore {
             self.workers
                 .run(move || {
                     inner.open_folder()?;
-                    FileFence::alone(inner.folder.clone(), FileName::of(&resource).resource())
-                        .install(token)
+                    check(FileFence::alone(
+                        inner.folder.clone(),
+                        FileName::of(&resource).resource(),
+                    ))
                 })
                 .await
         })
@@ -286,6 +328,7 @@ impl Inner {
     fn acquire(
         &self,
         key: &Key,
+        mode: Mode,
         taking: Option<Taking>,
         notices: Notices,
     ) -> Result<Reply, StoreError> {
@@ -302,7 +345,7 @@ impl Inner {
                 }
             },
         };
-        Ok(match self.take(&key.lock)? {
+        Ok(match self.take(&key.lock, mode)? {
             Taken::Busy { last } => {
                 if let Some(token) = last.token() {
                     self.seen.note(&key.lock, token);
@@ -311,7 +354,7 @@ impl Inner {
             }
             Taken::Granted(holding) => {
                 self.seen.note(&key.lock, holding.token);
-                let file = self.monitor(&holding).inspect_err(|_| drop(holding.file.unlock()))?;
+                let file = self.monitor(&holding).inspect_err(|_| holding.release(&key.lock))?;
                 let grant = Grant { key: key.clone(), token: holding.token, file, notices };
                 let reply = granted(key, &holding);
                 taking.hold(holding, grant);
@@ -340,10 +383,7 @@ impl Inner {
 
     fn release(&self, key: &Key) -> Reply {
         let Some(holding) = self.holdings.remove(key) else { return Reply::Gone };
-        // Says less than the lock itself, which is let go of whether this is written or not.
-        let _ = holding.file.write(&Record { token: holding.token, holder: None }, &key.lock);
-        // Closing, which follows, lets go as well, unless the lock was inherited.
-        let _ = holding.file.unlock();
+        holding.release(&key.lock);
         Reply::Released
     }
 
@@ -353,40 +393,26 @@ impl Inner {
         Reply::Released
     }
 
-    /// A lock that is held refuses the look's shared lock. Where nobody has it the look does for an
-    /// instant, and `try_lock` knows not to take it for a holder.
     pub(crate) fn inspect(&self, lock: &LockName) -> Result<Inspection, Failure> {
-        let folder = self.open_folder()?;
-        let Some(file) = LockFile::look(&folder, &FileName::of(lock))? else {
-            return Ok(Inspection::Free);
-        };
-        let (token, holder) = match file.last_grant_of_another() {
-            LastGrant::Known(Record { token, holder: Some(holder) }) => (Some(token), Some(holder)),
-            // `flock(1)` writes nothing into the file.
-            LastGrant::Never | LastGrant::Unreadable | LastGrant::Known(_) => (None, None),
-        };
-        if !file.is_locked()? {
-            return Ok(Inspection::Free);
-        }
-        let holder = holder.map(|holder| match file.age() {
-            Some(age) => format!("{holder}, for {} s", age.as_secs()),
-            None => holder.to_string(),
-        });
-        Ok(Inspection::Held { token, remaining: None, holder })
+        Ok(status::read(&self.open_folder()?, &FileName::of(lock))?.into())
     }
 
-    fn take(&self, lock: &LockName) -> Result<Taken, Failure> {
+    fn take(&self, lock: &LockName, mode: Mode) -> Result<Taken, Failure> {
         let folder = self.open_folder()?;
         let name = FileName::of(lock);
         // A pruner may remove the file between the open and the lock. Each removal follows another
         // client's grant, so a lock whose file keeps vanishing is in use.
         for _ in 0..MAX_REOPENS {
             let file = LockFile::open(&folder, &name)?;
-            if !file.try_lock()? {
+            let locked = match mode {
+                Mode::Exclusive => file.try_lock_unless(|| readers::any(&folder, &name))?,
+                Mode::Shared => file.try_lock_shared()?,
+            };
+            if !locked {
                 if file.id()?.is_at_its_path()? {
                     return Ok(Taken::Busy { last: file.last_grant_of_another() });
                 }
-            } else if let Some(holding) = self.grant(lock, &folder, &name, file)? {
+            } else if let Some(holding) = self.grant(lock, mode, &folder, &name, file)? {
                 return Ok(Taken::Granted(holding));
             }
         }
@@ -398,33 +424,48 @@ impl Inner {
     fn grant(
         &self,
         lock: &LockName,
+        mode: Mode,
         folder: &Folder,
         name: &FileName,
         file: LockFile,
     ) -> Result<Option<Holding>, Failure> {
-        let token = self.record_grant(lock, folder, name, &file);
+        let token = self.record_grant(lock, mode, folder, name, &file);
         if !matches!(token, Ok(Some(_))) {
             // Closing is not enough: a process that another thread is starting has every descriptor
             // for a moment.
             let _ = file.unlock();
         }
-        Ok(token?.map(|token| Holding { file, token, shown: Mutex::default() }))
+        Ok(token?.map(|(token, entry)| Holding::new(file, token, entry)))
     }
 
+    /// Returns the token, and a reader's entry.
     fn record_grant(
         &self,
         lock: &LockName,
+        mode: Mode,
         folder: &Folder,
         name: &FileName,
         file: &LockFile,
-    ) -> Result<Option<Token>, Failure> {
+    ) -> Result<Option<(Token, Option<LockFile>)>, Failure> {
+        // The counter has one user at a time, and the lock file does not keep readers apart.
+        let guard = (mode == Mode::Shared).then(|| Guard::lock(folder, &name.readers_guard()));
+        let _guard = guard.transpose()?;
         if !file.is_in_force()? {
             return Ok(None);
         }
         let token = counter::next(folder, name, &file.last_grant()?, self.seen.get(lock))?;
-        let holder = Holder { pid: std::process::id(), host: self.host.clone() };
-        file.write(&Record { token, holder: Some(holder) }, lock)?;
-        Ok(Some(token))
+        let record = Record { token, holder: Some(self.holder(None)) };
+        if mode == Mode::Exclusive {
+            file.write(&record, lock)?;
+            return Ok(Some((token, None)));
+        }
+        file.write(&Record { token, holder: None }, lock)?;
+        Ok(Some((token, Some(readers::enter(folder, name, &record, lock)?))))
+    }
+
+    /// Describes this process.
+    pub(crate) fn holder(&self, info: Option<HolderInfo>) -> Holder {
+        Holder { pid: std::process::id(), host: self.host.clone(), info }
     }
 
     pub(crate) fn open_folder(&self) -> Result<Folder, Failure> {
@@ -463,7 +504,7 @@ mod tests {
     use crate::failure::fault;
 
     fn grant(store: &FileStore, lock: &LockName) -> u64 {
-        match store.inner.take(lock) {
+        match store.inner.take(lock, Mode::Exclusive) {
             Ok(Taken::Granted(holding)) => holding.token.get(),
             Ok(Taken::Busy { .. }) => panic!("busy"),
             Err(failure) => panic!("{failure}"),
@@ -492,7 +533,7 @@ mod tests {
         for step in steps {
             for (errno, permanent, remedy) in errors {
                 fault::inject(step, errno);
-                let Err(failure) = store.inner.take(&lock) else {
+                let Err(failure) = store.inner.take(&lock, Mode::Exclusive) else {
                     panic!("{step:?} failed with {errno:?}, and the lock was granted")
                 };
                 assert!(!fault::is_pending());
@@ -517,7 +558,7 @@ mod tests {
         let lock = LockName::new("nightly").unwrap();
         assert_eq!(grant(&store, &lock), 1);
         fault::inject(Doing::SyncFolder, Errno::IO);
-        assert!(store.inner.take(&lock).is_err());
+        assert!(store.inner.take(&lock, Mode::Exclusive).is_err());
         assert_eq!(grant(&store, &lock), 3, "2 may be on the disk, or not: it is skipped");
     }
 
@@ -541,7 +582,7 @@ mod tests {
         let old = LockFile::open(&folder, &name).unwrap();
         std::fs::remove_file(folder.path_of(&name.lock())).unwrap();
         assert!(old.try_lock().unwrap());
-        assert!(store.inner.grant(&lock, &folder, &name, old).unwrap().is_none());
+        assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, old).unwrap().is_none());
         assert_eq!(grant(&store, &lock), 1);
     }
 
@@ -555,7 +596,7 @@ mod tests {
         let _inherited = file.descriptor().unwrap();
         assert!(file.try_lock().unwrap());
         fault::inject(Doing::Write, Errno::NOSPC);
-        assert!(store.inner.grant(&lock, &folder, &name, file).is_err());
+        assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, file).is_err());
         assert_eq!(grant(&store, &lock), 1);
     }
 
@@ -564,9 +605,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
-        let Ok(Taken::Granted(_holding)) = store.inner.take(&lock) else { panic!("not granted") };
+        let Ok(Taken::Granted(_holding)) = store.inner.take(&lock, Mode::Exclusive) else {
+            panic!("not granted")
+        };
         fault::inject(Doing::Read, Errno::ACCESS);
-        assert!(matches!(store.inner.take(&lock), Ok(Taken::Busy { last: LastGrant::Unreadable })));
+        assert!(matches!(
+            store.inner.take(&lock, Mode::Exclusive),
+            Ok(Taken::Busy { last: LastGrant::Unreadable })
+        ));
         fault::inject(Doing::Read, Errno::ACCESS);
         let held = Inspection::Held { token: None, remaining: None, holder: None };
         assert_eq!(store.inner.inspect(&lock).unwrap(), held);
@@ -609,7 +655,7 @@ mod tests {
             nonce: tenure_core::Nonce::from_bytes([7; 16]),
         };
         let taking = store.inner.holdings.begin(&key);
-        let reply = store.inner.acquire(&key, taking, Notices::new(|_| {}));
+        let reply = store.inner.acquire(&key, Mode::Exclusive, taking, Notices::new(|_| {}));
         assert!(matches!(reply, Ok(Reply::Granted { .. })));
         fault::inject(Doing::Read, Errno::IO);
         let error = store.inner.renew(&key, Duration::from_secs(1)).unwrap_err();

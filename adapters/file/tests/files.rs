@@ -185,7 +185,8 @@ fn a_folder_that_others_can_write_to_is_refused() {
         fs::set_permissions(&folder, fs::Permissions::from_mode(bad)).unwrap();
         let error = FileStore::open(&folder).unwrap_err();
         assert!(matches!(error, ConnectError::Unsafe(_)), "{bad:o}: {error:?}");
-        assert!(error.to_string().contains("chmod go-w"), "{error}");
+        let advice = if bad == 0o1777 { "of your own inside it" } else { "only this user" };
+        assert!(error.to_string().contains(advice), "{error}");
         assert_eq!(acquire(&store, "nightly", 1).unwrap_err().failure(), REFUSED);
     }
     fs::set_permissions(&folder, fs::Permissions::from_mode(0o755)).unwrap();

@@ -1,0 +1,132 @@
+use std::{collections::BTreeSet, future, sync::Arc};
+
+use tenure_core::{Nonce, Token};
+use tenure_store::{
+    Admin, AdminFuture, BreakOutcome, HolderInfo, Inspection, LockName, LockStatus, Page,
+    StoreError,
+};
+
+use crate::{
+    failure::Failure,
+    file_name::FileName,
+    folder::Folder,
+    holdings::Key,
+    lock_file::LockFile,
+    status::{self, Holders},
+    store::FileStore,
+};
+
+/// How many lock files one page covers. Every page reads the folder's names, because a position in a
+/// folder does not stay valid on all file systems.
+const PAGE: usize = 10_000;
+
+impl Admin for FileStore {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        nonce: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        let inner = Arc::clone(&self.inner);
+        let (key, holder) = (Key { lock: lock.clone(), nonce }, inner.holder(Some(info.clone())));
+        Box::pin(self.workers.run(move || {
+            let holding = inner.holdings.get(&key).filter(|holding| holding.token == token);
+            Ok(holding.map_or(Ok(()), |holding| holding.describe(&key.lock, holder))?)
+        }))
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        let (inner, lock) = (Arc::clone(&self.inner), lock.clone());
+        Box::pin(self.workers.run(move || {
+            let holders = status::read(&inner.open_folder()?, &FileName::of(&lock))?;
+            Ok(lock_status(lock, holders))
+        }))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        let inner = Arc::clone(&self.inner);
+        let (prefix, after) = (prefix.to_vec(), cursor.unwrap_or_default().to_vec());
+        Box::pin(self.workers.run(move || Ok(page(&inner.open_folder()?, &prefix, &after, PAGE)?)))
+    }
+
+    fn break_lock<'a>(&'a self, _: &'a LockName, _: Token) -> AdminFuture<'a, BreakOutcome> {
+        Box::pin(future::ready(Err(StoreError::unsupported(
+            "a file lock cannot be broken, because it lasts while a process has the file open: end \
+             the process that `tenure status` names, and do not delete the file",
+        ))))
+    }
+}
+
+/// Returns the held locks among the first `size` lock files whose stems sort after `after`.
+fn page(folder: &Folder, prefix: &[u8], after: &[u8], size: usize) -> Result<Page, Failure> {
+    let (mut names, mut more) = (BTreeSet::new(), false);
+    for file_name in folder.file_names()? {
+        let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
+        let stem = name.stem().as_bytes();
+        if stem > after && (stem.starts_with(prefix) || stem.contains(&b'~')) {
+            names.insert(name);
+        }
+        if names.len() > size {
+            names.pop_last();
+            more = true;
+        }
+    }
+    let mut locks = Vec::new();
+    for name in &names {
+        match held(folder, name) {
+            Ok(lock) => locks.extend(lock.filter(|lock| lock.name.as_bytes().starts_with(prefix))),
+            // Something else has a lock file's name, such as a folder.
+            Err(failure) if failure.is_permanent() => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(Page::new(locks, names.last().filter(|_| more).map(|name| name.stem().into())))
+}
+
+/// A lock whose file does not record its name, such as one of `flock(1)`, is named after the file.
+fn held(folder: &Folder, name: &FileName) -> Result<Option<LockStatus>, Failure> {
+    let holders = status::read(folder, name)?;
+    if matches!(&holders, Holders::Readers(readers) if readers.is_empty()) {
+        return Ok(None);
+    }
+    let recorded = LockFile::look(folder, name)?.and_then(|file| file.recorded_name(name));
+    Ok(recorded.or_else(|| LockName::new(name.stem()).ok()).map(|lock| lock_status(lock, holders)))
+}
+
+fn lock_status(name: LockName, holders: Holders) -> LockStatus {
+    match holders {
+        Holders::Writer(grant) => {
+            let mut status = LockStatus::new(name, Inspection::Free);
+            status.grants.push(grant);
+            status
+        }
+        readers @ Holders::Readers(_) => LockStatus::new(name, readers.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, File};
+
+    use super::*;
+
+    #[test]
+    fn pages_cover_every_held_lock_once() {
+        let temp = tempfile::tempdir().unwrap();
+        let create = |name: &str| File::create(temp.path().join(name)).unwrap();
+        let held = ["a1", "a2", "a4", "a5", "a6", "b"].map(|name| create(&format!("{name}.lock")));
+        held.iter().for_each(|file| file.lock().unwrap());
+        create("a3.lock");
+        fs::create_dir(temp.path().join("a7.lock")).unwrap();
+
+        let folder = Folder::open(temp.path()).unwrap();
+        let (mut pages, mut after) = (Vec::new(), Some(Vec::new()));
+        while let Some(cursor) = after {
+            let page = page(&folder, b"a", &cursor, 3).unwrap();
+            pages.push(page.locks.iter().map(|lock| lock.name.to_string()).collect::<String>());
+            after = page.next;
+        }
+        assert_eq!(pages, ["a1a2", "a4a5a6", ""]);
+    }
+}

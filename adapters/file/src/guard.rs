@@ -1,0 +1,58 @@
+use std::fs::File;
+
+use rustix::fs::OFlags;
+
+use crate::{
+    failure::{Doing, Failure, attempt},
+    folder::{Folder, names},
+};
+
+/// A brief exclusive lock on an empty file, which keeps processes from changing other files at the
+/// same time. Its holder may remove the file.
+pub(crate) struct Guard(File);
+
+impl Guard {
+    /// Waits for the file `name`, and creates it if it is missing.
+    pub(crate) fn lock(folder: &Folder, name: &str) -> Result<Self, Failure> {
+        let path = folder.path_of(name);
+        loop {
+            let guard = Self::open(folder, name)?;
+            attempt(Doing::Lock, &path, || guard.0.lock())?;
+            // If it was replaced during the wait, others lock the new one.
+            if names(&path, &guard.0)? {
+                return Ok(guard);
+            }
+        }
+    }
+
+    /// Like [`lock`](Self::lock), but returns `None` instead of waiting.
+    pub(crate) fn try_lock(folder: &Folder, name: &str) -> Result<Option<Self>, Failure> {
+        let guard = Self::open(folder, name)?;
+        let locked = guard.0.try_lock().is_ok() && names(&folder.path_of(name), &guard.0)?;
+        Ok(locked.then_some(guard))
+    }
+
+    fn open(folder: &Folder, name: &str) -> Result<Self, Failure> {
+        folder.open_file(name, OFlags::RDWR | OFlags::CREATE).map(Self)
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        // Closing is not enough: a process that was forked meanwhile has the descriptor too.
+        let _ = self.0.unlock();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_that_was_forked_meanwhile_does_not_keep_the_guard() {
+        let temp = tempfile::tempdir().unwrap();
+        let folder = Folder::open(temp.path()).unwrap();
+        let _inherited = Guard::lock(&folder, "guard").unwrap().0.try_clone().unwrap();
+        File::open(temp.path().join("guard")).unwrap().try_lock().unwrap();
+    }
+}

@@ -1,0 +1,58 @@
+//! Says who the readers of a lock are.
+//!
+//! A reader holds a shared `flock` on the lock file, and that alone excludes writers. But such a lock
+//! cannot be observed without disturbing others, so each reader also locks an entry: a numbered file
+//! with its record. An unlocked entry is free for the next reader.
+
+use tenure_store::LockName;
+
+use crate::{
+    failure::Failure, file_name::FileName, folder::Folder, lock_file::LockFile, record::Record,
+};
+
+/// Locks the first free entry and writes `record` to it. The caller must hold the readers' guard.
+pub(crate) fn enter(
+    folder: &Folder,
+    name: &FileName,
+    record: &Record,
+    lock: &LockName,
+) -> Result<LockFile, Failure> {
+    let mut number = 0;
+    loop {
+        let entry = LockFile::open_named(folder, &name.reader(number))?;
+        if entry.try_lock()? {
+            entry.write(record, lock).inspect_err(|_| drop(entry.unlock()))?;
+            return Ok(entry);
+        }
+        number += 1;
+    }
+}
+
+/// Returns all entries, locked or not.
+pub(crate) fn entries(
+    folder: &Folder,
+    name: &FileName,
+) -> impl Iterator<Item = Result<LockFile, Failure>> {
+    (0..).map_while(|number| LockFile::look_named(folder, &name.reader(number)).transpose())
+}
+
+/// Returns whether the lock has a reader.
+pub(crate) fn any(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
+    for entry in entries(folder, name) {
+        if entry?.is_locked()? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether the lock has had a reader since it was last pruned.
+pub(crate) fn were_there(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
+    Ok(entries(folder, name).next().transpose()?.is_some())
+}
+
+/// Removes the entries of a free lock, the last one first, so that an interruption leaves no gap.
+pub(crate) fn remove_entries(folder: &Folder, name: &FileName) -> Result<(), Failure> {
+    let count = entries(folder, name).try_fold(0, |count, entry| entry.map(|_| count + 1))?;
+    (0..count).rev().try_for_each(|number| folder.remove(&name.reader(number)))
+}
