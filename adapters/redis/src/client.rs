@@ -1,15 +1,17 @@
 //! Executes the requests of locks without a queue.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
+use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{self as dialect, Ask, Layout};
-use tenure_store::{Answer, Call, StoreError};
+use tenure_store::{Answer, Call, Executing, StoreError};
 use tenure_support::timeouts;
 use tokio::{spawn, time::timeout};
 
 use crate::{
     conversation::{self, Started},
+    holders::HolderRecords,
     key_options::KeyOptions,
     nodes::Nodes,
     wakeups::Wakeups,
@@ -21,23 +23,53 @@ pub(crate) struct Client {
     pub(crate) layout: Layout,
     pub(crate) keys: KeyOptions,
     pub(crate) wakeups: Arc<Wakeups>,
+    pub(crate) holders: HolderRecords<Nodes>,
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("holders", &self.holders).finish_non_exhaustive()
+    }
 }
 
 impl Client {
     pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        let lock = call.lock.as_bytes();
+        if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
+            return self.watch(lock, call).await;
+        }
         self.resubscribe();
-        let (lock, waiters) = (call.lock.as_bytes(), &self.wakeups.waiters);
-        if let RequestKind::Watch { nonce } = call.request {
-            let waiter = waiters.add(lock, nonce, call.notices);
-            self.nodes.listen(call.time_left).await?;
-            waiter.keep();
-            return Ok(Reply::Watching.into());
-        }
-        if let RequestKind::Unwatch { nonce } = call.request {
-            waiters.remove(lock, nonce);
-        }
         let start = || dialect::start(self.layout, lock, call.request);
         Ok(self.run(start, call.time_left).await?.into())
+    }
+
+    /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
+    pub(crate) async fn watch(&self, key: &[u8], call: Call<'_>) -> Result<Answer, StoreError> {
+        self.resubscribe();
+        let (waiters, nonce) = (&self.wakeups.waiters, call.request.nonce());
+        if let RequestKind::Unwatch { .. } = call.request {
+            waiters.remove(key, nonce);
+            return Ok(Reply::Released.into());
+        }
+        let waiter = waiters.add(key, nonce, call.notices);
+        self.nodes.listen(call.time_left).await?;
+        waiter.keep();
+        Ok(Reply::Watching.into())
+    }
+
+    /// Boxes `executing`. If it is the release of a holder that has a record, deletes that too.
+    pub(crate) fn forgetting_holder<'a>(
+        &'a self,
+        call: Call<'a>,
+        executing: impl Future<Output = Result<Answer, StoreError>> + Send + 'a,
+    ) -> Executing<'a> {
+        if let RequestKind::Release { nonce } = call.request
+            && self.holders.stop(nonce)
+        {
+            let forgetting = self.holders.forget(call.lock.as_bytes(), nonce);
+            return Box::pin(async { join(forgetting, executing).await.1 });
+        }
+        Box::pin(executing)
     }
 
     /// In a cluster a waiter may poll one node and get wake-ups from another, so its own requests do

@@ -34,8 +34,11 @@ pub(crate) struct Connection {
     opened: Instant,
     new: AtomicBool,
     /// The error is a permanent refusal, which is not asked for again.
-    subscription: OnceCell<Result<(), StoreError>>,
+    subscription: Subscription,
+    readers_subscription: Subscription,
 }
+
+type Subscription = OnceCell<Result<(), StoreError>>;
 
 impl Connection {
     /// Selects the database, reads the settings and loads `scripts`, in one round trip.
@@ -76,6 +79,7 @@ impl Connection {
             opened: Instant::now(),
             new: AtomicBool::new(true),
             subscription: OnceCell::new(),
+            readers_subscription: OnceCell::new(),
         })
     }
 
@@ -113,13 +117,22 @@ impl Connection {
 
     /// Subscribes to `channel`, unless that was done or permanently refused before.
     pub(crate) async fn subscribe(&self, channel: &[u8]) -> Result<(), StoreError> {
+        self.subscribe_once(&self.subscription, channel).await
+    }
+
+    /// The same, for the second channel of a store with a queue.
+    pub(crate) async fn subscribe_readers(&self, channel: &[u8]) -> Result<(), StoreError> {
+        self.subscribe_once(&self.readers_subscription, channel).await
+    }
+
+    async fn subscribe_once(&self, once: &Subscription, channel: &[u8]) -> Result<(), StoreError> {
         let subscribe = || async {
             match self.session.subscribe(channel).await {
                 Err(error) if !is_permanent(&error) => Err(error),
                 settled => Ok(settled),
             }
         };
-        self.subscription.get_or_try_init(subscribe).await?.as_ref().copied().map_err(copy)
+        once.get_or_try_init(subscribe).await?.as_ref().copied().map_err(copy)
     }
 
     pub(crate) fn needs_subscription(&self) -> bool {

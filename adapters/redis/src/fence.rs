@@ -1,4 +1,4 @@
-use tenure_core::Token;
+use tenure_core::{ReadToken, Token};
 use tenure_dialects::redis::fence::{self, Offer};
 use tenure_store::{Admitting, FenceError, Fences};
 
@@ -25,6 +25,24 @@ impl RedisStore {
         self.offer(fence::write(&fence, token, key, value)).await
     }
 
+    /// Returns the value of `key`, or `None` if it does not exist, unless a writer after this reader has
+    /// been installed for `resource`. The check and the read are atomic. Call
+    /// [`install_read`](Fences::install_read) once before. `key` is placed as for [`write`](Self::write).
+    ///
+    /// # Errors
+    ///
+    /// - [`FenceError::Stale`] if a later writer was installed. Discard what was read before.
+    /// - [`FenceError::Store`] if the request failed.
+    pub async fn read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, FenceError> {
+        let (fence, note) = (Self::fence_key(resource), note_key(resource));
+        Ok(self.client().run_once(fence::read(&fence, &note, token, key, <[u8]>::to_vec)).await??)
+    }
+
     /// Returns the key of the fence of `resource`, which is in the resource's hash slot. To use it
     /// in your own script, start with the check from
     /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE). With the URL option `prefix`, put the
@@ -47,4 +65,18 @@ impl Fences for RedisStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         Box::pin(self.install_at(Self::fence_key(resource), token))
     }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let (fence, note) = (Self::fence_key(resource), note_key(resource));
+        Box::pin(async move { self.offer(fence::install_read(&fence, &note, token)).await })
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let (fence, note) = (Self::fence_key(resource), note_key(resource));
+        Box::pin(async move { self.offer(fence::admit_read(&fence, &note, token)).await })
+    }
+}
+
+fn note_key(resource: &[u8]) -> Vec<u8> {
+    [fence::note_prefix(resource).as_bytes(), resource].concat()
 }

@@ -1,12 +1,14 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod admin;
 mod client;
 mod connection;
 mod conversation;
 mod failure;
 mod fallback;
 mod fence;
+mod holders;
 mod io_task;
 mod key_options;
 mod leaders;
@@ -14,11 +16,13 @@ mod nodes;
 mod queue;
 mod redlock;
 mod renewals;
+mod scan;
 mod self_check;
 mod sentinel;
 mod server;
 mod session;
 mod settings;
+mod shared;
 mod store;
 mod transport;
 mod url;

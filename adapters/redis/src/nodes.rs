@@ -12,15 +12,15 @@ use std::{
 };
 
 use redis::{Cmd, Value, cmd};
-use tenure_dialects::redis::{Moved, slot};
+use tenure_dialects::redis::{Layout, Moved, slot};
 use tenure_store::StoreError;
-use tenure_support::locked;
+use tenure_support::{locked, timeouts};
 
 use crate::{
     address::Address,
     connection::Connection,
     conversation::Route,
-    failure::{before_request, error_in},
+    failure::{before_request, error_in, server_error},
     fallback::{Request, args},
     server::Server,
     settings::text,
@@ -80,6 +80,26 @@ impl Nodes {
         entry.connector().listen(&connection).await
     }
 
+    /// Returns the servers that have keys, in the order of their addresses.
+    pub(crate) async fn primaries(&self, layout: Layout) -> Result<Vec<Arc<Server>>, StoreError> {
+        if layout != Layout::Cluster {
+            return Ok(vec![Arc::clone(&self.seed)]);
+        }
+        let slots = timeouts::reply(self.address(), async {
+            let connection = self.connection(&self.entry(), None).await?;
+            connection.session.send(cmd("CLUSTER").arg("SLOTS"), None).await
+        });
+        let slots = slots.await?;
+        if let Some(line) = error_in(&slots) {
+            return Err(server_error(self.address(), &line));
+        }
+        let mut topology = locked(&self.topology);
+        let nodes =
+            endpoints(&slots, 1).map(|(host, port)| self.node_at(&mut topology, host, port));
+        let by_address: BTreeMap<_, _> = nodes.map(|it| (it.address().to_string(), it)).collect();
+        Ok(by_address.into_values().collect())
+    }
+
     fn entry(&self) -> Arc<Server> {
         Arc::clone(&locked(&self.topology).entry)
     }
@@ -109,8 +129,9 @@ impl Nodes {
     ) -> Result<Vec<Arc<Server>>, StoreError> {
         let slots = connection.session.send(cmd("CLUSTER").arg("SLOTS"), time_left).await?;
         let mut topology = locked(&self.topology);
-        let listed: Vec<_> =
-            endpoints(&slots).map(|(host, port)| self.node_at(&mut topology, host, port)).collect();
+        let listed: Vec<_> = endpoints(&slots, usize::MAX)
+            .map(|(host, port)| self.node_at(&mut topology, host, port))
+            .collect();
         if listed.is_empty() {
             // Keep the nodes that redirects have revealed.
             return Ok(listed);
@@ -201,10 +222,12 @@ impl Topology {
     }
 }
 
-/// Returns the primaries and replicas in a reply to `CLUSTER SLOTS`. `None` is the host that replied.
-fn endpoints(slots: &Value) -> impl Iterator<Item = (Option<&str>, u16)> {
+/// Returns up to `limit` nodes of each range in a reply to `CLUSTER SLOTS`, the primary first. `None` is
+/// the host that replied.
+fn endpoints(slots: &Value, limit: usize) -> impl Iterator<Item = (Option<&str>, u16)> {
     let ranges = slots.as_sequence().unwrap_or_default().iter();
-    let nodes = ranges.flat_map(|range| range.as_sequence().unwrap_or_default().iter().skip(2));
+    let nodes = ranges
+        .flat_map(move |range| range.as_sequence().unwrap_or_default().iter().skip(2).take(limit));
     nodes.filter_map(|node| match node.as_sequence()? {
         [host, Value::Int(port), ..] => {
             Some((text(host).filter(|host| !matches!(*host, "" | "?")), u16::try_from(*port).ok()?))

@@ -1,6 +1,6 @@
 //! Executes the requests of locks with a FIFO queue.
 
-use tenure_core::{Failure, Promise, Reply, RequestKind};
+use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{self as dialect, Layout, Word, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
 
@@ -18,6 +18,19 @@ pub(crate) fn new_id() -> Result<queue::Client, ConnectError> {
     Ok(queue::Client::from_bytes(bytes))
 }
 
+/// Returns the key of the queue of `lock`.
+pub(crate) fn key(lock: &[u8]) -> Vec<u8> {
+    [queue::key_prefix(lock).as_bytes(), lock].concat()
+}
+
+/// Hands `lock` to its first waiter if it is free, which any claim does. If that fails, the waiter
+/// notices when it polls.
+pub(crate) async fn hand_on(client: &Client, lock: &[u8]) {
+    let (key, nobody) = (key(lock), queue::Client::from_bytes([0; 8]));
+    let claim = RequestKind::Claim { nonce: Nonce::from_bytes([0; 16]), term: queue::HANDED };
+    let _ = client.run_once(queue::start(client.layout, lock, &key, nobody, claim)).await;
+}
+
 pub(crate) async fn execute(
     client: &Client,
     id: queue::Client,
@@ -32,7 +45,7 @@ pub(crate) async fn execute(
         return Ok(Answer::shared(Reply::Granted { nonce, token, promise }, since));
     }
     let lock = call.lock.as_bytes();
-    let key = [queue::key_prefix(lock).as_bytes(), lock].concat();
+    let key = key(lock);
     let (nonce, waiters) = (request.nonce(), &client.wakeups.waiters);
     let waiter_key = Word::from(nonce);
     let waiter_key = waiter_key.as_bytes();

@@ -58,7 +58,10 @@ impl ServerConnector {
     pub(crate) async fn listen(&self, connection: &Connection) -> Result<(), StoreError> {
         connection.subscribe(self.wakeups.channel()).await?;
         self.listens.store(true, Relaxed);
-        Ok(())
+        match self.wakeups.readers_channel() {
+            Some(channel) => connection.subscribe_readers(channel).await,
+            None => Ok(()),
+        }
     }
 
     async fn open(&self, address: &Address) -> Result<Connection, StoreError> {

@@ -3,8 +3,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use tenure_core::Waiting;
 use tenure_dialects::redis::{self as dialect, Layout, Script, Sight, Trouble};
 use tenure_store::{
-    Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection, Leaders,
-    LockName, Profile, Store, StoreError,
+    Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
+    Leaders, LockName, Profile, Sharing, Store, StoreError,
 };
 use tenure_support::{race_connect, timeouts};
 use tokio::time::timeout;
@@ -14,12 +14,14 @@ use crate::{
     client::Client,
     conversation::Route as _,
     failure::{combine, connect_error, trouble_error},
+    holders::HolderRecords,
     nodes::Nodes,
     queue,
     renewals::Renewals,
     self_check,
     sentinel::Sentinels,
     server::{Server, ServerConnector},
+    shared::SharedView,
     url::Url,
     wakeups::Wakeups,
 };
@@ -43,7 +45,7 @@ const CONNECT_STAGGER: Duration = Duration::from_millis(250);
 pub struct RedisStore(Arc<Shared>);
 
 struct Shared {
-    client: Client,
+    client: Arc<Client>,
     /// `None` in a cluster.
     renewals: Option<Arc<Renewals>>,
     guarantees: Guarantees,
@@ -119,15 +121,17 @@ impl RedisStore {
             self_check::allow_for_sentinels(&mut guarantees);
         }
         self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees).await?;
+        guarantees.sharing = Sharing::Turnstile;
         if fair {
-            guarantees.fairness = Fairness::Fifo;
+            (guarantees.fairness, guarantees.sharing) = (Fairness::Fifo, Sharing::Queued);
         }
         guarantees.findings.extend(findings);
 
         let scope = keys.scope(place);
         let renewals = (layout == Layout::Standalone)
             .then(|| Arc::new(Renewals { server, keys: keys.clone() }));
-        let client = Client { nodes, layout, keys, wakeups };
+        let holders = HolderRecords::new(Arc::clone(&nodes), keys.clone());
+        let client = Arc::new(Client { nodes, layout, keys, wakeups, holders });
         Ok(Self(Arc::new(Shared { client, renewals, guarantees, scope, queue_id })))
     }
 
@@ -139,6 +143,18 @@ impl RedisStore {
         match self.client().run_once(dialect::inspect(lock.as_bytes())).await? {
             Sight::Free => Ok(Inspection::Free),
             Sight::Held { token, remaining, .. } => {
+                // Readers look like a holder without a token, and remain one to a user who may not
+                // read the server's time.
+                if token.is_none()
+                    && let Ok((status, _)) = Box::pin(self.client().holders.read(lock)).await
+                {
+                    if status.shared {
+                        return Ok(Inspection::Shared { readers: status.grants });
+                    }
+                    if !status.is_held() {
+                        return Ok(Inspection::Free);
+                    }
+                }
                 Ok(Inspection::Held { token, remaining, holder: None })
             }
             _ => Err(trouble_error(self.client().nodes.address(), Trouble::Garbled, None)),
@@ -162,9 +178,10 @@ impl Store for RedisStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        let client = self.client();
         match self.0.queue_id {
-            Some(id) => Box::pin(queue::execute(self.client(), id, call)),
-            None => Box::pin(self.client().execute(call)),
+            Some(id) => client.forgetting_holder(call, queue::execute(client, id, call)),
+            None => client.forgetting_holder(call, client.execute(call)),
         }
     }
 
@@ -178,6 +195,15 @@ impl Store for RedisStore {
 
     fn leaders(&self) -> Option<&dyn Leaders> {
         Some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        let (base, client) = (Arc::new(self.clone()), Arc::clone(&self.0.client));
+        Some(Arc::new(SharedView { base, client }))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self.client())
     }
 
     fn renewals(&self) -> Option<Arc<dyn tenure_store::Renewals>> {

@@ -1,6 +1,8 @@
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use tenure_core::{Instant, Nonce, Token};
 use tenure_dialects::redis::{
-    CHANNEL, Word,
+    CHANNEL, RESERVED, Word,
     queue::{Client, Turn},
 };
 use tenure_store::{Clock as _, SystemClock};
@@ -8,14 +10,18 @@ use tenure_support::Waiters;
 
 use crate::key_options::KeyOptions;
 
-/// Passes the messages of the store's one channel to its waiters.
+/// Passes the messages of the store's channels to its waiters.
 #[derive(Default)]
 pub(crate) struct Wakeups {
-    /// By lock name, or with a queue by nonce in hexadecimal.
+    /// By lock name, or with a queue by nonce in hexadecimal. Readers have a key of their own.
     pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
     channel: Vec<u8>,
+    /// The channel of releases. Without a queue it is the same as `channel`.
+    releases: Vec<u8>,
     keys: KeyOptions,
     queued: bool,
+    /// A reader has waited.
+    readers: AtomicBool,
 }
 
 pub(crate) struct Waiter {
@@ -29,7 +35,19 @@ impl Wakeups {
     pub(crate) fn new(keys: KeyOptions, client: Option<Client>) -> Self {
         let channel = client.map_or_else(|| Word::from(CHANNEL), Client::channel);
         let channel = [keys.prefix().as_bytes(), channel.as_bytes()].concat();
-        Self { waiters: Waiters::default(), channel, keys, queued: client.is_some() }
+        let releases = [keys.prefix(), CHANNEL].concat().into_bytes();
+        Self { channel, releases, keys, queued: client.is_some(), ..Self::default() }
+    }
+
+    /// Starts passing releases to readers, and returns the key for those that wait for `lock`.
+    pub(crate) fn expect_readers(&self, lock: &[u8]) -> Vec<u8> {
+        self.readers.store(true, Ordering::Relaxed);
+        readers_key(lock)
+    }
+
+    /// Returns the second channel that a store with a queue needs once a reader has waited.
+    pub(crate) fn readers_channel(&self) -> Option<&[u8]> {
+        (self.queued && self.readers.load(Ordering::Relaxed)).then_some(&self.releases)
     }
 
     pub(crate) fn channel(&self) -> &[u8] {
@@ -37,17 +55,19 @@ impl Wakeups {
     }
 
     pub(crate) fn receive(&self, channel: &[u8], payload: &[u8]) {
-        if channel != self.channel {
-            return;
-        }
-        if self.queued {
+        if self.queued && channel == self.channel {
             let Some(Turn { nonce, token }) = Turn::read(payload) else { return };
             let hand = |waiter: &mut Waiter| waiter.handed = Some(token);
             self.waiters.wake_with(Word::from(nonce).as_bytes(), hand);
-        } else if let Some(lock) =
-            self.keys.namespace().ok().and_then(|keys| keys.lock_name(payload))
+        } else if channel == self.releases
+            && let Some(lock) = self.keys.namespace().ok().and_then(|keys| keys.lock_name(payload))
         {
-            self.waiters.wake_one(lock);
+            if !self.queued {
+                self.waiters.wake_one(lock);
+            }
+            if self.readers.load(Ordering::Relaxed) {
+                self.waiters.wake_with(readers_key(lock).as_slice(), |_| {});
+            }
         }
     }
 
@@ -57,6 +77,11 @@ impl Wakeups {
         let handed = |waiter: &Waiter| Some((waiter.handed?, waiter.since));
         self.waiters.take_if(Word::from(nonce).as_bytes(), handed)
     }
+}
+
+/// No lock has such a name.
+fn readers_key(lock: &[u8]) -> Vec<u8> {
+    [RESERVED.as_bytes(), lock].concat()
 }
 
 impl Default for Waiter {

@@ -7,8 +7,11 @@
 //!
 //! A new holder calls [`install`] before its first read, and then writes with [`write`](write()).
 //! For other writes, start your own script with the check from [`Script::WRITE`].
+//!
+//! A reader calls [`install_read`] once, and then reads with [`read`]. Readers keep a note in a second
+//! key, which is [`note_prefix`] followed by the resource.
 
-use tenure_core::{Fence, StaleToken, Token};
+use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, number};
 use super::{Command, Script, Word, layout::beside};
@@ -45,6 +48,71 @@ pub fn write<'a>(
     Conversation::run(command, Offer { token, accepted: b"written" })
 }
 
+/// Returns the prefix of the key of the readers' note. Append `resource` to get the key.
+#[must_use]
+pub fn note_prefix(resource: &[u8]) -> Word<'static> {
+    beside(resource, "read", ":")
+}
+
+/// Starts installing a reader's `token`, after which earlier writers are rejected (invariant S37).
+#[must_use]
+pub fn install_read<'a>(
+    fence: &'a [u8],
+    note: &'a [u8],
+    token: ReadToken,
+) -> (Conversation<'a, Offer>, Step<'a, Verdict>) {
+    let args = [Word::number(token.get()), Word::from("install")];
+    let command = Command::run(Script::READ, [fence, note].map(Word::given), args);
+    Conversation::run(command, Offer::of_reader(token))
+}
+
+/// Starts checking that `fence` has seen no writer after this reader. It changes nothing.
+#[must_use]
+pub fn admit_read<'a>(
+    fence: &'a [u8],
+    note: &'a [u8],
+    token: ReadToken,
+) -> (Conversation<'a, Offer>, Step<'a, Verdict>) {
+    let keys = [fence, note].map(Word::given);
+    let command = Command::run(Script::READ, keys, [Word::number(token.get())]);
+    Conversation::run(command, Offer::of_reader(token))
+}
+
+/// Starts `GET key`, atomically with the check of [`admit_read`]. `keep` copies the value, which is
+/// only borrowed. The result is `None` if the key does not exist.
+#[must_use]
+pub fn read<'a, V>(
+    fence: &'a [u8],
+    note: &'a [u8],
+    token: ReadToken,
+    key: &'a [u8],
+    keep: fn(&[u8]) -> V,
+) -> (Conversation<'a, Read<V>>, Step<'a, Result<Option<V>, StaleToken>>) {
+    let keys = [fence, note, key].map(Word::given);
+    let command = Command::run(Script::READ, keys, [Word::number(token.get())]);
+    Conversation::run(command, Read { offer: Offer::of_reader(token), keep })
+}
+
+/// The request that [`read`] starts.
+#[derive(Clone, Copy, Debug)]
+pub struct Read<V> {
+    offer: Offer,
+    keep: fn(&[u8]) -> V,
+}
+
+impl<V> Ask for Read<V> {
+    type Reply = Result<Option<V>, StaleToken>;
+
+    fn read(&self, answer: Answer<'_>) -> Option<Self::Reply> {
+        if let Answer::Text(text) = answer
+            && let Some(value) = text.strip_prefix(b"value ")
+        {
+            return Some(Ok(Some((self.keep)(value))));
+        }
+        Some(self.offer.read(answer)?.map(|()| None))
+    }
+}
+
 /// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
@@ -53,6 +121,12 @@ pub type Verdict = Result<(), StaleToken>;
 pub struct Offer {
     token: Token,
     accepted: &'static [u8],
+}
+
+impl Offer {
+    const fn of_reader(token: ReadToken) -> Self {
+        Self { token: token.to_grant(), accepted: b"admitted" }
+    }
 }
 
 impl Ask for Offer {

@@ -9,8 +9,8 @@
 //! | the lock's name | `nonce:token` (32 hexadecimal digits and a decimal number), with a TTL |
 //! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
 //!
-//! See [`queue`] for FIFO locks, [`leader`] for elections, [`quorum`] for RedLock, and
-//! [`Namespace`] for a key prefix and clock-based tokens.
+//! See [`queue`] for FIFO locks, [`shared`] for readers, [`leader`] for elections, [`quorum`] for
+//! RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix and clock-based tokens.
 //!
 //! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
 //! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
@@ -44,6 +44,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+pub mod admin;
 mod command;
 mod conversation;
 mod error_reply;
@@ -60,6 +61,7 @@ pub mod resp;
 pub mod rest;
 mod script;
 pub mod settings;
+pub mod shared;
 mod trouble;
 mod wake;
 

@@ -112,7 +112,7 @@ impl<'p> Namespace<'p> {
     /// Returns `command` as it must be sent. Its keys are written into `buffer`. Returns `None` if
     /// that is shorter than [`buffer_len`](Self::buffer_len) and does not suffice.
     ///
-    /// The data key of a [fenced write](super::fence::write) belongs to the caller and is not
+    /// The data key of a fenced [write](super::fence::write) or read belongs to the caller and is not
     /// changed. Neither is a fence key that does not start with [`RESERVED`].
     #[must_use]
     pub fn apply<'a>(
@@ -126,6 +126,8 @@ impl<'p> Namespace<'p> {
             applied.set_arg(2, Word::from("clock"));
         } else if self.clock_tokens && runs(Script::QUEUE.sha1) {
             applied.set_arg(4, Word::from("clock"));
+        } else if self.clock_tokens && runs(Script::SHARED.sha1) {
+            applied.set_arg(3, Word::from("clock"));
         }
         if self.prefix.is_empty() {
             return Some(applied);
@@ -135,7 +137,8 @@ impl<'p> Namespace<'p> {
             // The only argument of `SUBSCRIBE`, or the second of the script.
             applied.set_arg(command.keys().len(), Word::given(channel));
         }
-        let is_fence = runs(Script::INSTALL.sha1) || runs(Script::WRITE.sha1);
+        let is_read = runs(Script::READ.sha1);
+        let is_fence = is_read || runs(Script::INSTALL.sha1) || runs(Script::WRITE.sha1);
         let is_membership =
             [Script::CENSUS.sha1, Script::FORM.sha1, Script::SEAT.sha1, Script::UNSEAT.sha1]
                 .into_iter()
@@ -143,8 +146,9 @@ impl<'p> Namespace<'p> {
         for (index, word) in applied.keys_mut().iter_mut().enumerate() {
             let key = word.as_bytes();
             *word = Word::given(match index {
-                0 if is_fence && !key.starts_with(RESERVED.as_bytes()) => continue,
-                1.. if is_fence => continue,
+                // A reader's note follows the fence, and the caller's data comes last.
+                _ if is_fence && index > usize::from(is_read) => continue,
+                _ if is_fence && !key.starts_with(RESERVED.as_bytes()) => continue,
                 0 if !is_fence && !is_membership => self.lock_key(key, &mut buffer)?,
                 _ => self.own_key(key, &mut buffer)?,
             });

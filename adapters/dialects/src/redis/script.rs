@@ -107,7 +107,29 @@ impl Script {
     pub const UNSEAT: Self =
         script!(include_str!("quorum/unseat.lua"), "0b8e5fd9698483f3eef5efe620becef0d623a1de");
 
-    /// All scripts.
+    /// Acquires, renews or releases a shared lock.
+    pub const SHARED: Self = script!(
+        concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
+        "3842211b305f0006f84a4e5197517e2a2c014c4c"
+    );
+
+    /// Checks a reader's token against a fence, and may install it or read a key.
+    pub const READ: Self =
+        script!(include_str!("read.lua"), "3e4b74458a0e3a94fd6e94c952f9c31e25f1d916");
+
+    /// Reads, describes or frees the grants of a lock.
+    pub const ADMIN: Self = script!(
+        concat!(include_str!("readers.lua"), include_str!("admin.lua")),
+        "95438e0f39d6f91fb2fa65fe59151f3d24910d9c"
+    );
+
+    /// Returns every script.
+    pub fn every() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::SHARED, Self::READ, Self::ADMIN])
+    }
+
+    /// The scripts of exclusive locks, their fences, elections and quorums. See also
+    /// [`every`](Self::every).
     pub const ALL: [Self; 16] = [
         Self::ACQUIRE,
         Self::RENEW,
@@ -136,7 +158,7 @@ mod tests {
 
     #[test]
     fn every_hash_is_that_of_its_text() {
-        for Script { source, sha1 } in Script::ALL {
+        for Script { source, sha1 } in Script::every() {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }
     }

@@ -1,3 +1,4 @@
+mod admin;
 mod forming;
 mod leaders;
 mod node;

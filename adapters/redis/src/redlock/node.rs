@@ -1,19 +1,21 @@
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures_util::future::join;
 use tenure_core::{Leader, NodeReply, NodeRequest, Nonce};
 use tenure_dialects::redis::{
     self as dialect, Ask, Layout, Script, Sight, leader,
     quorum::{self, Census, Change},
 };
-use tenure_store::{ConnectError, Guarantees, Shown, StoreError};
+use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError};
 use tenure_support::timeouts;
 
 use crate::{
     address::Address,
     conversation::{self, Route as _, Started},
+    holders::HolderRecords,
     key_options::KeyOptions,
     leaders::{Look, key},
-    self_check,
+    scan, self_check,
     server::{Server, ServerConnector},
 };
 
@@ -23,14 +25,16 @@ const SCRIPTS: &[Script] =
 
 /// One server of a quorum.
 pub(super) struct Node {
-    server: Server,
+    server: Arc<Server>,
     keys: KeyOptions,
+    pub(super) holders: HolderRecords<Server>,
 }
 
 impl Node {
     pub(super) fn new(address: Address, keys: KeyOptions) -> Self {
         let server = Server::new(ServerConnector::new(address, SCRIPTS, Arc::default()));
-        Self { server, keys: keys.for_quorum() }
+        let (server, keys) = (Arc::new(server), keys.for_quorum());
+        Self { holders: HolderRecords::new(Arc::clone(&server), keys.clone()), server, keys }
     }
 
     pub(super) fn address(&self) -> &Address {
@@ -50,7 +54,22 @@ impl Node {
         time_left: Duration,
     ) -> Result<NodeReply, StoreError> {
         let start = || quorum::start(id, lock, request);
-        conversation::run(&self.server, &self.keys, start, Some(time_left)).await
+        let reply = conversation::run(&*self.server, &self.keys, start, Some(time_left));
+        if let NodeRequest::Release { nonce } = request
+            && self.holders.stop(nonce)
+        {
+            return Box::pin(join(self.holders.forget(lock, nonce), reply)).await.1;
+        }
+        reply.await
+    }
+
+    /// Returns one page of the names that may be held, and the server's next cursor.
+    pub(super) async fn scan(
+        &self,
+        prefix: &[u8],
+        cursor: u64,
+    ) -> Result<(Vec<LockName>, u64), StoreError> {
+        scan::page(&self.server, &self.keys, prefix, cursor).await
     }
 
     /// Connects, and returns the server's guarantees and its `run_id`.
@@ -68,7 +87,7 @@ impl Node {
 
     /// Reads the server's membership.
     pub(super) async fn census(&self, time_left: Duration) -> Result<Census, StoreError> {
-        conversation::run_within(&self.server, &self.keys, quorum::census(), time_left).await
+        conversation::run_within(&*self.server, &self.keys, quorum::census(), time_left).await
     }
 
     /// Changes the server's membership.
@@ -96,7 +115,7 @@ impl Node {
     }
 
     async fn run_once<A: Ask>(&self, started: Started<'_, A>) -> Result<A::Reply, StoreError> {
-        conversation::run_within(&self.server, &self.keys, started, timeouts::DEFAULT).await
+        conversation::run_within(&*self.server, &self.keys, started, timeouts::DEFAULT).await
     }
 }
 

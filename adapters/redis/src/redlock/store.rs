@@ -12,8 +12,9 @@ use tenure_dialects::redis::{
     quorum::{self, Census, Member, Standing},
 };
 use tenure_store::{
-    Asking, Call, ConnectError, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, NodeCall, Nodes, Profile, Store, StoreError, Tenancy,
+    Admin, Asking, Call, ConnectError, Executing, Failover, Fairness, Fencing, Guarantees,
+    Inspecting, Inspection, Leaders, LockName, NodeCall, Nodes, Profile, Store, StoreError,
+    Tenancy,
 };
 use tenure_support::{locked, timeouts};
 use tokio::time::sleep;
@@ -256,7 +257,7 @@ impl Shared {
         }
     }
 
-    async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+    pub(super) async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let majority = majority(self.nodes.len());
         // A term without an end is the longest.
         let (mut held, mut least, mut free, mut failed) = (0, Duration::MAX, 0, None);
@@ -333,6 +334,10 @@ impl Store for Redlock {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
         Some(self)
     }
 }

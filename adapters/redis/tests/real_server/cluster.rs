@@ -81,6 +81,19 @@ async fn locks_of_all_nodes_are_had_through_one() {
 }
 
 #[tokio::test]
+async fn a_listing_covers_every_primary() {
+    let nodes = three_nodes();
+    let store = nodes[1].store().await;
+    let mut names = Vec::new();
+    for lock in (0..3).map(lock_of) {
+        ask(&store, &lock, acquire(1)).await.unwrap();
+        names.push(lock.to_string());
+    }
+    names.sort();
+    assert_eq!(crate::support::listed(&store, "lock:").await, names);
+}
+
+#[tokio::test]
 async fn a_release_at_one_node_wakes_who_watches_at_another() {
     let nodes = three_nodes();
     let (waiter, holder) = (nodes[0].store().await, nodes[1].store().await);

@@ -1,6 +1,7 @@
 //! The store against real servers, which each test starts for itself.
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
+mod admin;
 mod asking;
 mod clock_tokens;
 mod cluster;
@@ -16,6 +17,7 @@ mod queue;
 mod renewals;
 mod scripts;
 mod sentinel;
+mod sharing;
 #[path = "../support/mod.rs"]
 mod support;
 mod tls;

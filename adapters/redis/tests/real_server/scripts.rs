@@ -27,7 +27,8 @@ macro_rules! scripts {
 scripts!(
     acquire: ACQUIRE, renew: RENEW, renew_many: RENEW_MANY, release: RELEASE, queue: QUEUE,
     inspect: INSPECT, install: INSTALL, write: WRITE, proclaim: PROCLAIM, look: LOOK, lock: LOCK,
-    raise: RAISE, census: CENSUS, form: FORM, seat: SEAT, unseat: UNSEAT
+    raise: RAISE, census: CENSUS, form: FORM, seat: SEAT, unseat: UNSEAT, shared: SHARED, read: READ,
+    admin: ADMIN
 );
 
 #[test]

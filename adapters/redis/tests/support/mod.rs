@@ -74,3 +74,17 @@ impl Deref for Proxy {
 fn url(port: u16) -> String {
     format!("redis://127.0.0.1:{port}")
 }
+
+/// The sorted names on all pages of a listing.
+pub(crate) async fn listed(store: &dyn tenure_store::Store, prefix: &str) -> Vec<String> {
+    let (mut names, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = store.admin().unwrap().list(prefix.as_bytes(), cursor.as_deref()).await.unwrap();
+        names.extend(page.locks.iter().map(|lock| lock.name.to_string()));
+        cursor = page.next;
+        if cursor.is_none() {
+            names.sort();
+            return names;
+        }
+    }
+}

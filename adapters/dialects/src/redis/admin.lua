@@ -1,0 +1,45 @@
+-- Does ARGV[1] at the lock KEYS[1]. The key of a holder's record is ARGV[2] and its nonce.
+--   status: answers with the mode, and a line for each grant.
+--   record: stores ARGV[4] for the nonce ARGV[3], if that holds the lock.
+--   forget: deletes the record of the nonce ARGV[3].
+--   break:  frees the grant with the token ARGV[3].
+local verb, records, named = ARGV[1], prefix .. ARGV[2], ARGV[3]
+if verb == 'forget' then
+    local deleted = try('DEL', records .. named)
+    return failed(deleted) and deleted or 'gone'
+end
+
+local value = try('GET', lock)
+if failed(value) then return value end
+if not value then return verb == 'status' and 'free' or 'gone' end
+local mode, now, grants = 'shared', 0, nil
+if string.sub(value, 1, 7) == 'shared:' then
+    local time = try('TIME')
+    if failed(time) then return time end
+    now = time[1] * 1000000 + time[2]
+    grants = decode(value, now)
+end
+if not grants then
+    local nonce, token = string.match(value, '^(' .. string.rep('%x', 32) .. '):([-0-9]+)$')
+    mode = 'held'
+    grants = {{nonce = nonce or '-', token = token or '-', expiry = now + redis.call('PTTL', lock) * 1000}}
+end
+
+local lines = {mode}
+for index, grant in ipairs(grants) do
+    local key, left = records .. grant.nonce, millis(grant.expiry - now)
+    if verb == 'status' then
+        -- A record that is missing or out of reach is left out.
+        local record = string.match(tostring(try('GET', key)), '^%d+ %S+$') or '- -'
+        lines[index + 1] = table.concat({grant.nonce, grant.token, left, record}, ' ')
+    elseif verb == 'record' and grant.nonce == named then
+        local set = try('SET', key, ARGV[4], 'PX', decimal(2 * left + 90000))
+        return failed(set) and set or 'recorded'
+    elseif verb == 'break' and grant.token == named then
+        table.remove(grants, index)
+        local reply = store(grants, now, 'freed ' .. left)
+        if not failed(reply) then try('DEL', key) end
+        return reply
+    end
+end
+return verb == 'status' and table.concat(lines, '\n') or 'gone'

@@ -1,0 +1,58 @@
+//! Shared locks. The lock's key holds the [reader list](crate::readers), and expires with its latest
+//! entry, so every exclusive client finds the lock taken.
+//!
+//! Readers do not use the fair [`queue`](super::queue), but none joins while that has waiters. The last
+//! reader's release is published on [`CHANNEL`](super::CHANNEL), like any other.
+
+use tenure_core::{Reply, RequestKind};
+
+use super::conversation::{Conversation, Step, lock_key, time_to_live};
+use super::{Command, Layout, Script, Trouble, Word};
+
+/// Starts a reader's `request` for `lock`. `queue` is
+/// [`queue::key_prefix`](super::queue::key_prefix) followed by `lock`, whether or not anyone queues.
+///
+/// Requests other than `Acquire`, `Renew` and `Release` are those of [`redis::start`](super::start).
+/// A reader cannot be renewed in a [batch](super::renewals).
+#[must_use]
+pub fn start<'a>(
+    layout: Layout,
+    lock: &'a [u8],
+    queue: &'a [u8],
+    request: RequestKind,
+) -> (Conversation<'a, RequestKind>, Step<'a, Reply>) {
+    match command(layout, lock, queue, request) {
+        Ok(Some(command)) => Conversation::run(command, request),
+        Ok(None) => super::conversation::start(layout, lock, request),
+        Err(trouble) => Conversation::over(Err(trouble), request),
+    }
+}
+
+/// A holder names only the lock's key, so that it is served while a cluster moves the slot.
+fn command<'a>(
+    layout: Layout,
+    lock: &'a [u8],
+    queue: &'a [u8],
+    request: RequestKind,
+) -> Result<Option<Command<'a>>, Trouble> {
+    let (key, nonce) = (lock_key(lock)?, request.nonce().into());
+    Ok(Some(match request {
+        RequestKind::Acquire { term, .. } => Command::run(
+            Script::SHARED,
+            [key, layout.counter(lock), Word::given(queue)],
+            ["acquire".into(), nonce, time_to_live(term)?],
+        ),
+        RequestKind::Renew { term, .. } => {
+            Command::run(Script::SHARED, [key], ["renew".into(), nonce, time_to_live(term)?])
+        }
+        RequestKind::Release { .. } => {
+            Command::run(Script::SHARED, [key], ["release".into(), nonce])
+        }
+        RequestKind::Watch { .. }
+        | RequestKind::Unwatch { .. }
+        | RequestKind::Enqueue { .. }
+        | RequestKind::Claim { .. }
+        | RequestKind::Disconnect { .. }
+        | _ => return Ok(None),
+    }))
+}

@@ -1,0 +1,121 @@
+//! What holders record about themselves, and how it is read back.
+
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, Mutex},
+};
+
+use tenure_core::{Nonce, Token};
+use tenure_dialects::redis::{
+    Answer, Ask,
+    admin::{self, Status},
+};
+use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, StoreError};
+use tenure_support::{locked, timeouts};
+use tokio::{spawn, task::AbortHandle, time::sleep};
+
+use crate::{
+    conversation::{Route, run_within},
+    key_options::KeyOptions,
+};
+
+/// The records that this client keeps alive, each with a task. Dropping it ends the tasks.
+pub(crate) struct HolderRecords<R> {
+    route: Arc<R>,
+    keys: KeyOptions,
+    tasks: Arc<Mutex<HashMap<Nonce, Refreshing>>>,
+}
+
+struct Refreshing(AbortHandle);
+
+impl<R: Route + Send + 'static> HolderRecords<R> {
+    pub(crate) fn new(route: Arc<R>, keys: KeyOptions) -> Self {
+        Self { route, keys, tasks: Arc::default() }
+    }
+
+    /// Stores the record, and refreshes it until the grant ends.
+    pub(crate) async fn record(
+        &self,
+        lock: &LockName,
+        nonce: Nonce,
+        token: Token,
+        info: &HolderInfo,
+    ) -> Result<(), StoreError> {
+        let text = format!("{token} {}", info.encode());
+        let (route, keys, lock) = (Arc::clone(&self.route), self.keys.clone(), lock.clone());
+        let record = Arc::new((route, keys, lock, text));
+        let (refreshed, tasks) = (Arc::clone(&record), Arc::downgrade(&self.tasks));
+        let task = spawn(async move {
+            loop {
+                sleep(admin::REFRESH).await;
+                if matches!(write(&refreshed, nonce).await, Ok(false)) {
+                    break;
+                }
+            }
+            tasks.upgrade().and_then(|tasks| locked(&tasks).remove(&nonce));
+        });
+        // Before the request, so that a release deletes the record even if this future is dropped.
+        locked(&self.tasks).insert(nonce, Refreshing(task.abort_handle()));
+        write(&record, nonce).await.map(drop)
+    }
+
+    /// Stops refreshing the record of `nonce`, and returns whether it has one.
+    pub(crate) fn stop(&self, nonce: Nonce) -> bool {
+        locked(&self.tasks).remove(&nonce).is_some()
+    }
+
+    /// Deletes a record. If that fails, the record expires.
+    pub(crate) async fn forget(&self, lock: &[u8], nonce: Nonce) {
+        let forget = admin::forget(lock, nonce);
+        let _ = run_within(&*self.route, &self.keys, forget, timeouts::DEFAULT).await;
+    }
+
+    /// Reads the holders of `lock`, and the nonce of the first one.
+    pub(crate) async fn read(
+        &self,
+        lock: &LockName,
+    ) -> Result<(LockStatus, Option<Nonce>), StoreError> {
+        let status = admin::status(lock.as_bytes(), ReadStatus(lock));
+        run_within(&*self.route, &self.keys, status, timeouts::DEFAULT).await
+    }
+}
+
+async fn write<R: Route>(
+    (route, keys, lock, text): &(Arc<R>, KeyOptions, LockName, String),
+    nonce: Nonce,
+) -> Result<bool, StoreError> {
+    let record = admin::record(lock.as_bytes(), nonce, text.as_bytes());
+    run_within(&**route, keys, record, timeouts::DEFAULT).await
+}
+
+impl Drop for Refreshing {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl<R> fmt::Debug for HolderRecords<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "HolderRecords({})", locked(&self.tasks).len())
+    }
+}
+
+/// Copies the grants, which the dialect only borrows.
+struct ReadStatus<'a>(&'a LockName);
+
+impl Ask for ReadStatus<'_> {
+    type Reply = (LockStatus, Option<Nonce>);
+
+    fn read(&self, answer: Answer<'_>) -> Option<Self::Reply> {
+        let found = Status::read(answer)?;
+        let mut status = LockStatus::new(self.0.clone(), Inspection::Free);
+        for found in found.grants() {
+            let mut grant = Grant::new(found.token, found.remaining);
+            grant.info = HolderInfo::decode(found.info);
+            status.grants.push(grant);
+        }
+        status.shared = found.is_shared() && status.is_held();
+        Some((status, found.grants().next().and_then(|grant| grant.nonce)))
+    }
+}

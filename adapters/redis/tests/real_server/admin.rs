@@ -1,0 +1,114 @@
+//! What operators see and do.
+
+use std::{collections::BTreeSet, time::UNIX_EPOCH};
+
+use tenure_core::{Reply, Token};
+use tenure_dialects::redis::admin::REFRESH;
+use tenure_store::{BreakOutcome, ErrorKind, HolderInfo, Store as _};
+
+use crate::{
+    asking::*,
+    cluster::until,
+    sharing::ask_shared,
+    support::{Server, listed},
+};
+
+fn info() -> HolderInfo {
+    HolderInfo::new("web-1".into(), 7, Some("nightly backup".into()), UNIX_EPOCH)
+}
+
+#[tokio::test]
+async fn a_listing_has_only_locks_and_takes_the_prefix_literally() {
+    let server = Server::start(&[]);
+    let (plain, shop) = (server.store().await, connect(server.url() + "?prefix=[s]*:").await);
+    for lock in ["a*1", "a?", "a[b]", "ab", "a\\"] {
+        ask(&plain, &name(lock), acquire(1)).await.unwrap();
+    }
+    ask_shared(&plain, &name("a*2"), acquire(2)).await;
+    ask(&shop, &name("a*3"), acquire(3)).await.unwrap();
+    run(&server, "SET a*session data PX 900000").await;
+    run(&server, "HSET a*hash field value").await;
+    run(&server, &format!("SET a*digest {}:7", nonce(1))).await;
+
+    assert_eq!(listed(&plain, "").await.len(), 6);
+    assert_eq!(listed(&plain, "a*").await, ["a*1", "a*2"]);
+    for prefix in ["a?", "a[", "a\\"] {
+        assert_eq!(listed(&plain, prefix).await.len(), 1, "{prefix}");
+    }
+    assert_eq!(listed(&shop, "a").await, ["a*3"]);
+}
+
+#[tokio::test]
+async fn a_long_listing_comes_in_bounded_pages() {
+    const LOCKS: usize = 5_000;
+    let server = Server::start(&[]);
+    let fill =
+        "for n = 1, ARGV[2] do redis.call('SET', 'l' .. n, ARGV[1] .. ':' .. n, 'PX', 900000) end";
+    server.raw::<()>(&["EVAL", fill, "0", &nonce(1).to_string(), &LOCKS.to_string()]).await;
+    let store = server.store().await;
+    let (mut names, mut cursor) = (BTreeSet::new(), None);
+    loop {
+        let page = store.admin().unwrap().list(b"", cursor.as_deref()).await.unwrap();
+        assert!(page.locks.len() < 2_000);
+        names.extend(page.locks.into_iter().map(|lock| lock.name));
+        cursor = page.next;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    assert_eq!(names.len(), LOCKS);
+    store.admin().unwrap().list(b"", Some(b"x")).await.unwrap_err();
+}
+
+#[tokio::test]
+async fn a_holders_record_is_refreshed_and_goes_with_the_release() {
+    let server = Server::start(&[]);
+    let (store, lock) = (server.store().await, name("orders"));
+    let admin = store.admin().unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    admin.record_holder(&lock, nonce(1), Token::MIN, &info()).await.unwrap();
+    run(&server, "PEXPIRE orders 900000").await;
+    let key = format!("__tenure:1:holder:{{a`ng}}:{}", nonce(1));
+    assert!(server.raw::<u64>(&["PTTL", &key]).await <= 150_000);
+
+    tokio::time::pause();
+    tokio::time::advance(REFRESH).await;
+    tokio::time::resume();
+    until("refreshed", async || server.raw::<u64>(&["PTTL", &key]).await > 900_000).await;
+    assert_eq!(admin.status(&lock).await.unwrap().grants[0].info, Some(info()));
+
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
+}
+
+#[tokio::test]
+async fn a_break_hands_the_lock_to_the_first_in_a_queue() {
+    let server = Server::start(&[]);
+    let (fair, lock) = (connect(server.url() + "?queue=fair").await, name("orders"));
+    let (notices, mut hints) = hints();
+    for byte in [1, 2] {
+        ask_with(&fair, &lock, enqueue(byte), &notices).await;
+    }
+    let outcome = server.store().await.admin().unwrap().break_lock(&lock, Token::MIN).await;
+    assert!(matches!(outcome.unwrap(), BreakOutcome::Freed { remaining: Some(_) }));
+    hinted(&mut hints).await;
+    assert_eq!(server.raw::<String>(&["GET", "orders"]).await, format!("{}:2", nonce(2)));
+}
+
+#[tokio::test]
+async fn only_a_listing_needs_more_rights() {
+    let server = Server::start(&[]);
+    let store = connect(url_with_the_rights_of_the_readme(&server).await).await;
+    let (admin, lock) = (store.admin().unwrap(), name("lock:a"));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    ask(&server.store().await, &name("hidden"), acquire(2)).await.unwrap();
+    admin.record_holder(&lock, nonce(1), Token::MIN, &info()).await.unwrap();
+    assert_eq!(admin.status(&lock).await.unwrap().grants[0].info, Some(info()));
+    for right in ["+scan", "+getrange"] {
+        assert_eq!(admin.list(b"", None).await.unwrap_err().kind(), ErrorKind::Permission);
+        run(&server, &format!("ACL SETUSER app {right}")).await;
+    }
+    assert_eq!(listed(&store, "").await, ["lock:a"]);
+    let outcome = admin.break_lock(&lock, Token::MIN).await.unwrap();
+    assert!(matches!(outcome, BreakOutcome::Freed { .. }));
+}
