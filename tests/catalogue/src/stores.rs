@@ -61,6 +61,16 @@ const SERVER: Traits = Traits {
     ..Traits::BASIC
 };
 
+/// A server that has readers, and everything for operators.
+const FULL: Traits = Traits {
+    readers: true,
+    read_fences: true,
+    holder_info: true,
+    list: true,
+    break_lock: true,
+    ..SERVER
+};
+
 const LEASE_TABLE: Traits = Traits { prunes: true, ..SERVER };
 
 const SESSION_LOCKS: Traits =
@@ -88,7 +98,8 @@ const FILE: Entry = Entry {
         prunes: true,
         proxied: false,
         served: false,
-        ..SERVER
+        break_lock: false,
+        ..FULL
     },
     start: || Ok(Vec::new()),
     url: |_, folder| format!("file://{}/locks", folder.display()),
@@ -102,7 +113,7 @@ const REDIS: Entry = Entry {
     feature: "redis",
     enabled: cfg!(feature = "redis"),
     needs_init: false,
-    traits: Traits { term: Duration::from_secs(4), ..SERVER },
+    traits: Traits { term: Duration::from_secs(4), ..FULL },
     start: || Ok(vec![redis::start(DURABLE)?]),
     url: |ports, _| url("redis", &ports[..1]),
 };
@@ -148,7 +159,15 @@ const REDIS_SENTINEL: Entry = Entry {
 
 const REDLOCK: Entry = Entry {
     name: "redlock",
-    traits: Traits { round_trips: None, fenced: false, whole: false, ..REDIS.traits },
+    traits: Traits {
+        round_trips: None,
+        fenced: false,
+        whole: false,
+        readers: false,
+        read_fences: false,
+        break_lock: false,
+        ..REDIS.traits
+    },
     start: || (0..3).map(|_| redis::start(DURABLE)).collect(),
     url: |ports, _| url("redlock", ports),
     ..REDIS
