@@ -20,7 +20,7 @@ pub enum Kind {
     Watch,
     /// [`RequestKind::Unwatch`].
     Unwatch,
-    /// Any other request, such as publishing or reading a leader's value.
+    /// Any other request, such as one for a leader's value, a fence or an operator.
     Other,
 }
 

@@ -1,10 +1,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::Bound,
     time::Duration,
 };
 
-use tenure_core::{Assurance, Instant, Leader, Nonce, Promise, Reply, RequestKind, Token, Waiting};
-use tenure_store::{LockName, Notices, Shown};
+use tenure_core::{
+    Assurance, Instant, Leader, Nonce, Promise, Reply, RequestKind, SharedFence, Token, Waiting,
+};
+use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, Notices, Shown};
 
 /// What a store of this kind does.
 #[derive(Clone, Copy, Debug)]
@@ -12,12 +15,14 @@ pub(crate) struct Rules {
     pub(crate) waiting: Waiting,
     pub(crate) assurance: Assurance,
     pub(crate) max_term: Option<Duration>,
+    pub(crate) has_readers: bool,
 }
 
 /// All that the store knows. No clock, no locks, no waiting: each call is one step in time.
 #[derive(Debug, Default)]
 pub(crate) struct State {
     locks: BTreeMap<LockName, Lock>,
+    pub(crate) fences: BTreeMap<Vec<u8>, SharedFence>,
     /// Sessions under way, and where to tell of their end.
     sessions: BTreeMap<Nonce, Notices>,
     /// Sessions that have ended. Nothing more is done for them, however late it arrives.
@@ -30,6 +35,8 @@ pub(crate) struct Ask {
     pub(crate) lock: LockName,
     pub(crate) request: RequestKind,
     pub(crate) notices: Notices,
+    /// Whether it comes through the shared view.
+    pub(crate) shared: bool,
 }
 
 /// How much of a grant is executed.
@@ -62,7 +69,8 @@ pub(crate) enum Refusal {
 #[derive(Debug, Default)]
 struct Lock {
     last_token: Option<Token>,
-    lease: Option<Lease>,
+    /// One exclusive lease, or any number of shared ones.
+    leases: Vec<Lease>,
     queue: VecDeque<Place>,
     watchers: BTreeMap<Nonce, Notices>,
 }
@@ -73,6 +81,7 @@ struct Lease {
     promise: Promise,
     token: Option<Token>,
     shown: Option<(Leader, Vec<u8>)>,
+    info: Option<HolderInfo>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -81,6 +90,15 @@ struct Place {
     term: Duration,
     /// The first instant at which it is over.
     until: Instant,
+    shared: bool,
+}
+
+/// Who holds a lock, who is first in its queue, and which writer is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Turn {
+    holder: Option<Nonce>,
+    next: Option<Nonce>,
+    next_writer: Option<Nonce>,
 }
 
 impl State {
@@ -101,14 +119,14 @@ impl State {
         let reply = match ask.request {
             RequestKind::Acquire { term, .. } => {
                 self.sessions.insert(nonce, ask.notices.clone());
-                lock.acquire(rules, now, rules.place(now, nonce, term), steps)
+                lock.acquire(rules, now, rules.place(now, ask, term), steps)
             }
             RequestKind::Enqueue { term, .. } if rules.has_queue() => {
                 self.sessions.insert(nonce, ask.notices.clone());
-                lock.enqueue(rules, rules.place(now, nonce, term), steps)
+                lock.enqueue(rules, rules.place(now, ask, term), steps)
             }
             RequestKind::Claim { .. } if rules.has_queue() => lock.claim(rules, nonce, steps),
-            RequestKind::Renew { term, .. } => Ok(lock.renew(rules.place(now, nonce, term))),
+            RequestKind::Renew { term, .. } => Ok(lock.renew(rules.place(now, ask, term))),
             RequestKind::Release { .. } => Ok(lock.release(nonce)),
             RequestKind::Disconnect { .. } => {
                 lock.watchers.remove(&nonce);
@@ -153,24 +171,68 @@ impl State {
 
     /// Takes the lease away from whoever has it.
     pub(crate) fn break_lease(&mut self, lock: &LockName) -> Option<Nonce> {
-        Some(self.locks.get_mut(lock)?.lease.take()?.place.nonce)
+        Some(self.locks.get_mut(lock)?.leases.drain(..).next()?.place.nonce)
+    }
+
+    /// Removes the lease with `token`. Returns the time that it had left, and whom to wake.
+    pub(crate) fn break_grant(
+        &mut self,
+        now: Instant,
+        lock: &LockName,
+        token: Token,
+    ) -> Option<(Option<Duration>, Vec<Notices>)> {
+        let lock = self.lock(now, lock)?;
+        let (turn, place) = (lock.turn(), lock.with_token(token)?.place);
+        lock.release(place.nonce);
+        Some((place.remaining(now), lock.freed_since(turn).unwrap_or_default()))
+    }
+
+    pub(crate) fn record(
+        &mut self,
+        now: Instant,
+        lock: &LockName,
+        (nonce, token): (Nonce, Token),
+        info: &HolderInfo,
+    ) {
+        let lease = self.lock(now, lock).and_then(|lock| lock.with_token(token));
+        if let Some(lease) = lease.filter(|lease| lease.place.nonce == nonce) {
+            lease.info = Some(info.clone());
+        }
+    }
+
+    pub(crate) fn status(&mut self, now: Instant, name: &LockName) -> LockStatus {
+        let mut status = LockStatus::new(name.clone(), Inspection::Free);
+        for lease in self.lock(now, name).iter().flat_map(|lock| &lock.leases) {
+            let mut grant = Grant::new(lease.token, lease.place.remaining(now));
+            (grant.holder, grant.info) = (Some(lease.place.nonce.to_string()), lease.info.clone());
+            status.shared = lease.place.shared;
+            status.grants.push(grant);
+        }
+        status
+    }
+
+    /// Returns, in order, the names from `start` on that have ever been used.
+    pub(crate) fn names_from(&self, start: &[u8]) -> impl Iterator<Item = &LockName> + use<'_> {
+        let start = LockName::new(start).map_or(Bound::Unbounded, Bound::Included);
+        self.locks.range((start, Bound::Unbounded)).map(|(name, _)| name)
     }
 
     /// Forgets everything but who is connected.
     pub(crate) fn flush(&mut self) {
+        self.fences.clear();
         for lock in self.locks.values_mut() {
             *lock = Lock { watchers: std::mem::take(&mut lock.watchers), ..Lock::default() };
         }
     }
 
-    /// The holder, its token unless the grant stopped half way, and when its term is over.
+    /// The first holder, and its token unless the grant stopped half way.
     pub(crate) fn holder(
         &mut self,
         now: Instant,
         lock: &LockName,
-    ) -> Option<(Nonce, Option<Token>, Instant)> {
+    ) -> Option<(Nonce, Option<Token>)> {
         let lease = self.lease(now, lock)?;
-        Some((lease.place.nonce, lease.token, lease.place.until))
+        Some((lease.place.nonce, lease.token))
     }
 
     /// Shows a leader's value, if it is one and has shown no later edition.
@@ -194,21 +256,23 @@ impl State {
     pub(crate) fn shown(&mut self, now: Instant, lock: &LockName) -> Option<Shown> {
         let lease = self.lease(now, lock)?;
         let (leader, value) = lease.shown.clone()?;
-        let until = lease.place.until;
-        let remaining = (until != Instant::NEVER).then(|| until.saturating_since(now));
-        Some(Shown { leader, remaining, value })
+        Some(Shown { leader, remaining: lease.place.remaining(now), value })
     }
 
     fn lease(&mut self, now: Instant, lock: &LockName) -> Option<&mut Lease> {
-        let lock = self.locks.get_mut(lock)?;
+        self.lock(now, lock)?.leases.first_mut()
+    }
+
+    fn lock(&mut self, now: Instant, name: &LockName) -> Option<&mut Lock> {
+        let lock = self.locks.get_mut(name)?;
         lock.expire(now);
-        lock.lease.as_mut()
+        Some(lock)
     }
 
     pub(crate) fn is_empty(&mut self, now: Instant) -> bool {
         self.locks.values_mut().all(|lock| {
             lock.expire(now);
-            lock.lease.is_none() && lock.queue.is_empty() && lock.watchers.is_empty()
+            lock.leases.is_empty() && lock.queue.is_empty() && lock.watchers.is_empty()
         })
     }
 }
@@ -221,26 +285,27 @@ impl Lock {
         place: Place,
         steps: Steps,
     ) -> Result<Reply, Refusal> {
-        match &self.lease {
-            Some(lease) if lease.place.nonce == place.nonce => self.granted(steps),
-            Some(lease) => Ok(Reply::Busy {
-                retry_after: (!rules.has_sessions())
-                    .then(|| lease.place.until.saturating_since(now)),
-                holder: lease.token,
-            }),
-            None if self.queue.is_empty() => self.grant(place, rules.promise(place.term), steps),
-            None => Ok(Reply::Busy { retry_after: None, holder: None }),
+        if self.holds(place.nonce) {
+            return self.granted(place.nonce, steps);
         }
+        if self.admits(place, self.queue.len()) {
+            return self.grant(place, rules.promise(place.term), steps);
+        }
+        let last = self.leases.iter().max_by_key(|lease| lease.place.until);
+        Ok(Reply::Busy {
+            retry_after: last.and_then(|lease| lease.place.remaining(now)),
+            holder: last.filter(|lease| !lease.place.shared).and_then(|lease| lease.token),
+        })
     }
 
     fn enqueue(&mut self, rules: Rules, place: Place, steps: Steps) -> Result<Reply, Refusal> {
         if self.holds(place.nonce) {
-            return self.granted(steps);
+            return self.granted(place.nonce, steps);
         }
         if let Some(place) = self.queue.iter().find(|other| other.nonce == place.nonce) {
             return Ok(Reply::Enqueued { nonce: place.nonce, term: place.term, retry_after: None });
         }
-        if self.lease.is_none() && self.queue.is_empty() {
+        if self.admits(place, self.queue.len()) {
             return self.grant(place, rules.promise(place.term), steps);
         }
         self.queue.push_back(place);
@@ -249,23 +314,29 @@ impl Lock {
 
     fn claim(&mut self, rules: Rules, nonce: Nonce, steps: Steps) -> Result<Reply, Refusal> {
         if self.holds(nonce) {
-            return self.granted(steps);
+            return self.granted(nonce, steps);
         }
-        match self.queue.iter().position(|place| place.nonce == nonce) {
+        match self.queue.iter().copied().enumerate().find(|(_, place)| place.nonce == nonce) {
             None => Ok(Reply::Gone),
-            Some(0) if self.lease.is_none() => match self.queue.pop_front() {
-                Some(place) => self.grant(place, rules.promise_of_place(), steps),
-                None => Ok(Reply::Gone),
-            },
+            Some((ahead, place)) if self.admits(place, ahead) => {
+                self.queue.remove(ahead);
+                self.grant(place, rules.promise_of_place(), steps)
+            }
             Some(_) => Ok(Reply::NotYet { retry_after: None }),
         }
     }
 
+    /// Returns whether `place` conflicts with no holder, and with none of the first `ahead` waiters.
+    fn admits(&self, place: Place, ahead: usize) -> bool {
+        let held = self.leases.iter().map(|lease| &lease.place);
+        held.chain(self.queue.iter().take(ahead)).all(|other| other.shared && place.shared)
+    }
+
     fn renew(&mut self, renewed: Place) -> Reply {
-        let held = self.lease.iter_mut().map(|lease| &mut lease.place);
+        let held = self.leases.iter_mut().map(|lease| &mut lease.place);
         match held.chain(&mut self.queue).find(|place| place.nonce == renewed.nonce) {
             Some(place) => {
-                *place = renewed;
+                *place = Place { shared: place.shared, ..renewed };
                 Reply::Renewed { term: renewed.term }
             }
             None => Reply::Gone,
@@ -273,56 +344,77 @@ impl Lock {
     }
 
     fn release(&mut self, nonce: Nonce) -> Reply {
-        let places = self.queue.len();
+        let before = self.queue.len() + self.leases.len();
         self.queue.retain(|place| place.nonce != nonce);
-        let held = self.lease.take_if(|lease| lease.place.nonce == nonce);
-        if held.is_some() || self.queue.len() < places { Reply::Released } else { Reply::Gone }
+        self.leases.retain(|lease| lease.place.nonce != nonce);
+        if self.queue.len() + self.leases.len() < before { Reply::Released } else { Reply::Gone }
     }
 
     fn grant(&mut self, place: Place, promise: Promise, steps: Steps) -> Result<Reply, Refusal> {
-        self.lease = Some(Lease { place, promise, token: None, shown: None });
-        self.granted(steps)
+        self.leases.push(Lease { place, promise, token: None, shown: None, info: None });
+        self.granted(place.nonce, steps)
     }
 
     /// The second step of a grant, and the answer to one. Asked again, it answers the same.
-    fn granted(&mut self, steps: Steps) -> Result<Reply, Refusal> {
+    fn granted(&mut self, nonce: Nonce, steps: Steps) -> Result<Reply, Refusal> {
         let next = self.last_token.map_or(1, |last| last.get() + 1);
-        match &mut self.lease {
-            Some(Lease { place, promise, token, .. }) if steps == Steps::All => {
+        match self.leases.iter_mut().find(|lease| lease.place.nonce == nonce) {
+            Some(Lease { promise, token, .. }) if steps == Steps::All => {
                 let token = *token.get_or_insert_with(|| Token::new(next).unwrap_or(Token::MAX));
                 self.last_token = self.last_token.max(Some(token));
-                Ok(Reply::Granted { nonce: place.nonce, token, promise: *promise })
+                Ok(Reply::Granted { nonce, token, promise: *promise })
             }
             Some(_) | None => Err(Refusal::StoppedHalfway),
         }
     }
 
     fn holds(&self, nonce: Nonce) -> bool {
-        self.lease.as_ref().is_some_and(|lease| lease.place.nonce == nonce)
+        self.leases.iter().any(|lease| lease.place.nonce == nonce)
+    }
+
+    fn with_token(&mut self, token: Token) -> Option<&mut Lease> {
+        self.leases.iter_mut().find(|lease| lease.token == Some(token))
     }
 
     fn expire(&mut self, now: Instant) {
-        self.lease.take_if(|lease| lease.place.until <= now);
+        self.leases.retain(|lease| lease.place.until > now);
         self.queue.retain(|place| place.until > now);
     }
 
-    /// Who has the lease, and whose turn it is.
-    fn turn(&self) -> (Option<Nonce>, Option<Nonce>) {
-        let holder = self.lease.as_ref().map(|lease| lease.place.nonce);
-        (holder, self.queue.front().map(|place| place.nonce))
+    fn turn(&self) -> Turn {
+        Turn {
+            holder: self.leases.first().map(|lease| lease.place.nonce),
+            next: self.queue.front().map(|place| place.nonce),
+            next_writer: self.queue.iter().find(|place| !place.shared).map(|place| place.nonce),
+        }
     }
 
-    fn freed_since(&self, turn: (Option<Nonce>, Option<Nonce>)) -> Option<Vec<Notices>> {
-        (self.lease.is_none() && self.turn() != turn)
-            .then(|| self.watchers.values().cloned().collect())
+    fn freed_since(&self, before: Turn) -> Option<Vec<Notices>> {
+        let now = self.turn();
+        let freed = match self.leases.first() {
+            None => now != before,
+            // Readers that queued behind a writer can join the others once it has left.
+            Some(lease) if lease.place.shared => {
+                before.next_writer.is_some() && now.next_writer != before.next_writer
+            }
+            Some(_) => false,
+        };
+        freed.then(|| self.watchers.values().cloned().collect())
+    }
+}
+
+impl Place {
+    fn remaining(self, now: Instant) -> Option<Duration> {
+        (self.until != Instant::NEVER).then(|| self.until.saturating_since(now))
     }
 }
 
 impl Rules {
-    fn place(self, now: Instant, nonce: Nonce, term: Duration) -> Place {
+    fn place(self, now: Instant, ask: &Ask, term: Duration) -> Place {
         let term = self.max_term.map_or(term, |most| most.min(term));
         let until = if self.has_sessions() { None } else { now.checked_add(term) };
-        Place { nonce, term, until: until.unwrap_or(Instant::NEVER) }
+        let (nonce, shared) = (ask.request.nonce(), ask.shared);
+        Place { nonce, term, until: until.unwrap_or(Instant::NEVER), shared }
     }
 
     fn promise(self, term: Duration) -> Promise {

@@ -6,10 +6,14 @@ use std::{
 };
 
 use event_listener::Event;
-use tenure_core::{Assurance, Instant, Leader, Nonce, Reply, RequestKind, Token, Waiting};
+use tenure_core::{
+    Assurance, Instant, Leader, Nonce, ReadToken, Reply, RequestKind, SharedFence, StaleToken,
+    Token, Waiting,
+};
 use tenure_store::{
-    Answer, Call, Clock, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, Looking, Notices, Proclaiming, Profile, Store, StoreError,
+    Admin, AdminFuture, Admitting, Answer, BreakOutcome, Call, Clock, Executing, Failover,
+    Fairness, Fences, Fencing, Guarantees, HolderInfo, Inspecting, Inspection, Leaders, LockName,
+    LockStatus, Looking, Notices, Page, Proclaiming, Profile, Sharing, Store, StoreError,
     SystemClock, Tenancy,
 };
 
@@ -24,6 +28,8 @@ use crate::{
 #[derive(Clone)]
 pub struct MemoryStore {
     shared: Arc<Shared>,
+    /// Whether this is the shared view, whose grants are readers'.
+    for_readers: bool,
 }
 
 impl MemoryStore {
@@ -36,7 +42,12 @@ impl MemoryStore {
     /// Returns a builder with the defaults of [`new`](Self::new).
     pub fn builder() -> MemoryStoreBuilder {
         MemoryStoreBuilder {
-            rules: Rules { waiting: Waiting::Poll, assurance: Assurance::Term, max_term: None },
+            rules: Rules {
+                waiting: Waiting::Poll,
+                assurance: Assurance::Term,
+                max_term: None,
+                has_readers: true,
+            },
             clock: Arc::new(SystemClock::default()),
         }
     }
@@ -63,11 +74,12 @@ impl MemoryStore {
         self.script().counts.get(&kind).copied().unwrap_or_default()
     }
 
-    /// Returns the holder's nonce and token. The token is `None` after [`Fault::StopHalfway`].
+    /// Returns the nonce and token of the holder, or of the first reader. The token is `None` after
+    /// [`Fault::StopHalfway`].
     #[must_use]
     pub fn holder(&self, lock: &LockName) -> Option<(Nonce, Option<Token>)> {
         let (mut state, now) = self.shared.state();
-        state.holder(now, lock).map(|(nonce, token, _)| (nonce, token))
+        state.holder(now, lock)
     }
 
     /// Returns whether the store has no leases, queue entries or watches. Expired ones do not
@@ -79,7 +91,7 @@ impl MemoryStore {
     }
 
     /// Removes the lease, as an administrator would, and returns the holder's nonce. The holder is
-    /// not notified.
+    /// not notified. If readers hold the lock, all are removed and the first one's nonce is returned.
     pub fn break_lease(&self, lock: &LockName) -> Option<Nonce> {
         let broken = self.shared.state().0.break_lease(lock);
         self.shared.changed.notify(usize::MAX);
@@ -95,7 +107,7 @@ impl MemoryStore {
         self.shared.hint(&freed);
     }
 
-    /// Deletes all data, including the token counters, without notifying any client.
+    /// Deletes all data, including token counters and fences, without notifying any client.
     pub fn flush(&self) {
         self.shared.state().0.flush();
         self.shared.changed.notify(usize::MAX);
@@ -106,6 +118,17 @@ impl MemoryStore {
             Some(fault) => Err(StoreError::unknown(format!("told to fail: {fault:?}"))),
             None => Ok(()),
         }
+    }
+
+    fn with_fence<'a>(
+        &'a self,
+        resource: &'a [u8],
+        check: impl FnOnce(&mut SharedFence) -> Result<(), StaleToken> + Send + 'a,
+    ) -> Admitting<'a> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            Ok(check(self.shared.state().0.fences.entry(resource.to_vec()).or_default())?)
+        })
     }
 
     fn script(&self) -> MutexGuard<'_, Script> {
@@ -147,6 +170,12 @@ impl MemoryStoreBuilder {
         self
     }
 
+    /// Removes the shared mode, as in a store that has only exclusive locks.
+    pub const fn exclusive_only(mut self) -> Self {
+        self.rules.has_readers = false;
+        self
+    }
+
     /// Sets the clock by which leases expire. The default is the system clock.
     pub fn clock(mut self, clock: impl Clock) -> Self {
         self.clock = Arc::new(clock);
@@ -159,7 +188,13 @@ impl MemoryStoreBuilder {
         let Self { rules, clock } = self;
         let tenancy = if rules.has_sessions() { Tenancy::Session } else { Tenancy::Term };
         let fairness = if rules.has_queue() { Fairness::Fifo } else { Fairness::None };
+        let sharing = match (rules.has_readers, rules.has_queue()) {
+            (false, _) => Sharing::None,
+            (true, false) => Sharing::Turnstile,
+            (true, true) => Sharing::Queued,
+        };
         MemoryStore {
+            for_readers: false,
             shared: Arc::new(Shared {
                 rules,
                 clock,
@@ -168,7 +203,8 @@ impl MemoryStoreBuilder {
                     tenancy,
                     Failover::Impossible,
                     fairness,
-                ),
+                )
+                .with_sharing(sharing),
                 state: Mutex::default(),
                 script: Mutex::default(),
                 changed: Event::new(),
@@ -213,6 +249,7 @@ impl Store for MemoryStore {
                 lock: call.lock.clone(),
                 request: call.request,
                 notices: call.notices.clone(),
+                shared: self.for_readers,
             };
             let reply = match fault {
                 None => self.shared.attempt_to_the_end(&ask).await?,
@@ -245,19 +282,101 @@ impl Store for MemoryStore {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             let (mut state, now) = self.shared.state();
-            Ok(match state.holder(now, lock) {
-                None => Inspection::Free,
-                Some((nonce, token, until)) => Inspection::Held {
-                    token,
-                    remaining: (until != Instant::NEVER).then(|| until.saturating_since(now)),
-                    holder: Some(nonce.to_string()),
-                },
-            })
+            let LockStatus { shared, mut grants, .. } = state.status(now, lock);
+            if shared {
+                return Ok(Inspection::Shared { readers: grants });
+            }
+            Ok(grants.pop().map_or(Inspection::Free, |grant| Inspection::Held {
+                token: grant.token,
+                remaining: grant.remaining,
+                holder: grant.holder,
+            }))
         })
     }
 
-    fn leaders(&self) -> Option<&dyn Leaders> {
+    fn fences(&self) -> Option<&dyn Fences> {
         Some(self)
+    }
+
+    fn leaders(&self) -> Option<&dyn Leaders> {
+        (!self.for_readers).then_some(self as _)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        let view = Self { for_readers: true, ..self.clone() };
+        self.shared.rules.has_readers.then(|| Arc::new(view) as _)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self)
+    }
+}
+
+/// Faults apply to these requests as [`Kind::Other`]. With any fault, the request is not executed.
+impl Fences for MemoryStore {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        self.with_fence(resource, move |fence| fence.install(token))
+    }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.with_fence(resource, move |fence| fence.install_read(token))
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.with_fence(resource, move |fence| fence.admit_read(token))
+    }
+}
+
+/// Faults apply to these requests as [`Kind::Other`]. With any fault, the request is not executed.
+impl Admin for MemoryStore {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        nonce: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let (mut state, now) = self.shared.state();
+            state.record(now, lock, (nonce, token), info);
+            Ok(())
+        })
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let (mut state, now) = self.shared.state();
+            Ok(state.status(now, lock))
+        })
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        const PAGE: usize = 500;
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let (mut state, now) = self.shared.state();
+            let names = state.names_from(cursor.unwrap_or(prefix));
+            let matching = names.take_while(|name| name.as_bytes().starts_with(prefix));
+            let names: Vec<_> = matching.take(PAGE + 1).cloned().collect();
+            let locks = names.iter().take(PAGE).map(|name| state.status(now, name));
+            let next = names.get(PAGE).map(|name| name.as_bytes().to_vec());
+            Ok(Page::new(locks.filter(LockStatus::is_held).collect(), next))
+        })
+    }
+
+    fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let broken = {
+                let (mut state, now) = self.shared.state();
+                state.break_grant(now, lock, token)
+            };
+            let Some((remaining, freed)) = broken else { return Ok(BreakOutcome::NotHeld) };
+            self.shared.hint(&freed);
+            Ok(BreakOutcome::Freed { remaining })
+        })
     }
 }
 
