@@ -1,7 +1,7 @@
 //! What all acquires of one lock share.
 
 use std::{
-    fmt,
+    fmt, io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -49,12 +49,20 @@ pub(crate) struct LockContext {
 }
 
 /// The settings that few locks have.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Options {
-    pub(crate) clock: Option<Box<dyn Clock>>,
+    pub(crate) clock: Option<Arc<dyn Clock>>,
+    pub(crate) entropy: Option<Arc<dyn Fn() -> [u8; 16] + Send + Sync>>,
     pub(crate) at_most: Option<Duration>,
-    pub(crate) on_contended: Option<Box<dyn Fn(Contended) + Send + Sync>>,
-    pub(crate) on_failure: Option<Box<OnFailure>>,
+    pub(crate) on_contended: Option<Arc<dyn Fn(Contended) + Send + Sync>>,
+    pub(crate) on_failure: Option<Arc<OnFailure>>,
+    pub(crate) identity: Option<Identity>,
+}
+
+/// What a holder that identifies itself records, besides its host and process.
+#[derive(Clone)]
+pub(crate) struct Identity {
+    pub(crate) label: Option<String>,
 }
 
 type OnFailure = dyn Fn(&StoreError) + Send + Sync;
@@ -68,6 +76,29 @@ impl LockContext {
         options: Option<Box<Options>>,
     ) -> Self {
         Self { store, name, config, background, options, highest_token: AtomicU64::new(0) }
+    }
+
+    /// Returns the context of a lock that this one needs for its work, with the same timing.
+    pub(crate) fn derive(&self, store: Arc<dyn Store>, name: LockName, options: Options) -> Self {
+        Self::new(store, name, self.config, self.background, Some(Box::new(options)))
+    }
+
+    pub(crate) fn options(&self) -> Options {
+        self.options.as_deref().cloned().unwrap_or_default()
+    }
+
+    /// Returns random bytes. Nonces and every other random choice come from here.
+    pub(crate) fn entropy(&self) -> io::Result<[u8; 16]> {
+        if let Some(Options { entropy: Some(source), .. }) = self.options.as_deref() {
+            return Ok(source());
+        }
+        let mut entropy = [0; 16];
+        getrandom::fill(&mut entropy)?;
+        Ok(entropy)
+    }
+
+    pub(crate) fn identity(&self) -> Option<&Identity> {
+        self.options.as_ref()?.identity.as_ref()
     }
 
     pub(crate) fn now(&self) -> Instant {

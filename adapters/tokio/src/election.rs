@@ -1,4 +1,4 @@
-use std::{fmt, ops::Deref, sync::Arc};
+use std::{fmt, ops::Deref, sync::Arc, time::Duration};
 
 use tenure_core::{Token, Wait};
 use tenure_store::{Holder, LockName, StoreError};
@@ -66,6 +66,20 @@ impl Election {
         let value = Arc::from(value.as_ref());
         let guard = self.lock.acquire_while(Wait::Forever, Some(value)).await?;
         Ok(Leadership { guard })
+    }
+
+    /// Like [`campaign`](Self::campaign), but waits at most `timeout`.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`Lock::acquire_timeout`].
+    pub async fn campaign_timeout(
+        &self,
+        value: impl AsRef<[u8]>,
+        timeout: Duration,
+    ) -> Result<Leadership, AcquireError> {
+        let (wait, value) = (self.lock.wait(Some(timeout)), Arc::from(value.as_ref()));
+        Ok(Leadership { guard: self.lock.acquire_while(wait, Some(value)).await? })
     }
 
     /// Returns a stream of leader changes, without campaigning.

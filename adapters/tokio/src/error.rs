@@ -1,11 +1,14 @@
 use std::{error::Error, fmt, io, time::Duration};
 
 use tenure_core::{ConfigError, LossReason};
-use tenure_store::{EmptyName, ErrorKind, StoreError, Unmet};
+use tenure_store::{EmptyName, ErrorKind, LockName, StoreError, Unmet};
 
 use crate::context::Contended;
 
-/// The error of creating a [`Lock`](crate::Lock) or an [`Election`](crate::Election).
+/// The highest limit of a semaphore.
+pub(crate) const MAX_SLOTS: u32 = 64;
+
+/// The error of creating a [`Lock`](crate::Lock), or anything that is made of locks.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum LockError {
@@ -25,6 +28,20 @@ pub enum LockError {
         /// The grace period.
         grace: Duration,
     },
+    /// The store has no shared mode, which a [`RwLock`](crate::RwLock) needs.
+    NoSharedMode,
+    /// The store has no shared mode, so a [`Semaphore`](crate::Semaphore) needs
+    /// [`slots_only`](crate::Semaphore::slots_only).
+    NeedsSlotsOnly,
+    /// A semaphore's limit is not between 1 and [`MAX_LIMIT`](crate::Semaphore::MAX_LIMIT).
+    InvalidLimit {
+        /// The limit.
+        limit: u32,
+    },
+    /// A [`MultiLock`](crate::MultiLock) has no members.
+    NoMembers,
+    /// Two members of a [`MultiLock`](crate::MultiLock) have this name.
+    DuplicateName(LockName),
 }
 
 impl LockError {
@@ -32,10 +49,15 @@ impl LockError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Name(_) | Self::Config(_) | Self::LimitTooShort { .. } => {
-                ErrorKind::InvalidArgument
+            Self::Name(_)
+            | Self::Config(_)
+            | Self::LimitTooShort { .. }
+            | Self::InvalidLimit { .. }
+            | Self::NoMembers
+            | Self::DuplicateName(_) => ErrorKind::InvalidArgument,
+            Self::Unmet(_) | Self::NoElections | Self::NoSharedMode | Self::NeedsSlotsOnly => {
+                ErrorKind::Unsupported
             }
-            Self::Unmet(_) | Self::NoElections => ErrorKind::Unsupported,
         }
     }
 }
@@ -54,6 +76,21 @@ impl fmt::Display for LockError {
                 "the time limit (at_most) of {limit:?} must be longer than the grace period of \
                  {grace:?}"
             ),
+            Self::NoSharedMode => f.write_str(
+                "this store has no shared mode: use an exclusive lock or another store, or run \
+                 `tenure store init` if an earlier release created its tables",
+            ),
+            Self::NeedsSlotsOnly => f.write_str(
+                "this store has no shared mode, so a semaphore's permits would not exclude a plain \
+                 lock of the same name: accept that with slots_only, or use another store",
+            ),
+            Self::InvalidLimit { limit } => {
+                write!(f, "a semaphore's limit must be between 1 and {MAX_SLOTS}, not {limit}")
+            }
+            Self::NoMembers => f.write_str("a multi-lock needs at least one lock"),
+            Self::DuplicateName(name) => {
+                write!(f, "the lock \"{name}\" is named twice: name each lock once")
+            }
         }
     }
 }

@@ -5,10 +5,11 @@ use tenure_store::{ErrorKind, FenceError, Fences, Holder, LockName, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    driver::{Driver, LeaseView},
+    driver::{Driver, GroupView, LeaseView},
     engine::Milestone,
     error::Lost,
     status::{Released, StatusReceiver, Stopping, TokenWentBack},
+    watch::Watch,
 };
 
 /// An acquired lease, which is renewed in the background until it is released, dropped or lost.
@@ -109,7 +110,13 @@ impl Guard {
     /// ```
     #[must_use]
     pub fn status(&self) -> StatusReceiver {
-        StatusReceiver(self.view().subscribe())
+        StatusReceiver(vec![self.view().subscribe()])
+    }
+
+    /// Returns a handle that follows the lease without borrowing the guard.
+    #[must_use]
+    pub fn watch(&self) -> Watch {
+        Watch(GroupView(vec![self.view().clone()]))
     }
 
     /// Returns a token that is cancelled when the work should stop: at
@@ -151,17 +158,7 @@ impl Guard {
     ///
     /// [`Lost`] if the lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
-        let mut work = pin!(work);
-        let mut lost = pin!(self.lost());
-        poll_fn(|cx| {
-            // `check` reads the clock now, and `lost` wakes this task later.
-            self.check()?;
-            if let Poll::Ready(reason) = lost.as_mut().poll(cx) {
-                return Poll::Ready(Err(Lost { reason }));
-            }
-            work.as_mut().poll(cx).map(Ok)
-        })
-        .await
+        run_while_held(|| self.check(), self.lost(), work).await
     }
 
     /// Returns both tokens if this grant's token is not higher than the highest seen for the lock,
@@ -225,12 +222,29 @@ impl Guard {
         self.driver.view()
     }
 
-    fn fences(&self) -> Result<&dyn Fences, StoreError> {
+    pub(crate) fn fences(&self) -> Result<&dyn Fences, StoreError> {
         self.view().context().store.fences().ok_or_else(|| {
             StoreError::refused("this store has no fences: check the token at the resource")
                 .with_kind(ErrorKind::Unsupported)
         })
     }
+}
+
+/// Polls `work` for as long as `check`, which reads the clock, passes. `lost` wakes the task.
+pub(crate) async fn run_while_held<F: Future>(
+    check: impl Fn() -> Result<(), Lost>,
+    lost: impl Future<Output = LossReason>,
+    work: F,
+) -> Result<F::Output, Lost> {
+    let (mut lost, mut work) = (pin!(lost), pin!(work));
+    poll_fn(move |cx| {
+        check()?;
+        if let Poll::Ready(reason) = lost.as_mut().poll(cx) {
+            return Poll::Ready(Err(Lost { reason }));
+        }
+        work.as_mut().poll(cx).map(Ok)
+    })
+    .await
 }
 
 impl Holder for Guard {

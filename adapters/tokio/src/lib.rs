@@ -12,6 +12,7 @@ mod election;
 mod engine;
 mod error;
 mod guard;
+mod identify;
 mod lock;
 mod machine;
 pub mod metric_names;
@@ -21,10 +22,12 @@ mod process;
 mod registry;
 mod request;
 mod scoped;
+mod sharing;
 mod sleep;
 mod status;
 pub mod store;
 mod turn;
+mod watch;
 
 pub use client::Client;
 pub use connect::{AllClientsUpgraded, connect, connect_with, init, prune, schema};
@@ -36,8 +39,12 @@ pub use lock::{Lock, LockBuilder};
 pub use observer::{Leader, Observer};
 pub use period::{Begin, Due, Period, TurnError};
 pub use process::exit::finish_releases;
+pub use sharing::{
+    Holding, Member, MultiGuard, MultiLock, Named, Permit, ReadGuard, RwLock, Semaphore,
+};
 pub use status::{Released, Status, StatusReceiver, Stopping, TokenWentBack};
 pub use turn::Turn;
+pub use watch::Watch;
 
 #[cfg(feature = "azure-blob")]
 pub use tenure_azure_blob as azure_blob;

@@ -6,10 +6,11 @@ use tracing::Instrument;
 
 use crate::{
     client::Client,
-    context::{Contended, LockContext, Options},
+    context::{Contended, Identity, LockContext, Options},
     driver::Driver,
     error::{AcquireError, LockError},
     guard::Guard,
+    identify::identify,
 };
 
 /// A named lock in a store.
@@ -145,6 +146,9 @@ impl Lock {
     ) -> Result<Guard, AcquireError> {
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
         let (driver, token) = Driver::acquire(&self.context, wait, value).instrument(span).await?;
+        if self.context.identity().is_some() {
+            Box::pin(identify(driver.view())).await;
+        }
         Ok(Guard::new(driver, token))
     }
 
@@ -274,7 +278,7 @@ impl LockBuilder {
     /// The callback must not block. With a store from [`connect`](crate::connect) it runs on
     /// Tenure's thread, and otherwise in the waiting task.
     pub fn on_contended(mut self, callback: impl Fn(Contended) + Send + Sync + 'static) -> Self {
-        self.options.get_or_insert_default().on_contended = Some(Box::new(callback));
+        self.options.get_or_insert_default().on_contended = Some(Arc::new(callback));
         self
     }
 
@@ -286,7 +290,7 @@ impl LockBuilder {
     /// lock.
     #[doc(alias = "on_error")]
     pub fn on_failure(mut self, callback: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
-        self.options.get_or_insert_default().on_failure = Some(Box::new(callback));
+        self.options.get_or_insert_default().on_failure = Some(Arc::new(callback));
         self
     }
 
@@ -298,7 +302,27 @@ impl LockBuilder {
     ///
     /// [`SystemClock`]: crate::SystemClock
     pub fn clock(mut self, clock: impl Clock) -> Self {
-        self.options.get_or_insert_default().clock = Some(Box::new(clock));
+        self.options.get_or_insert_default().clock = Some(Arc::new(clock));
+        self
+    }
+
+    /// Makes each holder record its host name, process ID, `label` and the time of its grant in the
+    /// store, where `tenure status` shows them. By default, nothing is recorded.
+    ///
+    /// It costs one more request after each grant, which is awaited for at most a second. If that
+    /// request fails, or the store cannot keep the record, the lock is acquired all the same.
+    #[doc(alias("label", "owner", "holder"))]
+    pub fn identify(mut self, label: Option<&str>) -> Self {
+        let label = label.map(str::to_owned);
+        self.options.get_or_insert_default().identity = Some(Identity { label });
+        self
+    }
+
+    /// Replaces the system's random bytes, so that a simulation can be repeated. Two acquires that
+    /// get the same bytes do not exclude each other.
+    #[doc(hidden)]
+    pub fn entropy(mut self, source: impl Fn() -> [u8; 16] + Send + Sync + 'static) -> Self {
+        self.options.get_or_insert_default().entropy = Some(Arc::new(source));
         self
     }
 

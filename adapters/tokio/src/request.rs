@@ -13,6 +13,7 @@ pub(crate) enum Request {
     Proclaim { leader: Leader, value: Arc<[u8]> },
 }
 
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Response {
     Store(Answer),
     Node(NodeReply),
@@ -139,6 +140,13 @@ impl Response {
             return Err(StoreError::unknown(text));
         }
         Ok(self)
+    }
+
+    pub(crate) const fn granted_nonce(&self) -> Option<Nonce> {
+        match *self {
+            Self::Store(Answer { reply: Reply::Granted { nonce, .. }, .. }) => Some(nonce),
+            Self::Store(_) | Self::Node(_) | Self::Proclaimed => None,
+        }
     }
 
     /// Returns what it says about another holder, if there is one.

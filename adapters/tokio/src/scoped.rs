@@ -8,7 +8,14 @@ use std::{
     time::Duration,
 };
 
-use crate::{error::WithError, guard::Guard, lock::Lock};
+use tenure_core::LossReason;
+
+use crate::{
+    error::{Lost, WithError},
+    guard::{Guard, run_while_held},
+    lock::Lock,
+    status::Released,
+};
 
 impl Lock {
     /// Acquires the lock, runs `work`, releases the lock, and returns the work's output.
@@ -70,20 +77,45 @@ impl Lock {
     }
 }
 
-async fn run_and_release<T>(
-    guard: Guard,
-    work: impl AsyncFnOnce(&Guard) -> T,
+/// What the scoped methods need from a guard.
+pub(crate) trait Scope {
+    fn still_held(&self) -> Result<(), Lost>;
+
+    fn loss(&self) -> impl Future<Output = LossReason> + Send;
+
+    /// Releases the guard, without waiting for a store whose failures have already cost the lease.
+    fn end(self) -> impl Future<Output = Released> + Send;
+}
+
+impl Scope for Guard {
+    fn still_held(&self) -> Result<(), Lost> {
+        self.check()
+    }
+
+    fn loss(&self) -> impl Future<Output = LossReason> + Send {
+        self.lost()
+    }
+
+    fn end(self) -> impl Future<Output = Released> + Send {
+        self.clean_up()
+    }
+}
+
+pub(crate) async fn run_and_release<G: Scope, T>(
+    guard: G,
+    work: impl AsyncFnOnce(&G) -> T,
 ) -> Result<T, WithError<T>> {
     let outcome = {
-        let mut running = pin!(guard.run(async { work(&guard).await }));
+        let work = async { work(&guard).await };
+        let mut running = pin!(run_while_held(|| guard.still_held(), guard.loss(), work));
         poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx))) {
             Ok(polled) => polled.map(Ok),
             Err(panic) => Poll::Ready(Err(panic)),
         })
         .await
     };
-    let held = guard.check();
-    guard.clean_up().await;
+    let held = guard.still_held();
+    guard.end().await;
     match (outcome, held) {
         (Ok(Ok(output)), Ok(())) => Ok(output),
         (Ok(Ok(output)), Err(error)) => Err(WithError::Lost { error, output: Some(output) }),

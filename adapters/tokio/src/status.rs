@@ -1,5 +1,6 @@
 use std::{fmt, time::Duration};
 
+use futures_util::future::select_all;
 use tenure_core::{Basis, Instant, LossReason, Token};
 use tokio::sync::watch;
 
@@ -31,16 +32,58 @@ pub enum Status {
     Released,
 }
 
+impl Status {
+    /// Returns the status of leases that are valid only together.
+    pub(crate) fn of_all(statuses: impl Iterator<Item = Self>) -> Self {
+        statuses.reduce(Self::and).unwrap_or(Self::Released)
+    }
+
+    fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Lost { .. }, _) => self,
+            (_, Self::Lost { .. }) => other,
+            (Self::Released, _) | (_, Self::Released) => Self::Released,
+            (Self::Stopping { until }, rest) | (rest, Self::Stopping { until }) => {
+                Self::Stopping { until: rest.deadline().map_or(until, |other| other.min(until)) }
+            }
+            (Self::AtRisk, _) | (_, Self::AtRisk) => Self::AtRisk,
+            (Self::Held { basis }, Self::Held { basis: other }) => {
+                Self::Held { basis: earlier(basis, other) }
+            }
+        }
+    }
+
+    const fn deadline(self) -> Option<Instant> {
+        match self {
+            Self::Held { basis: Basis::Term { until } } | Self::Stopping { until } => Some(until),
+            Self::Held { .. } | Self::AtRisk | Self::Lost { .. } | Self::Released => None,
+        }
+    }
+}
+
+/// Returns the earlier deadline, or of two sessions the one that was last confirmed earlier.
+pub(crate) fn earlier(one: Basis, other: Basis) -> Basis {
+    let order = |basis| match basis {
+        Basis::Term { until } => (0, until),
+        Basis::Session { last_ok } => (1, last_ok),
+        _ => (2, Instant::NEVER),
+    };
+    if order(other) < order(one) { other } else { one }
+}
+
 /// A receiver for a lease's status, created by [`Guard::status`](crate::Guard::status).
+///
+/// The receiver of a [`MultiGuard`](crate::MultiGuard) reports the worst status of its leases, with
+/// the earliest deadline, and reports it again whenever one of them changes.
 // Not tokio's own receiver, because a caller who kept its borrow would block renewals.
 #[derive(Clone, Debug)]
-pub struct StatusReceiver(pub(crate) watch::Receiver<Status>);
+pub struct StatusReceiver(pub(crate) Vec<watch::Receiver<Status>>);
 
 impl StatusReceiver {
     /// Returns the current status.
     #[must_use]
     pub fn borrow(&self) -> Status {
-        *self.0.borrow()
+        Status::of_all(self.0.iter().map(|receiver| *receiver.borrow()))
     }
 
     /// Waits for a status that this receiver has not seen. Returns `None` after a final status.
@@ -48,12 +91,15 @@ impl StatusReceiver {
     /// If the status has changed several times, only the latest is returned. This method is
     /// cancel-safe.
     pub async fn changed(&mut self) -> Option<Status> {
-        let ended = matches!(self.borrow(), Status::Lost { .. } | Status::Released);
-        if ended && matches!(self.0.has_changed(), Ok(false)) {
+        let seen_the_end = |receiver: &watch::Receiver<Status>| {
+            let status = receiver.borrow();
+            matches!(*status, Status::Lost { .. } | Status::Released) && !status.has_changed()
+        };
+        if self.0.iter().any(seen_the_end) {
             return None;
         }
-        self.0.changed().await.ok()?;
-        Some(*self.0.borrow_and_update())
+        select_all(self.0.iter_mut().map(|receiver| Box::pin(receiver.changed()))).await.0.ok()?;
+        Some(Status::of_all(self.0.iter_mut().map(|receiver| *receiver.borrow_and_update())))
     }
 }
 

@@ -188,6 +188,23 @@ impl Guard {
     }
 }
 
+/// What the scoped methods need from a guard.
+pub(super) trait Scope {
+    fn still_held(&self) -> Result<(), Lost>;
+
+    fn end(self) -> Released;
+}
+
+impl Scope for Guard {
+    fn still_held(&self) -> Result<(), Lost> {
+        self.check()
+    }
+
+    fn end(self) -> Released {
+        self.release()
+    }
+}
+
 impl Drop for Guard {
     fn drop(&mut self) {
         if let Some(guard) = self.inner.take() {
@@ -216,7 +233,7 @@ impl fmt::Debug for Guard {
 
 /// Passes the result of `event`, if it has one, to `callback`. The callback is called or dropped on
 /// another thread than Tenure's, because either may block.
-fn call_after<T: Send + 'static>(
+pub(super) fn call_after<T: Send + 'static>(
     event: impl Future<Output = Option<T>> + Send + 'static,
     callback: impl FnOnce(T) + Send + 'static,
 ) {

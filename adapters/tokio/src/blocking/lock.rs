@@ -4,7 +4,7 @@ use tenure_core::{Drift, LeaseConfig, Token, Wait};
 use tenure_store::{Clock, Inspection, LockName, Requirements, Store, StoreError};
 
 use super::{
-    guard::Guard,
+    guard::{Guard, Scope},
     pending::{self, Pending},
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 #[doc(alias = "mutex")]
 #[derive(Clone, Debug)]
 pub struct Lock {
-    inner: lock::Lock,
+    pub(super) inner: lock::Lock,
 }
 
 impl Lock {
@@ -171,13 +171,16 @@ impl Lock {
     }
 }
 
-fn run_and_release<T>(guard: Guard, work: impl FnOnce(&Guard) -> T) -> Result<T, WithError<T>> {
-    if let Err(error) = guard.check() {
+pub(super) fn run_and_release<G: Scope, T>(
+    guard: G,
+    work: impl FnOnce(&G) -> T,
+) -> Result<T, WithError<T>> {
+    if let Err(error) = guard.still_held() {
         return Err(WithError::Lost { error, output: None });
     }
     let output = work(&guard);
-    let held = guard.check();
-    guard.release();
+    let held = guard.still_held();
+    guard.end();
     match held {
         Ok(()) => Ok(output),
         Err(error) => Err(WithError::Lost { error, output: Some(output) }),
@@ -242,6 +245,11 @@ impl LockBuilder {
     /// Sets the [clock that times leases](crate::LockBuilder::clock).
     pub fn clock(self, clock: impl Clock) -> Self {
         Self(self.0.clock(clock))
+    }
+
+    /// Makes each holder [record who it is](crate::LockBuilder::identify).
+    pub fn identify(self, label: Option<&str>) -> Self {
+        Self(self.0.identify(label))
     }
 
     /// Validates the settings and creates the lock. Nothing is sent to the store.

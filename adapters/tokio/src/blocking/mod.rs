@@ -30,7 +30,9 @@ pub mod admin;
 mod election;
 mod guard;
 mod lock;
+mod multi_guard;
 mod pending;
+mod sharing;
 mod turn;
 
 use tenure_store::{ConnectError, Store};
@@ -39,7 +41,9 @@ pub use self::{
     election::{Election, Leadership, Observer},
     guard::Guard,
     lock::{Lock, LockBuilder},
+    multi_guard::{MultiGuard, Permit, ReadGuard},
     pending::Pending,
+    sharing::{Member, MultiLock, RwLock, Semaphore},
     turn::Turn,
 };
 use crate::client::Client;

@@ -23,6 +23,7 @@ pub(super) struct Connection {
 }
 
 /// What the store said about itself when it was first opened.
+#[derive(Clone)]
 pub(super) struct Description {
     pub(super) profile: Profile,
     pub(super) guarantees: Guarantees,
@@ -33,6 +34,8 @@ pub(super) struct Description {
     pub(super) has_renewals: bool,
     pub(super) has_pruner: bool,
     pub(super) has_admin: bool,
+    /// The description of the store's shared view, if it has one.
+    shared: Option<Box<Self>>,
 }
 
 #[derive(Default)]
@@ -45,11 +48,33 @@ impl Connection {
     pub(super) async fn open(opener: Opener) -> Result<Arc<Self>, ConnectError> {
         let opening = async move {
             let store = opener().await?;
-            let (description, slot) = (Description::of(&*store), PerProcess::<Slot>::new());
-            slot.get().store.get_or_init(|| store);
-            Ok(Arc::new_cyclic(|this| Self { description, opener, slot, this: this.clone() }))
+            let shared = store.shared().map(|view| Box::new(Description::of(&*view)));
+            let description = Description { shared, ..Description::of(&*store) };
+            Ok(Self::new(description, opener, Some(store)))
         };
         thread::run(opening).await.map_err(ConnectError::Unreachable)?
+    }
+
+    fn new(description: Description, opener: Opener, store: Option<Arc<dyn Store>>) -> Arc<Self> {
+        let slot = PerProcess::<Slot>::new();
+        if let Some(store) = store {
+            slot.get().store.get_or_init(|| store);
+        }
+        Arc::new_cyclic(|this| Self { description, opener, slot, this: this.clone() })
+    }
+
+    /// Returns the connection to the store's shared view. A forked child opens it through this one.
+    pub(super) fn shared_view(&self) -> Option<Arc<Self>> {
+        let (description, this) = (self.description.shared.clone()?, self.to_arc()?);
+        let opener: Opener = Box::new(move || {
+            let this = Arc::clone(&this);
+            Box::pin(async move {
+                let store = this.get_or_open(None).await.map_err(ConnectError::Unreachable)?;
+                let gone = || StoreError::unsupported("the store no longer has a shared mode");
+                store.shared().ok_or_else(|| ConnectError::Unreachable(gone()))
+            })
+        });
+        Some(Self::new(*description, opener, self.store().and_then(|store| store.shared())))
     }
 
     pub(super) fn to_arc(&self) -> Option<Arc<Self>> {
@@ -120,6 +145,7 @@ impl Description {
             has_renewals: store.renewals().is_some(),
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
+            shared: None,
         }
     }
 }

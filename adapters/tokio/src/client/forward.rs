@@ -65,6 +65,10 @@ impl Store for Connection {
         self.description.has_pruner.then_some(self as _)
     }
 
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        self.shared_view().map(|view| view as _)
+    }
+
     fn admin(&self) -> Option<&dyn Admin> {
         self.description.has_admin.then_some(self as _)
     }

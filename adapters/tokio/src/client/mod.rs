@@ -84,6 +84,10 @@ impl Store for Client {
         self.connection.pruner()
     }
 
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        self.connection.shared()
+    }
+
     fn admin(&self) -> Option<&dyn Admin> {
         self.connection.admin()
     }

@@ -32,8 +32,18 @@ impl Driver {
         wait: Wait,
         value: Option<Arc<[u8]>>,
     ) -> Result<(Self, Token), AcquireError> {
-        let mut entropy = [0; 16];
-        getrandom::fill(&mut entropy).map_err(|error| AcquireError::Entropy(error.into()))?;
+        let driver = Self::start(context, wait, value)?;
+        let token = driver.granted().await?;
+        Ok((driver, token))
+    }
+
+    /// Begins an acquire, which [`granted`](Self::granted) completes.
+    pub(crate) fn start(
+        context: &Arc<LockContext>,
+        wait: Wait,
+        value: Option<Arc<[u8]>>,
+    ) -> Result<Self, AcquireError> {
+        let entropy = context.entropy().map_err(AcquireError::Entropy)?;
         let scheduler = if context.background {
             schedulers::background().map_err(AcquireError::Failed)?
         } else {
@@ -45,11 +55,21 @@ impl Driver {
         if context.background {
             driver.task().wake();
         }
-        poll_fn(|cx| driver.poll(cx, Milestone::Decided)).await;
-        let outcome = driver.view.with_engine(Engine::take_outcome).flatten();
+        Ok(driver)
+    }
+
+    /// Waits until the acquire is decided, or has found another holder.
+    pub(crate) async fn answered(&self) {
+        poll_fn(|cx| self.poll(cx, Milestone::Answered)).await;
+    }
+
+    /// Waits until the acquire is decided.
+    pub(crate) async fn granted(&self) -> Result<Token, AcquireError> {
+        poll_fn(|cx| self.poll(cx, Milestone::Decided)).await;
+        let outcome = self.view.with_engine(Engine::take_outcome).flatten();
         let token = outcome.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))?;
-        driver.task().hand_to_scheduler();
-        Ok((driver, token))
+        self.task().hand_to_scheduler();
+        Ok(token)
     }
 
     pub(crate) const fn view(&self) -> &LeaseView {

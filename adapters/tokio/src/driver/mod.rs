@@ -1,9 +1,10 @@
 //! Decides where and when each engine is stepped.
 //!
-//! A [`Driver`] owns one lease, a [`LeaseView`] reads it, and a scheduler steps all the leases of one
-//! runtime.
+//! A [`Driver`] owns one lease, a [`LeaseView`] reads it, a [`GroupView`] reads several as one,
+//! and a scheduler steps all the leases of one runtime.
 
 mod batch;
+mod group;
 mod handle;
 mod scheduler;
 mod schedulers;
@@ -12,4 +13,4 @@ mod timers;
 mod view;
 mod waker;
 
-pub(crate) use self::{handle::Driver, view::LeaseView};
+pub(crate) use self::{group::GroupView, handle::Driver, view::LeaseView};

@@ -1,6 +1,6 @@
 use std::{future::pending, mem, sync::Arc, time::Duration};
 
-use tenure_core::{Held, LossReason};
+use tenure_core::{Held, LossReason, Nonce, Token};
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -22,7 +22,7 @@ const FORKED: Status = Status::Lost { reason: LossReason::Forked };
 const NO_TIME_LEFT: Stopping = Stopping { remaining: Duration::ZERO };
 
 impl LeaseView {
-    pub(crate) fn context(&self) -> &LockContext {
+    pub(crate) fn context(&self) -> &Arc<LockContext> {
         &self.0.context
     }
 
@@ -44,6 +44,25 @@ impl LeaseView {
 
     pub(crate) fn token_went_back(&self) -> Option<TokenWentBack> {
         self.with_engine(|engine| engine.token_went_back())?
+    }
+
+    /// Returns the grant's nonce and token, if the holder identifies itself.
+    pub(crate) fn grant(&self) -> Option<(Nonce, Token)> {
+        self.with_engine(|engine| engine.grant())?
+    }
+
+    /// Counts the time limit, if there is one, from now.
+    pub(crate) fn restart_time_limit(&self) {
+        self.with_engine(Engine::restart_time_limit);
+    }
+
+    /// Has `token` cancelled together with this lease's own cancellation token.
+    pub(crate) fn also_cancel(&self, token: &CancellationToken) {
+        self.with_engine(|engine| engine.publisher().also_cancel(token));
+    }
+
+    pub(crate) fn is_inherited(&self) -> bool {
+        self.0.is_inherited()
     }
 
     pub(crate) fn status(&self) -> Status {

@@ -3,7 +3,8 @@ use tenure_store::StoreError;
 
 use crate::{context::Contended, error::AcquireError, status::TokenWentBack};
 
-/// What went wrong in one acquire so far. An acquire that succeeds at once never allocates it.
+/// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
+/// if it needs the `nonce`.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
@@ -12,6 +13,8 @@ pub(super) struct History {
     pub(super) contended_attempt: Option<Nonce>,
     pub(super) denial: Option<DenyReason>,
     pub(super) token_went_back: Option<TokenWentBack>,
+    /// The nonce of the grant. It is kept only for a holder that identifies itself.
+    pub(super) nonce: Option<Nonce>,
 }
 
 impl History {

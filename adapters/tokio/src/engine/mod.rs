@@ -62,6 +62,8 @@ enum Phase {
 /// A point in an acquire that a caller can wait for.
 #[derive(Clone, Copy)]
 pub(crate) enum Milestone {
+    /// As `Decided`, or the store reported another holder.
+    Answered,
     /// The lease was granted or denied.
     Decided,
     /// The store acknowledged the release, or the lease has expired.
@@ -168,6 +170,17 @@ impl Engine {
         self.machine.proclaim(self.context.now(), value);
     }
 
+    /// Counts the time limit from now, unless the holder has been warned of it.
+    pub(crate) fn restart_time_limit(&mut self) {
+        if self.context.at_most().is_some() {
+            let now = self.context.now();
+            self.machine.restart_time_limit(now);
+            if let Some(held) = self.machine.held(now) {
+                self.publisher.publish_basis(held.basis);
+            }
+        }
+    }
+
     /// Applies the result of a batched renewal, unless it has timed out.
     pub(crate) fn renewed(&mut self, op: OpId, result: Result<Reply, StoreError>) {
         if let Some(entry) = self.in_flight.remove(op) {
@@ -222,6 +235,10 @@ impl Engine {
     pub(crate) fn has_reached(&self, milestone: Milestone) -> bool {
         let released = self.released.is_some() || self.phase == Phase::Closed;
         match milestone {
+            Milestone::Answered => {
+                let contended = self.history.as_ref().is_some_and(|it| it.contended.is_some());
+                contended || self.has_reached(Milestone::Decided)
+            }
             Milestone::Decided => self.token.is_some() || self.denial().is_some(),
             Milestone::Released => released,
             Milestone::CleanedUp if self.token.is_none() => self.is_finished(),
@@ -252,6 +269,10 @@ impl Engine {
 
     pub(crate) fn token_went_back(&self) -> Option<TokenWentBack> {
         self.history.as_ref()?.token_went_back
+    }
+
+    pub(crate) fn grant(&self) -> Option<(Nonce, Token)> {
+        self.history.as_ref()?.nonce.zip(self.token)
     }
 
     pub(crate) const fn publisher(&mut self) -> &mut StatusPublisher {
@@ -299,6 +320,7 @@ impl Engine {
         batch: Option<&mut Option<DueRenewal>>,
     ) -> bool {
         let Entry { op, respond_by, .. } = entry;
+        telemetry::request_sent(&self.context.name, entry.request.name());
         let time_left = (respond_by != Instant::NEVER).then(|| respond_by.saturating_since(now));
         if let (Request::Store(RequestKind::Renew { nonce, term }), Some(batch), Some(time_left)) =
             (&entry.request, batch, time_left)
@@ -322,6 +344,7 @@ impl Engine {
             Ok(response) => {
                 let contended = response.contended();
                 let before = self.machine.deadline(now);
+                self.note_nonce(now, &entry.request, &response);
                 self.machine.respond(now, op, response);
                 if let Some(before) = before.filter(|it| Some(*it) < self.machine.deadline(now)) {
                     metrics::renewed(before.saturating_since(now));
@@ -330,6 +353,7 @@ impl Engine {
                     self.publisher.publish_basis(held.basis);
                 }
                 self.note_contention(&entry.request, contended);
+                telemetry::replied(&self.context.name, entry.request.name(), &response);
             }
             Err(error) => {
                 self.machine.handle(now, Input::Failed { op, failure: error.failure() });
@@ -350,6 +374,16 @@ impl Engine {
             if let Some(respond_by) = listen_until {
                 self.in_flight.add(Entry { respond_by, ..entry });
             }
+        }
+    }
+
+    /// Keeps the nonce of the last grant before the lease is held, which is the lease's own.
+    fn note_nonce(&mut self, now: Instant, request: &Request, response: &Response) {
+        if self.context.identity().is_some()
+            && self.machine.held(now).is_none()
+            && let Some(nonce) = response.granted_nonce().or_else(|| request.quorum_attempt())
+        {
+            self.history.get_or_insert_default().nonce = Some(nonce);
         }
     }
 
@@ -421,9 +455,11 @@ impl Engine {
     }
 
     fn forget_failures(&mut self) {
-        let token_went_back = self.token_went_back();
-        self.history =
-            token_went_back.map(|_| Box::new(History { token_went_back, ..History::default() }));
+        self.history = self.history.take().and_then(|history| {
+            let History { token_went_back, nonce, .. } = *history;
+            (token_went_back.is_some() || nonce.is_some())
+                .then(|| Box::new(History { token_went_back, nonce, ..History::default() }))
+        });
     }
 
     /// Sets the alarm for the machine's next `due` time, and returns the time until then.

@@ -18,6 +18,8 @@ pub(crate) struct StatusPublisher {
 struct Subscribers {
     status: Option<watch::Sender<Status>>,
     stop: Option<CancellationToken>,
+    /// The token of the group that this lease belongs to.
+    group_stop: Option<CancellationToken>,
     changed: Option<Arc<Notify>>,
 }
 
@@ -43,6 +45,14 @@ impl StatusPublisher {
             stop.cancel();
         }
         stop.child_token()
+    }
+
+    /// Has `token` cancelled once no new work should start. It replaces an earlier one.
+    pub(crate) fn also_cancel(&mut self, token: &CancellationToken) {
+        self.subscribers.get_or_insert_default().group_stop = Some(token.clone());
+        if self.work_ended {
+            token.cancel();
+        }
     }
 
     /// Returns what is notified at the warning, the loss and the start of the release.
@@ -74,7 +84,7 @@ impl StatusPublisher {
     pub(super) fn end_work(&mut self) {
         self.work_ended = true;
         let Some(subscribers) = &self.subscribers else { return };
-        subscribers.stop.iter().for_each(CancellationToken::cancel);
+        subscribers.stop.iter().chain(&subscribers.group_stop).for_each(CancellationToken::cancel);
         subscribers.changed.iter().for_each(|changed| changed.notify_waiters());
     }
 }

@@ -1,9 +1,10 @@
 //! Logs and metrics for a machine's events.
 
 use tenure_core::{Event, LossReason, Token};
-use tenure_store::{LockName, StoreError};
+use tenure_store::{Answer, LockName, StoreError};
 
 use super::metrics;
+use crate::request::Response;
 
 /// Records `event`. `token` is that of the lease if it was granted before, and `error` is the last
 /// failure of a request.
@@ -67,5 +68,17 @@ const fn cause(reason: LossReason) -> &'static str {
         LossReason::ClockWentBack => "clock_went_back",
         LossReason::TimeLimit => "time_limit",
         LossReason::Forked | _ => "other",
+    }
+}
+
+pub(super) fn request_sent(lock: &LockName, request: &str) {
+    tracing::trace!(%lock, request, "request sent");
+}
+
+pub(super) fn replied(lock: &LockName, request: &str, response: &Response) {
+    match response {
+        Response::Store(Answer { reply, .. }) => tracing::trace!(%lock, request, ?reply, "reply"),
+        Response::Node(reply) => tracing::trace!(%lock, request, ?reply, "reply"),
+        Response::Proclaimed => tracing::trace!(%lock, request, "reply"),
     }
 }

@@ -24,6 +24,9 @@ pub(crate) trait Machine: Send {
     /// Replaces the value that a leader publishes. Other machines have none.
     fn proclaim(&mut self, _now: Instant, _value: Arc<[u8]>) {}
 
+    /// Counts the time limit from `now`. Other machines have none.
+    fn restart_time_limit(&mut self, _now: Instant) {}
+
     /// Returns the deadline, if the lease is held and has one.
     fn deadline(&self, now: Instant) -> Option<Instant> {
         if let Basis::Term { until } = self.held(now)?.basis { Some(until) } else { None }

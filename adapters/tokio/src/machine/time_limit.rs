@@ -132,6 +132,12 @@ impl Machine for TimeLimited {
         self.inner.proclaim(now, value);
     }
 
+    fn restart_time_limit(&mut self, now: Instant) {
+        if !self.warned && self.due().is_some_and(|warning| now < warning) {
+            self.end = now.checked_add(self.limit).unwrap_or(Instant::NEVER);
+        }
+    }
+
     fn deadline(&self, now: Instant) -> Option<Instant> {
         self.held(now)?;
         let deadline = self.inner.deadline(now).unwrap_or(Instant::NEVER).min(self.end);

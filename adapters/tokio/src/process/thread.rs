@@ -6,7 +6,7 @@ use std::{
     io, mem,
     panic::resume_unwind,
     pin::Pin,
-    sync::{Mutex, OnceLock, mpsc},
+    sync::{Arc, Mutex, OnceLock, Weak, mpsc},
     task::{Context, Poll, ready},
     thread,
 };
@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::{
-    exit,
+    exit::{self, PendingRelease},
     fork::{Generation, PerProcess},
 };
 
@@ -66,6 +66,34 @@ where
     E: Send + 'static,
 {
     Spawned { task: Some(runtime()?.spawn(work)), generation: Generation::current() }.await
+}
+
+/// Like [`run`], for `work` that owns leases. If the result is dropped, an exit waits until Tenure's
+/// thread has dropped `work`, and so for the releases that this begins.
+pub(crate) async fn run_with_leases<T, E>(
+    work: impl Future<Output = Result<T, E>> + Send + 'static,
+) -> Result<Result<T, E>, StoreError>
+where
+    T: Send + 'static,
+    E: Send + 'static,
+{
+    struct DelayExit(Weak<OnceLock<PendingRelease>>, Generation);
+
+    impl Drop for DelayExit {
+        fn drop(&mut self) {
+            if let Some(pending) = self.0.upgrade().filter(|_| !self.1.is_inherited()) {
+                pending.get_or_init(PendingRelease::begin);
+            }
+        }
+    }
+
+    let pending = Arc::new(OnceLock::new());
+    let _delay = DelayExit(Arc::downgrade(&pending), Generation::current());
+    run(async move {
+        let _pending = pending;
+        work.await
+    })
+    .await
 }
 
 /// Returns the error of an operation that was begun before a fork, as the child sees it.

@@ -1,0 +1,353 @@
+#[cfg(unix)]
+use std::os::fd::OwnedFd;
+use std::{fmt, ops::Deref, pin::pin, time::Duration};
+
+use tenure_core::{Basis, LossReason, ReadToken, Token};
+use tenure_store::{FenceError, Holder, LockName};
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    guard::{Guard, Scope, call_after},
+    pending::{self, Pending, or_panic},
+};
+use crate::{
+    error::Lost,
+    process::thread,
+    sharing::{self, Holding, Named},
+    status::{Released, Status, Stopping},
+};
+
+/// Leases that are valid only together: the blocking form of
+/// [`tenure::MultiGuard`](crate::MultiGuard).
+///
+/// Its methods are those of [`Guard`], for the earliest deadline and the first loss. Every other
+/// blocking guard converts into this type.
+#[must_use = "a guard that is dropped at once releases its leases"]
+pub struct MultiGuard {
+    /// `None` only while the guard is being released.
+    inner: Option<sharing::MultiGuard>,
+}
+
+impl MultiGuard {
+    pub(super) const fn new(inner: sharing::MultiGuard) -> Self {
+        Self { inner: Some(inner) }
+    }
+
+    /// Returns what is held for each member, in the order in which the members were given.
+    #[must_use]
+    pub fn holdings(&self) -> &[Holding] {
+        self.as_async().holdings()
+    }
+
+    /// Returns what is held for one member, given as its lock or its name.
+    #[must_use]
+    pub fn get(&self, member: impl Named) -> Option<&Holding> {
+        self.as_async().get(member)
+    }
+
+    /// Returns the fencing token of one member.
+    ///
+    /// # Panics
+    ///
+    /// Panics if there is no such member, or if it is a reader. [`get`](Self::get) does not panic.
+    #[must_use]
+    #[track_caller]
+    pub fn token(&self, member: impl Named) -> Token {
+        self.as_async().token(member)
+    }
+
+    /// Reads the clock and returns the validity that ends first, or `None` once a lease is lost.
+    #[must_use]
+    pub fn held(&self) -> Option<Basis> {
+        self.as_async().held()
+    }
+
+    /// Checks that every lease is still held.
+    ///
+    /// # Errors
+    ///
+    /// [`Lost`] if [`held`](Self::held) would return `None`.
+    pub fn check(&self) -> Result<(), Lost> {
+        self.as_async().check()
+    }
+
+    /// Returns the time until the earliest deadline, like [`Guard::remaining`].
+    #[must_use]
+    pub fn remaining(&self) -> Option<Duration> {
+        self.as_async().remaining()
+    }
+
+    /// Returns whether the work should stop, like [`Guard::should_stop`].
+    #[must_use]
+    pub fn should_stop(&self) -> bool {
+        self.as_async().view().stopping().is_some()
+    }
+
+    /// Returns the worst status of the leases, as last seen by Tenure's thread.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.as_async().view().status()
+    }
+
+    /// Returns a token for other threads, like [`Guard::cancellation_token`].
+    #[must_use]
+    pub fn cancellation_token(&self) -> CancellationToken {
+        self.as_async().cancellation_token()
+    }
+
+    /// Waits until a lease is lost, and returns the reason.
+    ///
+    /// # Panics
+    ///
+    /// This and the other waits panic on Tenure's own thread.
+    pub fn wait_lost(&self) -> LossReason {
+        or_panic(pending::wait(self.as_async().lost()))
+    }
+
+    /// Waits at most `timeout` for a lease to be lost.
+    pub fn wait_lost_timeout(&self, timeout: Duration) -> Option<LossReason> {
+        or_panic(pending::wait_timeout(pin!(self.as_async().lost()), timeout))
+    }
+
+    /// Waits until the work should stop, like [`Guard::wait_stopping`].
+    pub fn wait_stopping(&self) -> Stopping {
+        or_panic(pending::wait(self.as_async().stopping()))
+    }
+
+    /// Waits at most `timeout` for the work to have to stop.
+    pub fn wait_stopping_timeout(&self, timeout: Duration) -> Option<Stopping> {
+        or_panic(pending::wait_timeout(pin!(self.as_async().stopping()), timeout))
+    }
+
+    /// Returns a wait that another thread can own, like [`Guard::begin_wait_lost`].
+    pub fn begin_wait_lost(&self) -> Pending<'static, Option<LossReason>> {
+        let view = self.as_async().view().clone();
+        Pending::new(async move { view.wait_lost().await })
+    }
+
+    /// Returns a wait that another thread can own, like [`Guard::begin_wait_stopping`].
+    pub fn begin_wait_stopping(&self) -> Pending<'static, Option<Stopping>> {
+        let view = self.as_async().view().clone();
+        Pending::new(async move { view.wait_stopping().await })
+    }
+
+    /// Calls `callback` once at the first loss, like [`Guard::on_lost`].
+    pub fn on_lost(&self, callback: impl FnOnce(LossReason) + Send + 'static) {
+        let view = self.as_async().view().clone();
+        call_after(async move { view.wait_lost().await }, callback);
+    }
+
+    /// Calls `callback` once when the work should stop, like [`Guard::on_stopping`].
+    pub fn on_stopping(&self, callback: impl FnOnce(Stopping) + Send + 'static) {
+        let view = self.as_async().view().clone();
+        call_after(async move { view.wait_stopping().await }, callback);
+    }
+
+    /// Installs every member's tokens, like
+    /// [`tenure::MultiGuard::install_fence`](crate::MultiGuard::install_fence).
+    ///
+    /// # Errors
+    ///
+    /// The same as the async method.
+    pub fn install_fence(&self) -> Result<(), FenceError> {
+        let _timers = thread::runtime().map(Handle::enter)?;
+        pending::wait(self.as_async().install_fence())?
+    }
+
+    /// Checks every member's fences, like
+    /// [`tenure::MultiGuard::check_fence`](crate::MultiGuard::check_fence).
+    ///
+    /// # Errors
+    ///
+    /// The same as the async method.
+    pub fn check_fence(&self) -> Result<(), FenceError> {
+        let _timers = thread::runtime().map(Handle::enter)?;
+        pending::wait(self.as_async().check_fence())?
+    }
+
+    /// Duplicates the descriptors of the lock files that are held, like
+    /// [`tenure::MultiGuard::lock_descriptors`](crate::MultiGuard::lock_descriptors).
+    ///
+    /// # Errors
+    ///
+    /// The same as that method.
+    #[cfg(unix)]
+    pub fn lock_descriptors(&self) -> Result<Vec<OwnedFd>, tenure_store::StoreError> {
+        self.as_async().lock_descriptors()
+    }
+
+    /// Releases all leases at once, and waits like [`Guard::release`].
+    #[doc(alias = "unlock")]
+    pub fn release(self) -> Released {
+        pending::wait(self.into_async().clean_up()).unwrap_or(Released { confirmed: false })
+    }
+
+    /// Releases all leases without waiting. The release goes on even if the result is dropped.
+    pub fn begin_release(self) -> Pending<'static, Released> {
+        Pending::new(self.into_async().clean_up())
+    }
+
+    /// Returns the same leases for async code, on any executor.
+    #[must_use = "the guard is only borrowed"]
+    pub fn as_async(&self) -> &sharing::MultiGuard {
+        self.inner.as_ref().unwrap_or_else(|| unreachable!("only `self` methods take the leases"))
+    }
+
+    /// Converts the guard for async code. Dropping the result does not wait for the release.
+    pub fn into_async(mut self) -> sharing::MultiGuard {
+        self.inner.take().unwrap_or_else(|| unreachable!("only `self` methods take the leases"))
+    }
+}
+
+impl Drop for MultiGuard {
+    fn drop(&mut self) {
+        if let Some(guard) = self.inner.take() {
+            let timeout = guard.view().attempt_timeout();
+            // If this cannot wait or times out, the release goes on in the background.
+            drop(pending::wait_timeout(pin!(guard.clean_up()), timeout));
+        }
+    }
+}
+
+impl From<Guard> for MultiGuard {
+    fn from(guard: Guard) -> Self {
+        Self::new(guard.into_async().into())
+    }
+}
+
+impl AsRef<Self> for MultiGuard {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
+impl<G: AsRef<MultiGuard> + Into<MultiGuard>> Scope for G {
+    fn still_held(&self) -> Result<(), Lost> {
+        self.as_ref().check()
+    }
+
+    fn end(self) -> Released {
+        self.into().release()
+    }
+}
+
+impl fmt::Debug for MultiGuard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.as_async().fmt(f)
+    }
+}
+
+/// A shared hold on a [`RwLock`](super::RwLock): the blocking form of
+/// [`tenure::ReadGuard`](crate::ReadGuard). It has the methods of [`MultiGuard`].
+#[derive(Debug)]
+#[must_use = "a guard that is dropped at once releases the lease"]
+pub struct ReadGuard {
+    guard: MultiGuard,
+    token: ReadToken,
+}
+
+impl ReadGuard {
+    pub(super) fn new(inner: sharing::ReadGuard) -> Self {
+        Self { token: inner.token(), guard: MultiGuard::new(inner.into()) }
+    }
+
+    /// Returns [this reader's own token](crate::ReadGuard::token).
+    #[must_use]
+    pub const fn token(&self) -> ReadToken {
+        self.token
+    }
+}
+
+/// One permit of a [`Semaphore`](super::Semaphore): the blocking form of
+/// [`tenure::Permit`](crate::Permit). It has the methods of [`MultiGuard`].
+#[derive(Debug)]
+#[must_use = "a permit that is dropped at once is released"]
+pub struct Permit {
+    guard: MultiGuard,
+    slot: u32,
+    slot_name: LockName,
+    token: Token,
+}
+
+impl Permit {
+    pub(super) fn new(inner: sharing::Permit) -> Self {
+        let (slot, slot_name, token) = (inner.slot(), inner.lock_name().clone(), inner.token());
+        Self { guard: MultiGuard::new(inner.into()), slot, slot_name, token }
+    }
+
+    /// Returns [the permit's slot](crate::Permit::slot).
+    #[must_use]
+    pub const fn slot(&self) -> u32 {
+        self.slot
+    }
+
+    /// Returns [the slot's fencing token](crate::Permit::token).
+    #[must_use]
+    pub const fn token(&self) -> Token {
+        self.token
+    }
+
+    /// Returns [the token against exclusive holders](crate::Permit::read_token).
+    #[must_use]
+    pub fn read_token(&self) -> Option<ReadToken> {
+        self.guard.holdings()[0].read_token()
+    }
+}
+
+/// The holder of the slot, whose fence is named `NAME~slot~K`.
+impl Holder for Permit {
+    fn lock_name(&self) -> &LockName {
+        &self.slot_name
+    }
+
+    fn token(&self) -> Token {
+        self.token
+    }
+}
+
+/// Implements what the guards with one member have in common.
+macro_rules! one_member {
+    ($guard:ident) => {
+        impl $guard {
+            /// Returns the name that is held.
+            #[must_use]
+            pub fn name(&self) -> &LockName {
+                self.guard.holdings()[0].name()
+            }
+
+            /// Ends the hold, and waits for the store like [`Guard::release`].
+            pub fn release(self) -> Released {
+                self.guard.release()
+            }
+
+            /// Ends the hold without waiting, like [`Guard::begin_release`].
+            pub fn begin_release(self) -> Pending<'static, Released> {
+                self.guard.begin_release()
+            }
+        }
+
+        impl Deref for $guard {
+            type Target = MultiGuard;
+
+            fn deref(&self) -> &MultiGuard {
+                &self.guard
+            }
+        }
+
+        impl AsRef<MultiGuard> for $guard {
+            fn as_ref(&self) -> &MultiGuard {
+                &self.guard
+            }
+        }
+
+        impl From<$guard> for MultiGuard {
+            fn from(guard: $guard) -> Self {
+                guard.guard
+            }
+        }
+    };
+}
+
+one_member!(ReadGuard);
+one_member!(Permit);

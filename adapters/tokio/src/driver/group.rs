@@ -1,0 +1,60 @@
+use std::{future::pending, time::Duration};
+
+use futures_util::future::select_all;
+use tenure_core::{Basis, LossReason};
+
+use super::view::LeaseView;
+use crate::status::{Status, Stopping, earlier};
+
+/// Read access to leases that are valid only together (S39).
+///
+/// It reads them one after the other. A lease is never held again after a loss, so if all are found
+/// held, all were held at the first reading.
+#[derive(Clone, Default)]
+pub(crate) struct GroupView(pub(crate) Vec<LeaseView>);
+
+impl GroupView {
+    pub(crate) fn held(&self) -> Option<Basis> {
+        let bases = self.0.iter().map(|lease| lease.held().map(|held| held.basis));
+        bases.reduce(|one, other| Some(earlier(one?, other?)))?
+    }
+
+    pub(crate) fn remaining(&self) -> Option<Duration> {
+        self.0.iter().filter_map(LeaseView::remaining).min().filter(|_| self.loss().is_none())
+    }
+
+    pub(crate) fn loss(&self) -> Option<LossReason> {
+        self.0.iter().find_map(LeaseView::loss)
+    }
+
+    pub(crate) fn stopping(&self) -> Option<Stopping> {
+        let warned = self.0.iter().filter_map(LeaseView::stopping).map(|it| it.remaining).min()?;
+        Some(Stopping { remaining: self.remaining().map_or(warned, |left| left.min(warned)) })
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        Status::of_all(self.0.iter().map(LeaseView::status))
+    }
+
+    /// Returns the longest time that a request for one of the leases may take.
+    pub(crate) fn attempt_timeout(&self) -> Duration {
+        let timeouts = self.0.iter().map(|lease| lease.context().config.attempt_timeout());
+        timeouts.max().unwrap_or_default()
+    }
+
+    /// Waits for the first loss. Returns `None` if the leases are released first.
+    pub(crate) async fn wait_lost(&self) -> Option<LossReason> {
+        first(self.0.iter().map(|lease| Box::pin(lease.wait_lost())).collect()).await
+    }
+
+    /// Waits for the first warning or loss. Returns `None` if the leases are released first.
+    pub(crate) async fn wait_stopping(&self) -> Option<Stopping> {
+        let waits = self.0.iter().map(|lease| Box::pin(lease.wait_stopping()));
+        let warning = first(waits.collect()).await?;
+        Some(self.stopping().unwrap_or(warning))
+    }
+}
+
+async fn first<F: Future + Unpin>(futures: Vec<F>) -> F::Output {
+    if futures.is_empty() { pending().await } else { select_all(futures).await.0 }
+}

@@ -1,0 +1,50 @@
+//! Records who holds a lease, for operators.
+
+use std::{
+    process,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use tenure_store::HolderInfo;
+use tokio::time::timeout;
+
+use crate::{driver::LeaseView, process::thread, request};
+
+/// The longest time for which the record delays the holder's work.
+const MAX_WAIT: Duration = Duration::from_secs(1);
+
+/// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
+pub(crate) async fn identify(lease: &LeaseView) {
+    let context = lease.context();
+    let Some(identity) = context.identity() else { return };
+    let Some((nonce, token)) = lease.grant() else { return };
+    #[expect(clippy::disallowed_methods, reason = "the time is shown to people, and times nothing")]
+    let since = SystemTime::now();
+    let info = HolderInfo::new(host_name(), process::id(), identity.label.clone(), since);
+    let owned = Arc::clone(context);
+    let record = async move {
+        let Some(admin) = owned.store.admin() else { return Ok(()) };
+        let limit = owned.config.attempt_timeout().min(MAX_WAIT);
+        let recorded = timeout(limit, admin.record_holder(&owned.name, nonce, token, &info)).await;
+        recorded.unwrap_or_else(|_| Err(request::timed_out()))
+    };
+    let recorded =
+        if context.background { thread::run(record).await.and_then(|it| it) } else { record.await };
+    if let Err(error) = recorded {
+        tracing::debug!(lock = %context.name, %error, "the holder was not recorded");
+    }
+}
+
+#[cfg(unix)]
+fn host_name() -> String {
+    let mut name = [0_u8; HolderInfo::MAX_TEXT + 1];
+    // SAFETY: the buffer is valid for writes of its length. After a failure the name is empty.
+    unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
+    String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default()).into_owned()
+}
+
+#[cfg(not(unix))]
+fn host_name() -> String {
+    std::env::var("COMPUTERNAME").unwrap_or_default()
+}

@@ -1,0 +1,75 @@
+//! What every part of a composed lock does with an ordinary one.
+
+use std::{sync::Arc, time::Duration};
+
+use tenure_core::{LeaseConfig, Wait, Waiting};
+use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
+use tracing::Instrument as _;
+
+use crate::{
+    context::{LockContext, Options},
+    driver::Driver,
+    error::{AcquireError, LockError},
+    guard::Guard,
+};
+
+/// Acquires one lease. Its holder is not recorded yet.
+pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
+    let span = tracing::debug_span!("acquire", lock = %lock.name);
+    let (driver, token) = Driver::acquire(lock, wait, None).instrument(span).await?;
+    Ok(Guard::new(driver, token))
+}
+
+/// Returns how much of `wait` is left, or `None` if it has no end.
+pub(super) fn time_left(lock: &LockContext, wait: Wait) -> Option<Duration> {
+    match wait {
+        Wait::Once => Some(Duration::ZERO),
+        Wait::Until(end) => Some(end.saturating_since(lock.now())),
+        Wait::Forever | _ => None,
+    }
+}
+
+/// Returns a random number below `bound`, which must not be zero.
+pub(super) fn random_below(lock: &LockContext, bound: u32) -> Result<u32, AcquireError> {
+    let [a, b, c, d, ..] = lock.entropy().map_err(AcquireError::Entropy)?;
+    Ok(u32::from_le_bytes([a, b, c, d]) % bound)
+}
+
+/// Returns whether `name` has a holder. It may decide the order of waiters, and nothing else (S27).
+pub(super) async fn is_taken(store: &dyn Store, name: &LockName) -> Result<bool, StoreError> {
+    Ok(store.inspect(name).await? != Inspection::Free)
+}
+
+/// Returns `name` with `suffix`, which must not contain `/`: on etcd and ZooKeeper the result would
+/// lie inside the queue of `name`.
+pub(super) fn derived_name(name: &LockName, suffix: &str) -> LockName {
+    LockName::new([name.as_bytes(), suffix.as_bytes()].concat())
+        .unwrap_or_else(|_| unreachable!("a name is not empty"))
+}
+
+/// Returns a lock that only orders the waiters of `lock`. It has no time limit and no record of its
+/// holder, and reports no contention.
+pub(super) fn for_ordering(lock: &LockContext, suffix: &str) -> Arc<LockContext> {
+    let options = Options { at_most: None, on_contended: None, identity: None, ..lock.options() };
+    Arc::new(lock.derive(Arc::clone(&lock.store), derived_name(&lock.name, suffix), options))
+}
+
+/// Returns `config` for a store with this `profile`, and another way of `waiting`.
+pub(super) fn reconfigured(
+    config: &LeaseConfig,
+    profile: Profile,
+    waiting: Waiting,
+) -> Result<LeaseConfig, LockError> {
+    let (floor, ceiling) = config.poll_pause();
+    LeaseConfig::builder()
+        .term(config.term())
+        .grace(config.grace())
+        .drift(config.drift())
+        .attempt_timeout(config.attempt_timeout())
+        .poll_pause(floor, ceiling)
+        .assurance(config.assurance())
+        .quantum(profile.quantum)
+        .waiting(waiting)
+        .build()
+        .map_err(LockError::Config)
+}

@@ -1,0 +1,149 @@
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use tenure_core::Wait;
+use tokio::time::{sleep, timeout};
+
+use super::{forms::acquire_forms, lease, member::Member, multi_guard::MultiGuard};
+use crate::{
+    context::LockContext,
+    driver::LeaseView,
+    error::{AcquireError, LockError},
+    identify::identify,
+    process::thread,
+};
+
+/// Several locks that are acquired together: all of them, or none.
+///
+/// Members are acquired in the order of their names, so multi-locks do not deadlock each other,
+/// whatever order callers give. While it waits for one member, a multi-lock holds the earlier ones.
+/// Members can have different modes, stores and settings. It is cheap to clone.
+///
+/// ```
+/// # async fn transfer(_: tenure::Token, _: tenure::Token) {}
+/// # async fn example(store: tenure::Client) -> Result<(), Box<dyn std::error::Error>> {
+/// use tenure::{Lock, MultiLock};
+///
+/// let from = Lock::new(store.clone(), "account-7")?;
+/// let to = Lock::new(store, "account-3")?;
+/// let both = MultiLock::new([from.clone(), to.clone()])?;
+/// both.with(async |guard| transfer(guard.token(&from), guard.token(&to)).await).await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct MultiLock {
+    members: Arc<[Member]>,
+    /// The members' positions, sorted by name (L11).
+    order: Arc<[usize]>,
+}
+
+impl MultiLock {
+    /// Creates a multi-lock of [`Lock`](crate::Lock)s, [`Semaphore`](crate::Semaphore)s or other
+    /// [`Member`]s.
+    ///
+    /// # Errors
+    ///
+    /// [`LockError::NoMembers`] if there is no member, and [`LockError::DuplicateName`] if two have
+    /// the same name, even in different stores.
+    pub fn new(members: impl IntoIterator<Item = impl Into<Member>>) -> Result<Self, LockError> {
+        let members: Arc<[Member]> = members.into_iter().map(Into::into).collect();
+        if members.is_empty() {
+            return Err(LockError::NoMembers);
+        }
+        let mut order: Vec<_> = (0..members.len()).collect();
+        let name = |position: usize| members[position].name();
+        order.sort_by_key(|position| name(*position));
+        if let Some(pair) = order.windows(2).find(|pair| name(pair[0]) == name(pair[1])) {
+            return Err(LockError::DuplicateName(name(pair[0]).clone()));
+        }
+        Ok(Self { members, order: order.into() })
+    }
+
+    acquire_forms!(
+        "every member",
+        MultiGuard,
+        begin,
+        [acquire, try_acquire, acquire_timeout],
+        [with, try_with, with_timeout]
+    );
+
+    /// Returns the members, in the order in which they were given.
+    #[must_use]
+    pub fn members(&self) -> &[Member] {
+        &self.members
+    }
+
+    /// Returns an acquire whose `timeout` counts from this call.
+    pub(crate) fn begin(
+        &self,
+        timeout: Option<Duration>,
+    ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
+        let once = timeout == Some(Duration::ZERO);
+        let wait = |member: &Member| if once { Wait::Once } else { member.lock().wait(timeout) };
+        let waits = self.members.iter().map(wait).collect();
+        let background = self.members.iter().all(|member| member.lock().context().background);
+        let acquire = Box::pin(self.clone().acquire_all(waits));
+        async move {
+            if !background {
+                return acquire.await;
+            }
+            // There it has timers, and keeps no part of a lock just because its caller is busy.
+            thread::run_with_leases(acquire).await.map_err(AcquireError::Failed)?
+        }
+    }
+
+    async fn acquire_all(self, waits: Vec<Wait>) -> Result<MultiGuard, AcquireError> {
+        let first = self.members[0].lock().context();
+        loop {
+            let last_try = lease::time_left(first, waits[0]) == Some(Duration::ZERO);
+            let mut guard = MultiGuard::empty(self.members.iter().map(|it| it.name().clone()));
+            let complete = self.fill(&mut guard, &waits).await;
+            if matches!(complete, Ok(true)) {
+                return Ok(guard);
+            }
+            // Awaited, so that a caller who is refused finds the other members free.
+            let _ = timeout(guard.view().attempt_timeout(), guard.clean_up()).await;
+            complete?;
+            if last_try {
+                return Err(AcquireError::TooLate);
+            }
+            let time_left = lease::time_left(first, waits[0]).unwrap_or(Duration::MAX);
+            sleep(random_pause(first)?.min(time_left)).await;
+        }
+    }
+
+    /// Acquires every lease in turn. Returns `false` if one that is held ends before the last.
+    async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
+        for &position in self.order.iter() {
+            for step in self.members[position].steps.iter() {
+                let part = tokio::select! {
+                    biased;
+                    part = step.acquire(waits[position]) => part?,
+                    _ = guard.view().wait_stopping() => return Ok(false),
+                };
+                guard.add(position, part);
+            }
+        }
+        let view = guard.view();
+        // The time that was spent on waiting for later members is not the work's.
+        view.0.iter().for_each(LeaseView::restart_time_limit);
+        let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
+        let records = join_all(identified.map(identify));
+        records.await;
+        Ok(view.0.len() == 1 || view.stopping().is_none())
+    }
+}
+
+/// A multi-lock with one member, which costs no more requests than that member alone.
+impl From<Member> for MultiLock {
+    fn from(member: Member) -> Self {
+        Self { members: Arc::new([member]), order: Arc::new([0]) }
+    }
+}
+
+/// Returns a pause of up to ten shortest polls, which keeps rivals from starting again in step.
+fn random_pause(lock: &LockContext) -> Result<Duration, AcquireError> {
+    let (floor, ceiling) = lock.config.poll_pause();
+    Ok(floor.saturating_mul(1 + lease::random_below(lock, 10)?).min(ceiling))
+}

@@ -1,0 +1,83 @@
+#[cfg(unix)]
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use tenure_core::{Failure, Reply, RequestKind};
+use tenure_store::{
+    Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Sharing, Store,
+    StoreError,
+};
+
+use super::{lease, writer};
+use crate::{context::LockContext, error::LockError};
+
+/// Returns the lock whose leases are shared grants of `lock`.
+pub(super) fn shared(lock: &LockContext) -> Result<Arc<LockContext>, LockError> {
+    let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None);
+    let view = view.ok_or(LockError::NoSharedMode)?;
+    let profile = view.profile();
+    let turnstile = writer::turnstile(lock).map(|turnstile| turnstile.name.clone());
+    let store = Arc::new(Readers { store: Arc::clone(&lock.store), view, turnstile });
+    let mut shared = lock.derive(store, lock.name.clone(), lock.options());
+    shared.config = lease::reconfigured(&lock.config, profile, profile.waiting)?;
+    if let Some(token) = lock.highest_token() {
+        shared.remember(token);
+    }
+    Ok(Arc::new(shared))
+}
+
+/// A store as the readers of one lock use it: its shared view, behind the writers' turnstile.
+///
+/// It needs no state. After `Busy`, the machine releases a nonce whose outcome was unknown.
+#[derive(Debug)]
+struct Readers {
+    store: Arc<dyn Store>,
+    view: Arc<dyn Store>,
+    turnstile: Option<LockName>,
+}
+
+impl Store for Readers {
+    fn profile(&self) -> Profile {
+        self.view.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.store.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        let (Some(turnstile), RequestKind::Acquire { .. }) = (&self.turnstile, call.request) else {
+            return self.view.execute(call);
+        };
+        Box::pin(async move {
+            match lease::is_taken(&*self.store, turnstile).await {
+                Ok(true) => Ok(Reply::Busy { retry_after: None, holder: None }.into()),
+                // The acquire was not sent, whatever became of the inspection.
+                Err(error) if !is_permanent(&error) => Err(error.with_failure(Failure::NotSent)),
+                // A store that refuses the turnstile's name refuses it to writers as well.
+                Ok(false) | Err(_) => self.view.execute(call).await,
+            }
+        })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.store.inspect(lock)
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        self.store.fences()
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        self.store.admin()
+    }
+
+    #[cfg(unix)]
+    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
+        self.view.lock_descriptor(lock)
+    }
+}
+
+const fn is_permanent(error: &StoreError) -> bool {
+    matches!(error.failure(), Failure::Refused { permanent: true, .. })
+}

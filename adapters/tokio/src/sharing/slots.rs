@@ -1,0 +1,146 @@
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::future::select_all;
+use tenure_core::{Wait, Waiting};
+use tokio::time::timeout;
+
+use super::lease;
+use crate::{
+    context::{Contended, LockContext, Options},
+    error::{AcquireError, LockError},
+    guard::Guard,
+    request,
+};
+
+/// With more slots than this, waiting for all of them is too costly to do without need.
+const FEW: u32 = 8;
+
+const NO_SLOT: u32 = u32::MAX;
+
+/// The slots of a semaphore: one ordinary lock each (S38).
+pub(super) struct Slots {
+    lock: Arc<LockContext>,
+    slots: Vec<(u32, Arc<LockContext>)>,
+    limit: u32,
+    /// Only its holder waits for a slot, so the load on the store does not grow with the waiters.
+    queue: Arc<LockContext>,
+    /// The slot that was granted last. A caller that acquires in a loop has just freed it.
+    last: AtomicU32,
+}
+
+type Found = Result<(u32, Guard), AcquireError>;
+
+impl Slots {
+    pub(super) fn new(lock: &Arc<LockContext>, limit: u32) -> Result<Self, LockError> {
+        // Each request that blocks in the store needs a connection of its own.
+        let config = if lock.config.waiting() == Waiting::Block && limit > FEW {
+            lease::reconfigured(&lock.config, lock.store.profile(), Waiting::Poll)?
+        } else {
+            lock.config
+        };
+        let slot = |number| {
+            let name = lease::derived_name(&lock.name, &format!("~slot~{number}"));
+            let options = Options { on_contended: None, ..lock.options() };
+            let mut slot = lock.derive(Arc::clone(&lock.store), name, options);
+            slot.config = config;
+            (number, Arc::new(slot))
+        };
+        Ok(Self {
+            lock: Arc::clone(lock),
+            slots: (0..limit).map(slot).collect(),
+            limit,
+            // One for each limit, or a waiter with a low limit would keep others from higher slots.
+            queue: lease::for_ordering(lock, &format!("~queue~{limit}")),
+            last: AtomicU32::new(NO_SLOT),
+        })
+    }
+
+    /// Acquires any one slot.
+    pub(super) async fn acquire(&self, wait: Wait) -> Found {
+        let first = match self.last.swap(NO_SLOT, Ordering::Relaxed) {
+            NO_SLOT => lease::random_below(&self.lock, self.limit)?,
+            last => last,
+        };
+        // What a slot or the queue says about its holder is not about the semaphore.
+        let found = self
+            .find(first, wait)
+            .await
+            .map_err(|error| if matches!(error, AcquireError::Busy(_)) { busy() } else { error })?;
+        self.last.store(found.0, Ordering::Relaxed);
+        Ok(found)
+    }
+
+    async fn find(&self, first: u32, wait: Wait) -> Found {
+        let time_left = lease::time_left(&self.lock, wait);
+        let once = time_left == Some(Duration::ZERO);
+        let mut contended = false;
+        let found = if once {
+            self.try_each(first, &mut contended).await
+        } else {
+            let arrive = self.arrive(first, &mut contended);
+            match timeout(time_left.unwrap_or(Duration::MAX), arrive).await {
+                Ok(found) => found,
+                Err(_) if contended => return Err(busy()),
+                Err(_) => return Err(AcquireError::Failed(request::timed_out())),
+            }
+        };
+        if matches!(found, Err(AcquireError::Busy(_))) {
+            self.lock.notify_contended(Contended::default());
+        }
+        // The queue's machine retries after a failure, or reports it if it is permanent.
+        if once || found.is_ok() { found } else { self.wait_in_queue(first, wait).await }
+    }
+
+    /// Tries the slots, unless that would overtake a waiter who has no chance to compete.
+    async fn arrive(&self, first: u32, contended: &mut bool) -> Found {
+        // Where a release wakes the waiter, newcomers race with it, as they do for a plain lock.
+        if self.lock.config.waiting() != Waiting::PollAndWatch {
+            let taken = lease::is_taken(&*self.queue.store, &self.queue.name);
+            if matches!(timeout(self.lock.config.attempt_timeout(), taken).await, Ok(Ok(true))) {
+                return Err(busy());
+            }
+        }
+        self.try_each(first, contended).await
+    }
+
+    async fn try_each(&self, first: u32, contended: &mut bool) -> Found {
+        for (number, slot) in self.starting_at(first) {
+            match lease::acquire(slot, Wait::Once).await {
+                Err(AcquireError::Busy(_)) => *contended = true,
+                result => return result.map(|guard| (*number, guard)),
+            }
+        }
+        Err(busy())
+    }
+
+    /// Waits for all slots at once, each in the store's own way, so any release wakes the caller.
+    async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
+        let _turn = lease::acquire(&self.queue, wait).await?;
+        // If many slots are free, the waits below would take them all for a moment.
+        if self.limit > FEW {
+            let time_left = lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
+            if let Ok(Ok(found)) = timeout(time_left, self.try_each(first, &mut false)).await {
+                return Ok(found);
+            }
+        }
+        let mut waits = Vec::new();
+        for (number, slot) in self.starting_at(first) {
+            waits.push(Box::pin(async move { Ok((*number, lease::acquire(slot, wait).await?)) }));
+        }
+        select_all(waits).await.0
+    }
+
+    fn starting_at(&self, first: u32) -> impl Iterator<Item = &(u32, Arc<LockContext>)> + Send {
+        self.slots.iter().cycle().skip(first as usize).take(self.slots.len())
+    }
+}
+
+fn busy() -> AcquireError {
+    AcquireError::Busy(Contended::default())
+}

@@ -1,0 +1,61 @@
+use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
+
+use tenure_core::{Wait, Waiting};
+use tenure_store::Sharing;
+use tokio::time::timeout;
+
+use super::lease;
+use crate::{context::LockContext, driver::Driver, error::AcquireError, guard::Guard, request};
+
+/// Returns the lock that holds off new readers of `lock`, unless the store does that itself.
+pub(super) fn turnstile(lock: &LockContext) -> Option<Arc<LockContext>> {
+    let needed = lock.store.guarantees().sharing == Sharing::Turnstile;
+    needed.then(|| lease::for_ordering(lock, "~turnstile"))
+}
+
+/// Acquires `lock` exclusively, and holds `turnstile` from the first refusal until the grant (L10).
+///
+/// It waits for both at once. So the turnstile, even that of a dead writer, never delays a writer.
+pub(super) async fn acquire(
+    lock: &Arc<LockContext>,
+    turnstile: &Arc<LockContext>,
+    wait: Wait,
+) -> Result<Guard, AcquireError> {
+    let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
+    // A request that blocks in the store is never refused, so one that does not block goes first.
+    let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
+    if blocks {
+        let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
+        if let Ok(guard) = tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
+            return Ok(guard);
+        }
+    }
+    let driver = Driver::start(lock, if time_left.is_zero() { Wait::Once } else { wait }, None)?;
+    if !blocks {
+        driver.answered().await;
+    }
+    let mut held = None;
+    let granted = tokio::select! {
+        biased;
+        granted = driver.granted() => granted,
+        never = hold(turnstile, &mut held) => match never {},
+    };
+    if let Some(held) = held {
+        // Awaited, so that the readers who are woken by the writer's release find it free.
+        let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
+    }
+    granted.map(|token| Guard::new(driver, token))
+}
+
+async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
+    loop {
+        match lease::acquire(turnstile, Wait::Forever).await {
+            Ok(guard) => held.insert(guard).lost().await,
+            Err(error) => {
+                tracing::warn!(lock = %turnstile.name, %error, "readers can overtake this writer");
+                return pending().await;
+            }
+        };
+        *held = None;
+    }
+}
