@@ -1,5 +1,7 @@
-//! What Tenure has once per process: its thread, and what happens at `fork` and at exit.
+//! What Tenure has once per process: its thread, and what happens at `fork`, a signal and exit.
 
 pub(crate) mod exit;
 pub(crate) mod fork;
+#[cfg(unix)]
+mod signals;
 pub(crate) mod thread;

@@ -104,6 +104,8 @@ pub(crate) fn forked() -> StoreError {
 
 fn start() -> io::Result<Handle> {
     let (sender, receiver) = mpsc::channel();
+    #[cfg(unix)]
+    let _inherited = super::signals::BlockedSignals::new();
     // The runtime is built on the new thread: dropping it in an async caller would panic.
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);
