@@ -118,9 +118,9 @@ impl Address {
             outcome = connect(opts.clone()).await;
         }
         match (outcome, &self.own_login) {
-            (Err(Error::Server(denied)), Some(own)) if denied.code == ACCESS_DENIED => {
+            (Err(denied), Some(own)) if is_denied(&denied) => {
                 let opts = OptsBuilder::from_opts(opts).user(own.user.clone()).pass(None::<String>);
-                connect(opts.into()).await.map_err(|_| Error::Server(denied))
+                connect(opts.into()).await.map_err(|_| denied)
             }
             (outcome, _) => outcome,
         }
@@ -230,6 +230,13 @@ impl fmt::Debug for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Address({self})")
     }
+}
+
+/// Returns whether the server may have rejected the user or password. For a user that does not exist,
+/// MySQL asks for a random plugin, and the client library may give up before the server says so.
+fn is_denied(error: &Error) -> bool {
+    matches!(error, Error::Server(denied) if denied.code == ACCESS_DENIED)
+        || matches!(error, Error::Driver(DriverError::UnknownAuthPlugin { .. }))
 }
 
 #[cfg(test)]

@@ -55,7 +55,8 @@ pub(crate) fn connect_error(address: &Address, error: &Error) -> ConnectError {
             | DriverError::CleartextPluginDisabled,
         ) => failed(
             ErrorKind::Authentication,
-            "the account's authentication plugin is not supported; use caching_sha2_password or \
+            "the user does not exist (MySQL then asks for a random authentication plugin), or its \
+             plugin is not supported; check the user's name, and use caching_sha2_password or \
              mysql_native_password",
         ),
         Error::Io(_) | Error::Driver(_) | Error::Other(_) | Error::Url(_) => {

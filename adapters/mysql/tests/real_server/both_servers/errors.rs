@@ -19,7 +19,7 @@ async fn a_failed_connect_says_why() {
     let mut admin = client(&url(server.port(), "mysql")).await;
     let setup = "CREATE DATABASE app; CREATE DATABASE bare; CREATE DATABASE secret;
         CREATE USER app IDENTIFIED BY 'hunter2'; GRANT ALL ON app.* TO app; GRANT ALL ON bare.* TO app;
-        CREATE USER barred ACCOUNT LOCK";
+        CREATE USER barred ACCOUNT LOCK; CREATE USER hunter4 IDENTIFIED BY 'other'";
     admin.query_drop(setup).await.unwrap();
     init(&url(server.port(), "app")).await.unwrap();
     let at =
@@ -63,6 +63,23 @@ async fn a_failed_connect_says_why() {
     .await;
     let full = ["Too many connections", "max_connections"];
     check(at(app, "app"), ErrorKind::Overloaded, "1040", full).await;
+}
+
+/// MySQL hides that a user does not exist by asking for a random plugin, which may be one that the
+/// client library lacks. The server has then sent no error.
+#[tokio::test]
+async fn an_unknown_user_is_named_as_a_cause_whichever_plugin_the_server_asks_for() {
+    let database = Database::bare().await;
+    for number in 0..24 {
+        let url = database.url().replace("root@", &format!("nobody{number}:hunter2@"));
+        let error = MySqlStore::connect(&url).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Authentication, "{error}");
+        let cause = match error.code() {
+            Some(_) => "does not accept this user",
+            None => "the user does not exist",
+        };
+        assert!(error.to_string().contains(cause), "{error}");
+    }
 }
 
 #[tokio::test]
