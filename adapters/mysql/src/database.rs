@@ -3,18 +3,19 @@
 use std::fmt;
 
 use mysql_async::prelude::Queryable as _;
-use tenure_core::{Leader, Token};
+use tenure_core::{Leader, ReadToken, Token};
 use tenure_dialects::{
     mysql::{
+        admin,
         fence::{self, Verdict},
         leader::{self, Kind},
         lease, prune,
     },
-    sql::Key,
+    sql::{AdminStatements, Key, Statement},
 };
 use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
 use tenure_support::sql::{
-    PrunedBatch, Session, SessionConnector, SessionPool, Tables, reconnect_error,
+    PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables, reconnect_error,
 };
 
 use crate::{
@@ -79,6 +80,22 @@ impl SessionConnector for Target {
 impl Tables for Database {
     async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
         self.pool.run(fence::install(resource, token), None).await
+    }
+
+    async fn install_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::install_read(resource, token), None).await
+    }
+
+    async fn admit_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::admit_read(resource, token), None).await
+    }
+
+    fn admin_statements(&self) -> &'static AdminStatements {
+        if self.pool.connector().kind == Kind::Lease { &admin::LEASES } else { &admin::GET_LOCK }
+    }
+
+    async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.pool.rows(statement, None).await
     }
 
     async fn proclaim(

@@ -11,8 +11,8 @@ pub fn schema_sql() -> String {
     SCHEMA.to_owned()
 }
 
-/// Creates Tenure's tables in the database that `url` names. Existing tables are left unchanged,
-/// so it is safe to call repeatedly and concurrently.
+/// Creates Tenure's tables in the database that `url` names. Existing tables keep their data and
+/// get the columns that they lack. It is safe to call repeatedly and concurrently.
 ///
 /// # Errors
 ///

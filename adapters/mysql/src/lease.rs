@@ -1,20 +1,24 @@
 use std::time::Duration;
 
-use tenure_core::{Reply, Waiting};
+use tenure_core::{Reply, Token, Waiting};
 use tenure_dialects::mysql::{
     leader::Kind,
     lease::{self, Sight},
+    shared::Operation,
 };
-use tenure_store::{Call, ConnectError, LockName, Profile, StoreError, Tenancy};
+use tenure_store::{
+    BreakOutcome, Call, ConnectError, LockName, Profile, Sharing, StoreError, Tenancy,
+};
 use tenure_support::{
     delegate_sql_store,
-    sql::{LeaseBackend, LeaseStore, Session, connect_in_time},
+    sql::{LeaseBackend, LeaseStore, Session, connect_in_time, of_trouble},
 };
 
 use crate::{
     address::Address,
     counters::quoted,
     database::{Database, open_checked},
+    shared,
 };
 
 /// Leases in a MySQL or MariaDB table. Clones are cheap, and share up to four connections.
@@ -46,7 +50,7 @@ impl MySqlStore {
         let (connection, guarantees) = connect_in_time(&address, opening).await?;
         let scope = format!("database {} on {address}", quoted(address.database()));
         let database = Database::new(address, Kind::Lease, Some(Session::start(connection)));
-        Ok(Self(LeaseStore::new(database, guarantees, scope)))
+        Ok(Self(LeaseStore::new(database, guarantees.with_sharing(Sharing::Turnstile), scope)))
     }
 }
 
@@ -57,6 +61,22 @@ impl LeaseBackend for Database {
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         self.pool.run(lease::start(call.lock.as_bytes(), call.request), call.time_left).await
+    }
+
+    async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let operation = Operation::new(call.lock.as_bytes(), call.request);
+        let operation = operation.map_err(|trouble| of_trouble(self, trouble))?;
+        Ok(shared::execute(self, operation, call.time_left).await?.0)
+    }
+
+    async fn break_reader(
+        &self,
+        lock: &LockName,
+        token: Token,
+    ) -> Result<BreakOutcome, StoreError> {
+        let operation = Operation::break_reader(lock.as_bytes(), token);
+        let (_, remaining) = shared::execute(self, operation, None).await?;
+        Ok(remaining.map_or(BreakOutcome::NotHeld, |_| BreakOutcome::Freed { remaining }))
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {

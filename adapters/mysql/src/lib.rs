@@ -10,6 +10,7 @@ mod get_lock;
 mod init;
 mod lease;
 mod self_check;
+mod shared;
 
 pub use get_lock::MySqlGetLockStore;
 pub use init::{init, schema_sql};

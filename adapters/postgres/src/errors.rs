@@ -149,6 +149,15 @@ pub(crate) fn not_initialised(address: &Address) -> StoreError {
         .with_code(state.code())
 }
 
+/// Returns the error for a request that has waited too long for its turn to be sent.
+pub(crate) fn overloaded(server: &impl Display) -> StoreError {
+    StoreError::refused_for_now(format!(
+        "{server}: overloaded: requests arrive faster than the server answers them; send fewer at \
+         once"
+    ))
+    .with_kind(ErrorKind::Overloaded)
+}
+
 pub(crate) fn code_of(reply: &DbError) -> ErrorCode {
     ErrorCode::state(reply.code().code().as_bytes())
 }
@@ -174,7 +183,7 @@ fn kind_of(state: &str) -> ErrorKind {
         }
         (_, "3D000" | "3F000") => ErrorKind::InvalidAddress,
         (_, "42501") => ErrorKind::Permission,
-        (_, "42P01" | "42883") => ErrorKind::NotInitialised,
+        (_, "42P01" | "42703" | "42883") => ErrorKind::NotInitialised,
         (_, "26000") => ErrorKind::UnsafeSettings,
         _ => ErrorKind::Other,
     }

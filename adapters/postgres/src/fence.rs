@@ -4,6 +4,8 @@
 //! that writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit (S17).
 //!
+//! The holder of a shared lock calls [`install_read`] and [`admit_read`] instead.
+//!
 //! Tokens of different locks are not comparable, so a fence is named after its lock, never after a
 //! table.
 //!
@@ -21,7 +23,7 @@
 //! In SQL, `SELECT tenure_admit('order-7', 34)` checks the fence of that lock, and raises the SQLSTATE
 //! `TN001` for a stale token.
 
-use tenure_core::Token;
+use tenure_core::{ReadToken, Token};
 use tenure_dialects::{
     postgres::fence::{self as dialect, Offer, Verdict},
     sql::Step,
@@ -74,6 +76,38 @@ pub async fn install_for(tx: &Transaction<'_>, holder: &impl Holder) -> Result<(
 /// The same as for [`install`].
 pub async fn admit_for(tx: &Transaction<'_>, holder: &impl Holder) -> Result<(), FenceError> {
     admit(tx, holder.lock_name().as_bytes(), holder.token()).await
+}
+
+/// Installs a reader's token at the fence of `resource`, so that earlier writers are rejected. Call it
+/// once, and commit before the first read.
+///
+/// # Errors
+///
+/// [`FenceError::Stale`] if the fence has seen a later writer. [`FenceError::Store`] if the statement
+/// fails, for example because `tenure store init` has not added the columns for readers.
+pub async fn install_read(
+    tx: &Transaction<'_>,
+    resource: &[u8],
+    token: ReadToken,
+) -> Result<(), FenceError> {
+    Ok(converse(&"the fence", tx.client(), dialect::install_read(resource, token, None)).await??)
+}
+
+/// Checks that the fence of `resource` has seen no writer after this reader. It changes nothing, so
+/// readers do not wait for each other.
+///
+/// Call it after the transaction's last read. Under `REPEATABLE READ`, any point in the transaction
+/// serves.
+///
+/// # Errors
+///
+/// The same as for [`install_read`]. Discard what the transaction has read.
+pub async fn admit_read(
+    tx: &Transaction<'_>,
+    resource: &[u8],
+    token: ReadToken,
+) -> Result<(), FenceError> {
+    Ok(converse(&"the fence", tx.client(), dialect::admit_read(resource, token)).await??)
 }
 
 async fn offer(tx: &Transaction<'_>, asked: (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {

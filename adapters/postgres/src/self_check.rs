@@ -1,6 +1,7 @@
 use tenure_dialects::postgres::settings::{Concern, QUERY, Settings};
 use tenure_store::{
-    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
+    Tenancy,
 };
 
 use crate::{
@@ -125,7 +126,10 @@ fn assess(settings: Settings, pooled: bool, tenancy: Tenancy) -> Result<Guarante
         (false, false) => Failover::Impossible,
     };
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
-    let mut guarantees = Guarantees::new(fencing, tenancy, failover, Fairness::None);
+    // Advisory locks need the turnstile too. A waiting writer leaves the server's queue whenever it
+    // repeats its statement, and the readers behind it then get in.
+    let mut guarantees = Guarantees::new(fencing, tenancy, failover, Fairness::None)
+        .with_sharing(Sharing::Turnstile);
     guarantees.findings = settings.concerns().map(describe).map(Finding::new).collect();
     Ok(guarantees)
 }

@@ -10,9 +10,13 @@ use std::{
 
 use futures_util::{TryStreamExt as _, future::try_join_all};
 use tenure_core::Failure;
-use tenure_dialects::sql::{Conversation, Statement, Step};
+use tenure_dialects::sql::{Cell, Conversation, Statement, Step};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{race_connect, timeouts};
+use tenure_support::{
+    race_connect,
+    sql::{Datum, Rows},
+    timeouts,
+};
 use tokio::{
     sync::{Mutex, watch},
     task::AbortHandle,
@@ -26,8 +30,8 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::{
     address::Address,
     converse::{Channel, converse},
-    errors::{is_read_only_host, not_connected},
-    parameter::Parameter,
+    errors::{is_read_only_host, not_connected, statement_failed},
+    parameter::{Parameter, cells},
 };
 
 pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
@@ -124,6 +128,18 @@ impl Session {
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
         converse(&self.address, self, operation).await
+    }
+
+    /// Sends one statement, and returns all its rows.
+    pub(crate) async fn all_rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let rows = self.ask(statement).await;
+        let rows = rows.map_err(|error| statement_failed(&self.address, &error))?;
+        let owned = |cell| match cell {
+            Cell::Integer(number) => Datum::Integer(number),
+            Cell::Text(bytes) => Datum::Bytes(Vec::from(bytes)),
+            Cell::Null | _ => Datum::Null,
+        };
+        Ok(rows.iter().map(|row| cells(row).into_iter().map(owned).collect()).collect())
     }
 
     /// Returns a receiver of the latest notification's payload.

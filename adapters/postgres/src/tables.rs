@@ -10,6 +10,24 @@ macro_rules! delegate_tables {
                 let $this = self;
                 $tables.install(resource, token)
             }
+
+            fn install_read<'a>(
+                &'a self,
+                resource: &'a [u8],
+                token: tenure_core::ReadToken,
+            ) -> tenure_store::Admitting<'a> {
+                let $this = self;
+                $tables.install_read(resource, token)
+            }
+
+            fn admit_read<'a>(
+                &'a self,
+                resource: &'a [u8],
+                token: tenure_core::ReadToken,
+            ) -> tenure_store::Admitting<'a> {
+                let $this = self;
+                $tables.admit_read(resource, token)
+            }
         }
 
         impl tenure_store::Leaders for $store {

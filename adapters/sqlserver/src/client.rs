@@ -61,7 +61,7 @@ impl Channel for Connection {
         text: Cow<'static, str>,
         values: Vec<Datum>,
     ) -> Result<Response, StoreError> {
-        let result = first_row(&mut self.client, &text, parameters(values)).await;
+        let result = rows(&mut self.client, &text, parameters(values), usize::MAX).await;
         response(&self.address, Some(self.address.password()), result)
     }
 }
@@ -103,7 +103,7 @@ impl Channel for CallersTransaction<'_> {
         text: Cow<'static, str>,
         values: Vec<Datum>,
     ) -> Result<Response, StoreError> {
-        let result = first_row(self.0, &text, parameters(values)).await;
+        let result = rows(self.0, &text, parameters(values), 1).await;
         response(self, None, result)
     }
 }
@@ -114,29 +114,47 @@ impl fmt::Display for CallersTransaction<'_> {
     }
 }
 
-/// Executes one statement with `sp_executesql`.
+/// Executes one statement, and returns its first row.
 pub(crate) fn first_row<'a>(
     client: &'a mut TdsClient,
     text: &'a str,
     parameters: Vec<RpcParameter>,
 ) -> Boxed<'a, Option<Vec<ColumnValues>>> {
+    Box::pin(async move { Ok(rows(client, text, parameters, 1).await?.pop()) })
+}
+
+/// Executes one statement with `sp_executesql`, and returns up to `limit` rows of its first result.
+fn rows<'a>(
+    client: &'a mut TdsClient,
+    text: &'a str,
+    parameters: Vec<RpcParameter>,
+    limit: usize,
+) -> Boxed<'a, Vec<Vec<ColumnValues>>> {
     Box::pin(async move {
         client.execute_sp_executesql(text.to_owned(), parameters, ()).await?;
         let has_rows = client.on_rows() || client.advance_to_rows().await?;
-        let row = if has_rows { client.next_row().await? } else { None };
+        let mut rows = Vec::new();
+        while has_rows
+            && rows.len() < limit
+            && let Some(row) = client.next_row().await?
+        {
+            rows.push(row);
+        }
         client.close_query().await?;
-        Ok(row)
+        Ok(rows)
     })
 }
 
 fn response(
     server: &impl fmt::Display,
     password: Option<&str>,
-    result: Result<Option<Vec<ColumnValues>>, Error>,
+    result: Result<Vec<Vec<ColumnValues>>, Error>,
 ) -> Result<Response, StoreError> {
     match result {
-        Ok(Some(row)) => Ok(Response::Rows(vec![row.into_iter().map(cell).collect()])),
-        Ok(None) => Ok(Response::Done { changed: 0, last_id: 0 }),
+        Ok(rows) if rows.is_empty() => Ok(Response::Done { changed: 0, last_id: 0 }),
+        Ok(rows) => Ok(Response::Rows(
+            rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect(),
+        )),
         Err(Error::SqlServerError { diagnostics }) => {
             Ok(Response::Error(server_error(&diagnostics, password)))
         }

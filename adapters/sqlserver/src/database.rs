@@ -2,16 +2,17 @@
 
 use std::fmt;
 
-use tenure_core::{Leader, Token};
+use tenure_core::{Leader, ReadToken, Token};
 use tenure_dialects::{
-    sql::Key,
+    sql::{AdminStatements, Key, Statement},
     sqlserver::{
+        admin,
         fence::{self, Verdict},
         leader, prune,
     },
 };
 use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
-use tenure_support::sql::{PrunedBatch, Session, SessionConnector, SessionPool, Tables};
+use tenure_support::sql::{PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables};
 
 use crate::{address::Address, client::Connection, self_check::self_check};
 
@@ -56,6 +57,22 @@ impl SessionConnector for Address {
 impl Tables for Database {
     async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
         self.pool.run(fence::install(resource, token), None).await
+    }
+
+    async fn install_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::install_read(resource, token), None).await
+    }
+
+    async fn admit_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
+        self.pool.run(fence::admit_read(resource, token), None).await
+    }
+
+    fn admin_statements(&self) -> &'static AdminStatements {
+        if self.tenancy == Tenancy::Session { &admin::APPLOCKS } else { &admin::LEASES }
+    }
+
+    async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.pool.rows(statement, None).await
     }
 
     async fn proclaim(

@@ -4,6 +4,8 @@
 //! writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit.
 //!
+//! The holder of a shared lock calls [`install_read`] and [`admit_read`] instead.
+//!
 //! Tokens of different locks are not comparable, so name a fence after its lock, not after a table.
 //! [`install_for`] and [`admit_for`] do that.
 //!
@@ -26,7 +28,7 @@
 //! for a stale token.
 
 use mssql_tds::connection::tds_client::TdsClient;
-use tenure_core::Token;
+use tenure_core::{ReadToken, Token};
 use tenure_dialects::{
     sql::Step,
     sqlserver::fence::{self as dialect, Offer, Verdict},
@@ -80,6 +82,38 @@ pub async fn install_for(client: &mut TdsClient, holder: &impl Holder) -> Result
 /// The same as [`install`].
 pub async fn admit_for(client: &mut TdsClient, holder: &impl Holder) -> Result<(), FenceError> {
     admit(client, holder.lock_name().as_bytes(), holder.token()).await
+}
+
+/// Installs a reader's token at the fence of `resource`, so that earlier writers are rejected. Call it
+/// once, and commit before the first read.
+///
+/// # Errors
+///
+/// [`FenceError::Stale`] if the fence has seen a later writer. [`FenceError::Store`] if the statement
+/// fails, for example because `tenure store init` has not added the columns for readers.
+pub async fn install_read(
+    client: &mut TdsClient,
+    resource: &[u8],
+    token: ReadToken,
+) -> Result<(), FenceError> {
+    Ok(run(&mut CallersTransaction::of(client)?, dialect::install_read(resource, token)).await??)
+}
+
+/// Checks that the fence of `resource` has seen no writer after this reader. It changes nothing, so
+/// readers do not wait for each other.
+///
+/// Call it after the transaction's last read. Under `SNAPSHOT` isolation, any point in the
+/// transaction serves.
+///
+/// # Errors
+///
+/// The same as for [`install_read`]. Discard what the transaction has read.
+pub async fn admit_read(
+    client: &mut TdsClient,
+    resource: &[u8],
+    token: ReadToken,
+) -> Result<(), FenceError> {
+    Ok(run(&mut CallersTransaction::of(client)?, dialect::admit_read(resource, token)).await??)
 }
 
 async fn offer(

@@ -12,7 +12,8 @@ pub fn schema_sql() -> String {
 }
 
 /// Creates Tenure's tables in the schema `dbo`, and creates or replaces its procedures. Existing
-/// tables are left unchanged, so it is safe to call repeatedly and concurrently.
+/// tables keep their data and get the columns that they lack. It is safe to call repeatedly and
+/// concurrently.
 ///
 /// # Errors
 ///

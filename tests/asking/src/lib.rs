@@ -8,5 +8,6 @@
 )]
 
 mod requests;
+pub mod sql;
 
 pub use requests::*;

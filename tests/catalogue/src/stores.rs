@@ -71,10 +71,16 @@ const FULL: Traits = Traits {
     ..SERVER
 };
 
-const LEASE_TABLE: Traits = Traits { prunes: true, ..SERVER };
+const LEASE_TABLE: Traits = Traits { prunes: true, ..FULL };
 
-const SESSION_LOCKS: Traits =
-    Traits { tenancy: Tenancy::Session, outlives_restart: false, ..SERVER };
+const SESSION_LOCKS: Traits = Traits {
+    tenancy: Tenancy::Session,
+    outlives_restart: false,
+    readers: false,
+    list: false,
+    break_lock: false,
+    ..FULL
+};
 
 /// An emulator is slow, and loses its data when it is killed.
 const EMULATOR: Traits = Traits {
@@ -186,7 +192,7 @@ const POSTGRES: Entry = Entry {
 
 const POSTGRES_ADVISORY: Entry = Entry {
     name: "postgres-advisory",
-    traits: SESSION_LOCKS,
+    traits: Traits { readers: true, ..SESSION_LOCKS },
     url: |ports, _| url("postgres+advisory", ports),
     ..POSTGRES
 };
@@ -221,7 +227,7 @@ const MYSQL: Entry = Entry {
 const MYSQL_GET_LOCK: Entry = Entry {
     name: "mysql-getlock",
     // The token takes a statement of its own.
-    traits: Traits { round_trips: Some([2, 1]), ..SESSION_LOCKS },
+    traits: Traits { round_trips: Some([2, 1]), list: true, ..SESSION_LOCKS },
     url: |ports, _| url("mysql+getlock", ports),
     ..MYSQL
 };
@@ -233,7 +239,7 @@ const SQL_SERVER: Entry = Entry {
     enabled: true,
     needs_init: true,
     // Load on a stand-in shows nothing.
-    traits: Traits { crowded: false, ..LEASE_TABLE },
+    traits: Traits { crowded: false, readers: false, ..LEASE_TABLE },
     start: sqlserver::start,
     url: |ports, _| sqlserver::url("sqlserver", ports),
 };

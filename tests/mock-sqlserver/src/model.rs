@@ -1,5 +1,5 @@
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     fmt, fs,
     fs::File,
     io::{self, Write as _},
@@ -7,16 +7,17 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use tenure_core::{ReadNote, ReadToken, SharedFence, Token};
 use tenure_dialects::{
-    sql::Key,
-    sqlserver::{FACTS, MIRRORING, applock, fence, leader, lease, prune},
+    sql::{AdminStatements, Key, Statement, Step},
+    sqlserver::{FACTS, MIRRORING, admin, applock, fence, leader, lease, prune},
 };
 use tenure_store::{Clock as _, SystemClock};
 
 use crate::wire::Value;
 
-/// A row, none, or the number of an error; `Err(None)` is for a text that it was not taught.
-pub(crate) type Outcome = Result<Option<Vec<Value>>, Option<u32>>;
+/// The rows, or the number of an error; `Err(None)` is for a text that it was not taught.
+pub(crate) type Outcome = Result<Vec<Vec<Value>>, Option<u32>>;
 
 /// What a database of SQL Server would hold, as far as Tenure's statements go.
 #[derive(Clone, Default)]
@@ -30,9 +31,13 @@ struct State {
     name: String,
     leases: HashMap<Vec<u8>, Lease>,
     counters: HashMap<Vec<u8>, Counter>,
-    /// The names of the counters, by key.
+    /// The names of the leases and counters, by key.
     names: HashMap<Vec<u8>, Vec<u8>>,
     fences: HashMap<Vec<u8>, i64>,
+    /// What readers left at the fences. Not kept in the file.
+    notes: HashMap<Vec<u8>, Option<ReadNote>>,
+    /// The holder records, by key, kind of lock and token. Not kept in the file.
+    holders: BTreeMap<(Vec<u8>, usize, i64), Vec<u8>>,
     leaders: HashMap<Vec<u8>, Leader>,
     /// Who has which application lock: a session, and whether by its transaction.
     locks: HashMap<String, (u64, bool)>,
@@ -115,6 +120,12 @@ impl Model {
         self.state().locks.clear();
     }
 
+    /// Returns the number of holder records.
+    #[must_use]
+    pub fn holder_records(&self) -> usize {
+        self.state().holders.len()
+    }
+
     /// Whether somebody has the application lock of this name.
     #[must_use]
     pub fn is_locked(&self, lock: &str) -> bool {
@@ -172,15 +183,18 @@ impl Session {
         let [lock, probe, unlock, test, lock_in_transaction, count] = applock::STATEMENTS;
         let [prune_leases, next_counter, prune_counter] = prune::STATEMENTS;
         match values {
-            [Value::Bytes(after)] if text == prune_leases => Ok(Some(state.prune_leases(after))),
-            [Value::Bytes(after)] if text == next_counter => Ok(state.next_counter(after)),
+            [Value::Bytes(after)] if text == prune_leases => Ok(vec![state.prune_leases(after)]),
+            [Value::Bytes(after)] if text == next_counter => {
+                Ok(Vec::from_iter(state.next_counter(after)))
+            }
             [Value::Text(name), Value::Bytes(key)] if text == prune_counter => {
                 one(state.prune_counter(name, key).into())
             }
-            [Value::Bytes(key), Value::Bytes(_), Value::Bytes(nonce), Value::Integer(term)]
+            [Value::Bytes(key), Value::Bytes(name), Value::Bytes(nonce), Value::Integer(term)]
                 if text == acquire =>
             {
-                Ok(Some(state.acquire(key, nonce, *term)))
+                state.name(key, name);
+                Ok(vec![state.acquire(key, nonce, *term)])
             }
             [Value::Bytes(key), Value::Bytes(nonce), Value::Integer(term)] if text == renew => {
                 one(state.renew(key, nonce, *term))
@@ -188,7 +202,7 @@ impl Session {
             [Value::Bytes(key), Value::Bytes(nonce)] if text == release => {
                 one(state.release(key, nonce))
             }
-            [Value::Bytes(key)] if text == inspect => Ok(state.inspect(key)),
+            [Value::Bytes(key)] if text == inspect => Ok(Vec::from_iter(state.inspect(key))),
             [Value::Bytes(key), Value::Bytes(_), Value::Integer(token)] if text == fence::RAISE => {
                 one(state.raise(key, *token))
             }
@@ -202,21 +216,21 @@ impl Session {
             ] if text == proclaim => {
                 let (nonce, value) = (nonce.clone(), value.clone());
                 let leader = Leader { token: *token, nonce, edition: *edition, value };
-                if state.proclaim(key, leader) { one(1) } else { Ok(None) }
+                if state.proclaim(key, leader) { one(1) } else { Ok(Vec::new()) }
             }
-            [Value::Bytes(key)] if text == look => Ok(state.look(key)),
+            [Value::Bytes(key)] if text == look => Ok(Vec::from_iter(state.look(key))),
             [Value::Text(name), Value::Bytes(key), Value::Bytes(bytes), Value::Bytes(nonce)]
                 if text == lock =>
             {
                 state.name(key, bytes);
-                Ok(Some(state.lock(self.number, name, key, nonce)))
+                Ok(vec![state.lock(self.number, name, key, nonce)])
             }
             [] if text == MIRRORING => match state.mirroring {
                 Mirroring::Off => one(0),
                 Mirroring::On => one(1),
-                Mirroring::Hidden => Ok(None),
+                Mirroring::Hidden => Ok(Vec::new()),
             },
-            [] if text == applock::PLACE => Ok(Some(vec![Value::Bytes(state.name.clone().into())])),
+            [] if text == applock::PLACE => Ok(vec![vec![Value::Bytes(state.name.clone().into())]]),
             [] if text == applock::PIN => {
                 let id = self.number.cast_signed();
                 if state.take(&marker(id), (self.number, false)) { one(id) } else { NOT_PINNED }
@@ -232,7 +246,7 @@ impl Session {
                 if state.locks.get(&marker(*id)) != Some(&(self.number, false)) {
                     return NOT_PINNED;
                 }
-                Ok(Some(state.lock(self.number, name, key, nonce)))
+                Ok(vec![state.lock(self.number, name, key, nonce)])
             }
             [Value::Text(name), Value::Bytes(key), Value::Bytes(nonce)] if text == probe => {
                 one(state.has(self.number, name, key, nonce).into())
@@ -247,7 +261,7 @@ impl Session {
             [Value::Text(name), Value::Bytes(key)] if text == test => {
                 let free = !state.locks.contains_key(name);
                 let last = state.counters.get(key).map(|counter| counter.token);
-                Ok(Some(vec![Value::Integer(free.into()), last.into()]))
+                Ok(vec![vec![Value::Integer(free.into()), last.into()]])
             }
             [Value::Text(name)] if text == lock_in_transaction => {
                 let granted = state.take(name, (self.number, true));
@@ -259,7 +273,9 @@ impl Session {
                 let nonce = state.counters.get(key).map(|counter| counter.nonce.clone());
                 one(state.count(key, &nonce.unwrap_or_default()))
             }
-            _ => Err(None),
+            _ => {
+                state.operate(text, values).or_else(|| state.check_reader(text, values)).ok_or(None)
+            }
         }
     }
 
@@ -288,7 +304,7 @@ fn one(number: i64) -> Outcome {
 }
 
 fn row<const N: usize>(numbers: [i64; N]) -> Outcome {
-    Ok(Some(numbers.map(Value::Integer).to_vec()))
+    Ok(vec![numbers.map(Value::Integer).to_vec()])
 }
 
 impl State {
@@ -368,6 +384,95 @@ impl State {
         let highest = self.fences.get(key).map_or(token, |highest| token.max(*highest));
         self.keep(format_args!("fence {} {highest}", Hex(key)));
         highest
+    }
+
+    /// Executes a reader's fence check, or returns `None` for another statement.
+    fn check_reader(&mut self, text: &str, values: &[Value]) -> Option<Vec<Vec<Value>>> {
+        let [Value::Bytes(key), Value::Integer(offered), ..] = values else { return None };
+        let reader = ReadToken::new(offered.cast_unsigned())?;
+        let highest = self.fences.get(key).and_then(|highest| Token::new(highest.cast_unsigned()));
+        let mut model = SharedFence::restored(highest, self.notes.get(key).copied().flatten());
+        let is = |step| matches!(step, Step::Send(statement) if statement.text() == text);
+        let verdict = if is(fence::admit_read(b"", reader).1) {
+            model.admit_read(reader)
+        } else if is(fence::install_read(b"", reader).1) {
+            self.raise(key, *offered);
+            model.install_read(reader)
+        } else {
+            return None;
+        };
+        self.notes.insert(key.clone(), model.note());
+        one(verdict.map_or_else(|stale| stale.highest.get().cast_signed(), |()| *offered)).ok()
+    }
+
+    /// Executes an operator's statement, or returns `None` for another one.
+    fn operate(&mut self, text: &str, values: &[Value]) -> Option<Vec<Vec<Value>>> {
+        let (key, token) = (Key::FLOOR, Token::MIN);
+        let is = |statement: Statement<'_>| statement.text() == text;
+        let kind = |statement: &dyn Fn(AdminStatements) -> Statement<'static>| {
+            [admin::LEASES, admin::APPLOCKS].into_iter().position(|all| is(statement(all)))
+        };
+        match values {
+            [Value::Bytes(from)] if is(admin::LEASES.locks(key).ok()?) => {
+                return Some(self.list(from));
+            }
+            [Value::Bytes(lock), Value::Integer(held)]
+                if is(admin::LEASES.break_lock(key, token).ok()?) =>
+            {
+                let lease = self.leases.get(lock).filter(|lease| lease.token == *held);
+                let left = lease.map_or(0, |lease| lease.expires_at - now());
+                if left > 0 {
+                    self.set_lease(lock, *held, &[], 0);
+                    return one(left).ok();
+                }
+            }
+            [Value::Bytes(lock), Value::Integer(held), Value::Bytes(info)] => {
+                let kind = kind(&|all| all.record_holder(key, token, b""))?;
+                self.holders.insert((lock.clone(), kind, *held), info.clone());
+            }
+            [Value::Bytes(lock), Value::Integer(first), Value::Integer(last)] => {
+                let kind = kind(&|all| all.delete_holders(key, token, token))?;
+                let range = (lock.clone(), kind, *first)..=(lock.clone(), kind, *last);
+                self.holders.retain(|id, _| !range.contains(id));
+            }
+            [Value::Bytes(from), Value::Bytes(to)] => {
+                let selects = kind(&|all| all.holders(key, key));
+                let kind = selects.or_else(|| kind(&|all| all.prune_holders(key, key)))?;
+                let named =
+                    |id: &(Vec<u8>, usize, i64)| id.1 == kind && (from..=to).contains(&&id.0);
+                if selects.is_some() {
+                    let rows = self.holders.iter().filter(|(id, _)| named(id)).map(|(id, info)| {
+                        vec![
+                            Value::Bytes(id.0.clone()),
+                            Value::Integer(id.2),
+                            Value::Bytes(info.clone()),
+                        ]
+                    });
+                    return Some(rows.collect());
+                }
+                let kept =
+                    |lock| [self.leases.contains_key(lock), self.counters.contains_key(lock)][kind];
+                let pruned = self.holders.keys().filter(|id| named(id) && !kept(&id.0));
+                for id in pruned.cloned().collect::<Vec<_>>() {
+                    self.holders.remove(&id);
+                }
+            }
+            _ => return None,
+        }
+        Some(Vec::new())
+    }
+
+    fn list(&self, from: &[u8]) -> Vec<Vec<Value>> {
+        let leases = self.leases.iter().filter(|(key, _)| key.as_slice() >= from);
+        let page = leases.collect::<BTreeMap<_, _>>().into_iter().take(AdminStatements::PAGE);
+        page.map(|(key, lease)| {
+            let left = lease.expires_at - now();
+            let name =
+                self.names.get(key).filter(|_| left > 0).cloned().map_or(Value::Null, Value::Bytes);
+            let [token, left, shared] = [lease.token, left, 0].map(Value::Integer);
+            vec![Value::Bytes(key.clone()), name, token, left, shared, Value::Null]
+        })
+        .collect()
     }
 
     fn lock(&mut self, session: u64, name: &str, key: &[u8], nonce: &[u8]) -> Vec<Value> {

@@ -62,7 +62,7 @@ async fn converse(mut stream: TcpStream, session: &Session) -> io::Result<()> {
                 batch(&text, session)
             }
             PacketType::RpcRequest => match executed(&body) {
-                Some((text, values)) => row(session.execute(&text, &values)),
+                Some((text, values)) => rows(session.execute(&text, &values)),
                 None => error(NOT_TAUGHT),
             },
             PacketType::TransactionManager => {
@@ -88,28 +88,41 @@ fn batch(text: &str, session: &Session) -> Vec<u8> {
     packet(&build_done_token(0))
 }
 
-fn row(outcome: Outcome) -> Vec<u8> {
-    let cells = match outcome {
-        Ok(Some(cells)) => cells,
-        Ok(None) => return packet(&build_done_token(0)),
+fn rows(outcome: Outcome) -> Vec<u8> {
+    let rows = match outcome {
+        Ok(rows) if rows.is_empty() => return packet(&build_done_token(0)),
+        Ok(rows) => rows,
         Err(number) => return error(number.unwrap_or(NOT_TAUGHT)),
     };
-    let (columns, values) = cells.into_iter().map(column).unzip();
-    let result = build_query_result(&QueryResponse::new(columns, vec![Row::new(values)]));
+    let kinds: Vec<_> = (0..rows[0].len()).map(|index| kind(&rows, index)).collect();
+    let row = |cells: Vec<Value>| Row::new(cells.into_iter().zip(&kinds).map(value).collect());
+    let rows = rows.into_iter().map(row).collect();
+    let columns = kinds.into_iter().map(|kind| ColumnDefinition::new("", kind)).collect();
+    let result = build_query_result(&QueryResponse::new(columns, rows));
     packet(result.get(PACKET_HEADER_SIZE..).unwrap_or_default())
 }
 
-fn column(cell: Value) -> (ColumnDefinition, ColumnValue) {
-    let (kind, value) = match cell {
-        Value::Integer(number) => (SqlDataType::BigInt, ColumnValue::BigInt(number)),
-        Value::Null => (SqlDataType::BigInt, ColumnValue::Null),
-        Value::Text(text) => (SqlDataType::NVarChar, ColumnValue::NVarChar(text)),
-        Value::Bytes(bytes) => {
-            let chunks = if bytes.is_empty() { Vec::new() } else { vec![bytes] };
-            (SqlDataType::VarBinaryMax, ColumnValue::VarBinaryMax(chunks))
-        }
+/// Returns the type of a column's first value that is not null.
+fn kind(rows: &[Vec<Value>], index: usize) -> SqlDataType {
+    let kind = |row: &Vec<Value>| match row[index] {
+        Value::Integer(_) | Value::Null => None,
+        Value::Text(_) => Some(SqlDataType::NVarChar),
+        Value::Bytes(_) => Some(SqlDataType::VarBinaryMax),
     };
-    (ColumnDefinition::new("", kind), value)
+    rows.iter().find_map(kind).unwrap_or(SqlDataType::BigInt)
+}
+
+fn value((cell, kind): (Value, &SqlDataType)) -> ColumnValue {
+    match cell {
+        Value::Integer(number) => ColumnValue::BigInt(number),
+        // A null has the same form in every (max) type.
+        Value::Null if matches!(kind, SqlDataType::VarBinaryMax) => ColumnValue::NVarCharMaxNull,
+        Value::Null => ColumnValue::Null,
+        Value::Text(text) => ColumnValue::NVarChar(text),
+        Value::Bytes(bytes) => {
+            ColumnValue::VarBinaryMax(if bytes.is_empty() { Vec::new() } else { vec![bytes] })
+        }
+    }
 }
 
 fn error(number: u32) -> Vec<u8> {

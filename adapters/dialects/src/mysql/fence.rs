@@ -16,9 +16,10 @@
 //!
 //! where 0 means that the token 34 is stale: roll back.
 
-use tenure_core::{Fence, StaleToken, Token};
+use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::error_codes::read;
+pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble};
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
@@ -39,6 +40,26 @@ pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
     install(resource, token)
+}
+
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
+/// first read.
+#[must_use]
+pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        let token = token.into();
+        let values = [key.into(), resource.into(), token, token, token, token, token];
+        Statement::new(include_str!("fence_install_read.sql"), values)
+    })
+}
+
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
+/// the same snapshot as the reads, or after them.
+#[must_use]
+pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        Statement::new(include_str!("fence_admit_read.sql"), [token.into(), key.into()])
+    })
 }
 
 /// The result of a fence check. After [`StaleToken`], roll the transaction back.

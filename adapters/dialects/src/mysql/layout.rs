@@ -1,4 +1,5 @@
-/// Creates the tables in the connection's database. It has several statements, all idempotent.
+/// Creates the tables in the connection's database, and adds what those of an earlier release lack.
+/// Send its statements on one connection. It is idempotent.
 pub const SCHEMA: &str = include_str!("schema.sql");
 
 /// The statements to send first on each connection.

@@ -108,7 +108,7 @@ fn busy(answer: Answer<'_>) -> Reply {
         Answer::Done { .. } | Answer::Error(_) => None,
     };
     match seen {
-        Some(Sight::Held { token, remaining }) => {
+        Some(Sight::Held { token, remaining, .. }) => {
             Reply::Busy { retry_after: Some(remaining), holder: Some(token) }
         }
         Some(Sight::Free) | None => Reply::Busy { retry_after: None, holder: None },

@@ -1,9 +1,9 @@
 //! The SQL for MariaDB 10.3 or later and MySQL 5.7 or later.
 //!
-//! [`SCHEMA`] creates four tables, keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)):
-//! `tenure_v1_lease` for [`lease`], `tenure_v1_counter` for the tokens of [`get_lock`],
-//! `tenure_v1_fence` for [`fence`], and `tenure_v1_leader` for [`leader`]. [`settings`] judges
-//! whether a server is safe, and [`prune`] removes the rows of free locks.
+//! [`SCHEMA`] creates five tables, keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)):
+//! `tenure_v1_lease` for [`lease`] and [`shared`], `tenure_v1_counter` for the tokens of [`get_lock`],
+//! `tenure_v1_fence` for [`fence`], `tenure_v1_leader` for [`leader`], and `tenure_v1_holder` for
+//! [`admin`]. [`settings`] judges whether a server is safe, and [`prune`] removes the rows of free locks.
 //!
 //! # Design
 //!
@@ -41,6 +41,7 @@
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```
 
+pub mod admin;
 mod concern;
 mod error_codes;
 pub mod fence;
@@ -51,6 +52,7 @@ pub mod lease;
 mod lock_name;
 pub mod prune;
 pub mod settings;
+pub mod shared;
 
 pub use layout::{SCHEMA, SESSION, SILENCE};
 pub use lock_name::UserLock;

@@ -146,7 +146,7 @@ impl<'a> Conversation<'a> for Prune {
 
 impl Prune {
     fn last(&self) -> Key {
-        self.batch.next.unwrap_or(Key::from_bytes([0xff; 32]))
+        self.batch.next.unwrap_or(Key::LAST)
     }
 
     fn delete_leaders<'a>(&mut self) -> Step<'a, Option<Batch>> {

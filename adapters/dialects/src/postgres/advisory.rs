@@ -6,6 +6,9 @@
 //!
 //! A holder publishes its token by taking a second, shared lock. That lock's number consists of the
 //! family's 24 bits and the token's lower 40 bits.
+//!
+//! A reader takes the lock in the server's shared mode, and draws and publishes its token in the
+//! same way. Each reader of a lock therefore needs a session of its own.
 
 use core::time::Duration;
 
@@ -62,6 +65,31 @@ const PROBE: &str = "SELECT pg_backend_pid()";
 const UNLOCK: &str = include_str!("advisory_unlock.sql");
 const UNDO: &str = include_str!("advisory_undo.sql");
 
+/// The statements that take a lock in one mode.
+#[derive(Debug)]
+struct Mode {
+    lock: &'static str,
+    lock_within: &'static str,
+    try_lock: &'static str,
+    wait: &'static str,
+}
+
+const EXCLUSIVE: Mode =
+    Mode { lock: LOCK, lock_within: LOCK_WITHIN, try_lock: TRY_LOCK, wait: WAIT };
+
+const SHARED: Mode = Mode {
+    lock: draw!(first "WHEN pg_advisory_lock_shared($1::bigint) IS NULL THEN NULL"),
+    lock_within: draw!(
+        where "set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL",
+        first "WHEN pg_advisory_lock_shared($1::bigint) IS NULL THEN NULL"
+    ),
+    try_lock: draw!(
+        where "pg_try_advisory_lock_shared($1::bigint)",
+        first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
+    ),
+    wait: include_str!("advisory_wait_shared.sql"),
+};
+
 /// Returns the upper 24 bits of the lock's number. They identify the lock to which a published
 /// token belongs.
 #[must_use]
@@ -86,20 +114,17 @@ pub fn acquire(
     block: bool,
     patience: Option<Duration>,
 ) -> (Acquire, Step<'_, Locked>) {
-    let patience = patience.map_or(0, millis);
-    let (key, step) = match Key::checked(lock) {
-        Ok(key) => {
-            let [number, marks] = [key.number().into(), mark(key, 0)];
-            let statement = match (block, patience) {
-                (true, 0) => Statement::new(LOCK, [number, marks]),
-                (true, _) => Statement::new(LOCK_WITHIN, [number, marks, patience.into()]),
-                (false, _) => Statement::new(TRY_LOCK, [number, marks, patience.into()]),
-            };
-            (key, Step::Send(statement))
-        }
-        Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
-    };
-    (Acquire { key, patience, asked: Asked::Lock { block } }, step)
+    EXCLUSIVE.acquire(lock, block, patience)
+}
+
+/// Like [`acquire`], for a reader. It is refused, or waits, while a writer waits for the lock.
+#[must_use]
+pub fn acquire_shared(
+    lock: &[u8],
+    block: bool,
+    patience: Option<Duration>,
+) -> (Acquire, Step<'_, Locked>) {
+    SHARED.acquire(lock, block, patience)
 }
 
 /// Waits for `lock` again, for at most `patience`, after a blocking [`acquire`] returned `Busy`.
@@ -108,12 +133,13 @@ pub fn acquire(
 /// repeated indefinitely. It takes one more round trip after the lock becomes free.
 #[must_use]
 pub fn keep_waiting(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locked>) {
-    let patience = millis(patience);
-    let (key, step) = match Key::checked(lock) {
-        Ok(key) => (key, Step::Send(Statement::new(WANT, [key.number().into(), patience.into()]))),
-        Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
-    };
-    (Acquire { key, patience, asked: Asked::Want }, step)
+    EXCLUSIVE.keep_waiting(lock, patience)
+}
+
+/// Like [`keep_waiting`], after [`acquire_shared`].
+#[must_use]
+pub fn keep_waiting_shared(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locked>) {
+    SHARED.keep_waiting(lock, patience)
 }
 
 /// Starts checking that the session of a grant is alive. `backend` comes from [`Locked::Granted`].
@@ -132,7 +158,16 @@ pub fn release(key: Key, token: Token) -> (Release, Step<'static, Reply>) {
     (Release, Step::Send(statement))
 }
 
-/// Like [`release`], when it is unknown whether the session holds the lock, or with which token.
+/// Like [`release`], for a reader.
+#[must_use]
+pub fn release_shared(key: Key, token: Token) -> (Release, Step<'static, Reply>) {
+    let text =
+        "SELECT pg_advisory_unlock_shared($1::bigint), pg_advisory_unlock_shared($2::bigint)";
+    (Release, Step::Send(Statement::new(text, [key.number().into(), mark(key, token.get())])))
+}
+
+/// Like [`release`], when it is unknown whether the session holds the lock, or with which token. It
+/// also releases a reader's lock, for which the result is `Gone`.
 #[must_use]
 pub fn undo(key: Key) -> (Release, Step<'static, Reply>) {
     (Release, Step::Send(undo_of(key)))
@@ -161,7 +196,8 @@ pub fn draw() -> (Draw, Step<'static, Token>) {
     (Draw, Step::Send(Statement::new("SELECT tenure_next_token()", [])))
 }
 
-/// Starts reading the state of `lock` without acquiring it.
+/// Starts reading the state of `lock` without acquiring it. The statement returns one row for each
+/// holder, and [`Look`] reads any of them.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
@@ -169,6 +205,41 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
         Err(trouble) => Step::Done(Err(trouble)),
     };
     (Look, step)
+}
+
+impl Mode {
+    fn acquire<'a>(
+        &self,
+        lock: &'a [u8],
+        block: bool,
+        patience: Option<Duration>,
+    ) -> (Acquire, Step<'a, Locked>) {
+        let patience = patience.map_or(0, millis);
+        let (key, step) = match Key::checked(lock) {
+            Ok(key) => {
+                let [number, marks] = [key.number().into(), mark(key, 0)];
+                let statement = match (block, patience) {
+                    (true, 0) => Statement::new(self.lock, [number, marks]),
+                    (true, _) => Statement::new(self.lock_within, [number, marks, patience.into()]),
+                    (false, _) => Statement::new(self.try_lock, [number, marks, patience.into()]),
+                };
+                (key, Step::Send(statement))
+            }
+            Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+        };
+        (Acquire { wait: self.wait, key, patience, asked: Asked::Lock { block } }, step)
+    }
+
+    fn keep_waiting<'a>(&self, lock: &'a [u8], patience: Duration) -> (Acquire, Step<'a, Locked>) {
+        let patience = millis(patience);
+        let (key, step) = match Key::checked(lock) {
+            Ok(key) => {
+                (key, Step::Send(Statement::new(WANT, [key.number().into(), patience.into()])))
+            }
+            Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+        };
+        (Acquire { wait: self.wait, key, patience, asked: Asked::Want }, step)
+    }
 }
 
 /// The result of an acquire.
@@ -208,6 +279,7 @@ impl Locked {
 /// The operation started by [`acquire`] or [`keep_waiting`].
 #[derive(Clone, Copy, Debug)]
 pub struct Acquire {
+    wait: &'static str,
     key: Key,
     patience: i64,
     asked: Asked,
@@ -244,9 +316,9 @@ impl<'a> Conversation<'a> for Acquire {
         let undo = |undoing| (Asked::Undo(undoing), undo_of(self.key));
         let (asked, statement) = match (self.asked, answer) {
             (Asked::Undo(undoing), _) => return Step::Done(undoing.end(answer)),
-            (Asked::Holder, Answer::Row([_, last])) => return busy(token(*last)),
+            (Asked::Holder, Answer::Row([_, last, ..])) => return busy(token(*last)),
             (Asked::Holder, _) | (Asked::Claim, Answer::Done { .. }) => return busy(None),
-            (Asked::Want, Answer::Row([_, _])) => (Asked::Wait, Statement::new(WAIT, [])),
+            (Asked::Want, Answer::Row([_, _])) => (Asked::Wait, Statement::new(self.wait, [])),
             (Asked::Wait, Answer::Done { .. }) => {
                 (Asked::Claim, Statement::new(CLAIM, [self.key.number().into(), mark(self.key, 0)]))
             }
@@ -395,6 +467,8 @@ pub enum Sight {
         token: Option<Token>,
         /// The process ID of the holder's session.
         backend: i64,
+        /// Whether the holder is a reader.
+        shared: bool,
     },
 }
 
@@ -405,8 +479,11 @@ impl<'a> Conversation<'a> for Look {
         Step::Done(match answer {
             Answer::Error(code) => Err(Trouble::Answered(read(code))),
             Answer::Done { .. } => Ok(Sight::Free),
-            Answer::Row([backend, last]) => match backend.integer() {
-                Some(backend) => Ok(Sight::Held { token: token(*last), backend }),
+            Answer::Row([backend, last, rest @ ..]) => match backend.integer() {
+                Some(backend) => {
+                    let shared = rest.first().and_then(|cell| cell.integer()) == Some(1);
+                    Ok(Sight::Held { token: token(*last), backend, shared })
+                }
                 None => Err(Trouble::Garbled),
             },
             Answer::Row(_) => Err(Trouble::Garbled),

@@ -6,13 +6,15 @@
 //! [`install`] before its first read, and then sees every write that was admitted earlier (S18).
 //!
 //! The SQL equivalents are `SELECT tenure_install('orders', 34)` and
-//! `SELECT tenure_admit('orders', 34)`, which raise [`STALE`](super::STALE) for a stale token.
+//! `SELECT tenure_admit('orders', 34)`, which raise [`STALE`](super::STALE) for a stale token. Readers
+//! have `tenure_install_read` and `tenure_admit_read`.
 
 use core::time::Duration;
 
-use tenure_core::{Fence, StaleToken, Token};
+use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::{error_codes::read, lease::millis};
+pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
 
 /// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any client
@@ -45,6 +47,29 @@ pub fn admit(
     patience: Option<Duration>,
 ) -> (Offer, Step<'_, Verdict>) {
     install(resource, token, patience)
+}
+
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
+/// first read. It waits like [`install`].
+#[must_use]
+pub fn install_read(
+    resource: &[u8],
+    token: ReadToken,
+    patience: Option<Duration>,
+) -> (ReadCheck, Step<'_, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        let values = [key.into(), resource.into(), token.into(), patience.map_or(0, millis).into()];
+        Statement::new(include_str!("fence_install_read.sql"), values)
+    })
+}
+
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
+/// the same snapshot as the reads, or after them.
+#[must_use]
+pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        Statement::new(include_str!("fence_admit_read.sql"), [key.into(), token.into()])
+    })
 }
 
 /// The result of a fence check. After [`StaleToken`], roll the transaction back.

@@ -25,11 +25,7 @@ const INSPECT: &str = include_str!("inspect.sql");
 /// The driver handles `Watch` and `Unwatch` itself, by listening on [`CHANNEL`](super::CHANNEL).
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, Step<'_, Reply>) {
-    let step = match statement(lock, request, patience) {
-        Ok(statement) => Step::Send(statement),
-        Err(trouble) => Step::Done(Err(trouble)),
-    };
-    (Lease(request), step)
+    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, patience)
 }
 
 /// Starts reading the state of `lock` without acquiring it.
@@ -45,6 +41,22 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
 /// The operation started by [`start`]. It sends one statement.
 #[derive(Clone, Copy, Debug)]
 pub struct Lease(RequestKind);
+
+impl Lease {
+    /// `texts` are the statements that acquire, renew and release.
+    pub(super) fn start<'a>(
+        texts: [&'static str; 3],
+        lock: &'a [u8],
+        request: RequestKind,
+        patience: Duration,
+    ) -> (Self, Step<'a, Reply>) {
+        let step = match statement(texts, lock, request, patience) {
+            Ok(statement) => Step::Send(statement),
+            Err(trouble) => Step::Done(Err(trouble)),
+        };
+        (Self(request), step)
+    }
+}
 
 impl<'a> Conversation<'a> for Lease {
     type Reply = Reply;
@@ -62,22 +74,23 @@ impl<'a> Conversation<'a> for Lease {
     }
 }
 
-fn statement(
-    lock: &[u8],
+fn statement<'a>(
+    [acquire, renew, release]: [&'static str; 3],
+    lock: &'a [u8],
     request: RequestKind,
     patience: Duration,
-) -> Result<Statement<'_>, Trouble> {
+) -> Result<Statement<'a>, Trouble> {
     let key = Key::checked(lock)?.into();
     let patience = millis(patience).into();
     Ok(match request {
         RequestKind::Acquire { nonce, term, block: false } => Statement::new(
-            ACQUIRE,
+            acquire,
             [key, lock.into(), nonce.into(), micros(term)?.into(), patience],
         ),
         RequestKind::Renew { nonce, term } => {
-            Statement::new(RENEW, [key, nonce.into(), micros(term)?.into(), patience])
+            Statement::new(renew, [key, nonce.into(), micros(term)?.into(), patience])
         }
-        RequestKind::Release { nonce } => Statement::new(RELEASE, [key, nonce.into(), patience]),
+        RequestKind::Release { nonce } => Statement::new(release, [key, nonce.into(), patience]),
         RequestKind::Acquire { block: true, .. }
         | RequestKind::Enqueue { .. }
         | RequestKind::Claim { .. }

@@ -2,14 +2,15 @@
 //!
 //! # Layout
 //!
-//! [`SCHEMA`] creates three tables that are keyed by the SHA-256 of a name
-//! ([`Key`](crate::sql::Key)). Each also stores the name in readable form.
+//! [`SCHEMA`] creates four tables that are keyed by the SHA-256 of a name
+//! ([`Key`](crate::sql::Key)). The first three also store the name in readable form.
 //!
 //! | table | one row for each |
 //! | --- | --- |
-//! | `tenure_v1_lease` | lease: its last token, holder and expiry |
+//! | `tenure_v1_lease` | lease: its last token, holder and expiry, and its [readers](shared) |
 //! | `tenure_v1_fence` | fenced resource: the highest token seen |
 //! | `tenure_v1_leader` | election: the leader's value |
+//! | `tenure_v1_holder` | grant whose holder has [identified](admin) itself |
 //!
 //! The row of `tenure_v1_lease` whose key is 32 zero bytes is the floor that [`prune`] keeps: its
 //! token is the first token of a name that has no row.
@@ -61,6 +62,7 @@
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```
 
+pub mod admin;
 pub mod advisory;
 pub mod batches;
 mod error_codes;
@@ -71,6 +73,7 @@ pub mod lease;
 pub mod prune;
 pub mod renewals;
 pub mod settings;
+pub mod shared;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};
 

@@ -104,6 +104,16 @@ CREATE TABLE IF NOT EXISTS tenure_v1_leader (
 );
 COMMENT ON TABLE tenure_v1_leader IS 'Tenure: what the leader of each election shows; key is the SHA-256 of its name';
 
+-- What the holders of a lock ("lease", "advisory") say about themselves. A row counts only while the grant
+-- with its token lasts.
+CREATE TABLE IF NOT EXISTS tenure_v1_holder (
+    key bytea,
+    kind text,
+    token bigint,
+    info bytea NOT NULL,
+    PRIMARY KEY (key, kind, token)
+);
+
 -- Accepts a write of the holder of this token, or raises TN001. The row stays locked until the caller's
 -- transaction ends, so that no newer holder can be installed between the check and the write.
 CREATE OR REPLACE FUNCTION tenure_admit(resource text, token bigint) RETURNS void

@@ -13,8 +13,13 @@ impl Key {
     /// The key of a table's floor: the row that holds the first token of a name without a row.
     pub const FLOOR: Self = Self([0; 32]);
 
-    pub(crate) const fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(bytes)
+    /// The highest key.
+    pub const LAST: Self = Self([0xff; 32]);
+
+    /// Returns the key with these bytes, if there are 32 of them.
+    #[must_use]
+    pub fn from_slice(bytes: &[u8]) -> Option<Self> {
+        bytes.try_into().ok().map(Self)
     }
 
     /// Returns the key of the lock `name`.

@@ -19,10 +19,12 @@ pub enum Sight {
     /// The lock is held.
     #[non_exhaustive]
     Held {
-        /// The holder's token.
+        /// The holder's token. If the lock is shared, the last token that a reader drew.
         token: Token,
         /// The time until the lease expires.
         remaining: Duration,
+        /// Whether [readers](crate::readers) hold the lock.
+        shared: bool,
     },
 }
 
@@ -61,8 +63,12 @@ pub(crate) fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Option<Reply> {
 }
 
 pub(crate) fn sight(cells: &[Cell<'_>]) -> Option<Sight> {
-    let [holder, left] = cells else { return None };
-    Some(Sight::Held { token: token(*holder)?, remaining: time_left(*left)? })
+    let (holder, left, shared) = match cells {
+        [holder, left] => (holder, left, false),
+        [holder, left, shared] => (holder, left, shared.integer() == Some(1)),
+        _ => return None,
+    };
+    Some(Sight::Held { token: token(*holder)?, remaining: time_left(*left)?, shared })
 }
 
 /// Below nothing is nothing: the server read its clock twice.

@@ -12,6 +12,7 @@
 //!
 //! If no answer arrives, drop the conversation and report `Failure::Unknown` to the state machine.
 
+mod admin;
 mod answer;
 mod conversation;
 mod error_reply;
@@ -19,11 +20,14 @@ mod key;
 pub(crate) mod leader;
 pub(crate) mod lease;
 pub(crate) mod prune;
+pub(crate) mod read_fence;
 mod short_text;
 mod statement;
 mod term;
 mod trouble;
 
+pub use admin::AdminStatements;
+pub(crate) use admin::HolderTexts;
 pub use answer::{Answer, Cell, ErrorCode};
 pub use conversation::{Conversation, Step};
 pub use error_reply::ErrorReply;

@@ -17,7 +17,7 @@ pub struct Batch {
 pub(crate) fn optional_key(cell: Cell<'_>) -> Option<Option<Key>> {
     match cell {
         Cell::Null => Some(None),
-        Cell::Text(bytes) => Some(Some(Key::from_bytes(bytes.try_into().ok()?))),
+        Cell::Text(bytes) => Key::from_slice(bytes).map(Some),
         Cell::Integer(_) => None,
     }
 }

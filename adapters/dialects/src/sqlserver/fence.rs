@@ -7,9 +7,10 @@
 //! In plain SQL, use `dbo.tenure_install` and `dbo.tenure_admit`, which throw
 //! [`STALE`](super::STALE).
 
-use tenure_core::{Fence, StaleToken, Token};
+use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::error_codes::read;
+pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
@@ -34,6 +35,26 @@ pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
 
 /// Raises a fence, and selects the highest token seen.
 pub const RAISE: &str = include_str!("fence_raise.sql");
+
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
+/// first read.
+#[must_use]
+pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        let text =
+            concat!(include_str!("fence_install_read.sql"), include_str!("fence_admit_read.sql"));
+        Statement::new(text, [key.into(), token.into(), resource.into()])
+    })
+}
+
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
+/// the same snapshot as the reads, or after them.
+#[must_use]
+pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
+    ReadCheck::start(resource, token, read, |key, token| {
+        Statement::new(include_str!("fence_admit_read.sql"), [key.into(), token.into()])
+    })
+}
 
 /// The result of a fence check. After [`StaleToken`], roll the transaction back.
 pub type Verdict = Result<(), StaleToken>;

@@ -1,8 +1,9 @@
 //! The T-SQL for SQL Server 2016 SP1 or later and Azure SQL. No real server has executed it yet.
 //!
-//! [`SCHEMA`] creates four tables in `dbo`, keyed by the SHA-256 of a name
+//! [`SCHEMA`] creates five tables in `dbo`, keyed by the SHA-256 of a name
 //! ([`Key`](crate::sql::Key)): `tenure_v1_lease` for [`lease`], `tenure_v1_counter` for the tokens
-//! of [`applock`], `tenure_v1_fence` for [`fence`], and `tenure_v1_leader` for [`leader`].
+//! of [`applock`], `tenure_v1_fence` for [`fence`], `tenure_v1_leader` for [`leader`], and
+//! `tenure_v1_holder` for [`admin`].
 //!
 //! # Design
 //!
@@ -37,6 +38,7 @@
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```
 
+pub mod admin;
 pub mod applock;
 mod error_codes;
 mod facts;

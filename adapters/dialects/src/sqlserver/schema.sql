@@ -45,3 +45,18 @@ IF OBJECT_ID(N'dbo.tenure_v1_fence', N'U') IS NULL
         name varbinary(4096) NOT NULL,
         token bigint NOT NULL CHECK (token > 0)
     );
+
+-- For readers. While read_at equals token, the last writer's token is read_written.
+IF COL_LENGTH(N'dbo.tenure_v1_fence', N'read_at') IS NULL
+    ALTER TABLE dbo.tenure_v1_fence ADD read_at bigint NULL, read_written bigint NULL;
+
+-- What the holders of a lock ("lease", "applock") say about themselves. A row counts only while the grant
+-- with its token lasts.
+IF OBJECT_ID(N'dbo.tenure_v1_holder', N'U') IS NULL
+    CREATE TABLE dbo.tenure_v1_holder (
+        key_hash binary(32) NOT NULL,
+        kind varchar(8) NOT NULL,
+        token bigint NOT NULL,
+        info varbinary(2048) NOT NULL,
+        PRIMARY KEY (key_hash, kind, token)
+    );

@@ -1,7 +1,9 @@
 //! Tests that also run on MySQL, when `TENURE_TEST_MYSQL` names its `bin` folder.
 
+mod admin;
 mod errors;
 mod prune;
+mod readers;
 mod statements;
 
 use tenure_core::{Failure, Leader, Promise, Reply};

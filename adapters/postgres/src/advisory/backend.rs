@@ -1,19 +1,20 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Failure, Leader, Promise, Reply, RequestKind, StaleToken, Token};
+use tenure_core::{Failure, Leader, Promise, ReadToken, Reply, RequestKind, StaleToken, Token};
 use tenure_dialects::{
     postgres::{
+        admin,
         advisory::{self, Locked, Sight},
         fence,
         leader::{self, Kind},
         prune,
     },
-    sql::{Conversation, Key, Step},
+    sql::{AdminStatements, Answer, Conversation, Key, Statement, Step},
 };
-use tenure_store::{Call, ErrorKind, Inspection, LockName, Shown, StoreError};
+use tenure_store::{Call, Grant, Inspection, LockName, Shown, StoreError};
 use tenure_support::{
     admission::ROW_TIMEOUT,
-    sql::{PrunedBatch, Tables, unknown_state},
+    sql::{Datum, PrunedBatch, Rows, Tables, of_trouble, unknown_state},
     timeouts,
 };
 use tokio::{
@@ -25,7 +26,7 @@ use super::{
     gates::Gates,
     pool::{Attempt, Holding, LockConnection, Mode, PendingAttempt, Pool},
 };
-use crate::address::Address;
+use crate::{address::Address, errors::overloaded};
 
 /// The most non-blocking acquires in flight. Renewals share their sessions, and a renewal that times
 /// out behind them ends every lock of its session.
@@ -46,8 +47,9 @@ impl Backend {
         Ok(Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) })
     }
 
-    pub(super) async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        let attempt = Attempt { key: Key::of(call.lock.as_bytes()), nonce: call.request.nonce() };
+    pub(super) async fn execute(&self, call: Call<'_>, shared: bool) -> Result<Reply, StoreError> {
+        let attempt =
+            Attempt { key: Key::of(call.lock.as_bytes()), nonce: call.request.nonce(), shared };
         match call.request {
             RequestKind::Acquire { block, .. } => self.acquire(&call, attempt, block).await,
             RequestKind::Renew { term, .. } => self.renew(attempt, term).await,
@@ -119,10 +121,12 @@ impl Backend {
         let connection = &checkout.connection;
         let lock = call.lock.as_bytes();
         let locked = match mode {
-            Mode::Wait => wait(connection, lock, call.time_left).await,
+            Mode::Wait => wait(connection, lock, attempt.shared, call.time_left).await,
             Mode::Try => {
                 let limit = within(call.time_left, ROW_TIMEOUT);
-                connection.session.converse(advisory::acquire(lock, false, Some(limit))).await
+                let acquire =
+                    if attempt.shared { advisory::acquire_shared } else { advisory::acquire };
+                connection.session.converse(acquire(lock, false, Some(limit))).await
             }
         };
         match locked {
@@ -162,25 +166,41 @@ impl Backend {
             self.pool.undo(attempt, timeouts::DEFAULT).await;
             return Ok(Reply::Gone);
         };
-        let released = holding
-            .connection
-            .session
-            .converse(advisory::release(attempt.key, holding.token))
-            .await?;
+        let release = if attempt.shared { advisory::release_shared } else { advisory::release };
+        let released =
+            holding.connection.session.converse(release(attempt.key, holding.token)).await?;
         self.pool.freed(attempt);
         Ok(released)
     }
 
     pub(super) async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        match self.run(advisory::inspect(lock.as_bytes())).await? {
-            Sight::Held { token, backend, .. } => Ok(Inspection::Held {
-                token,
-                remaining: None,
-                holder: Some(format!("the session of backend {backend}; see pg_stat_activity")),
-            }),
-            Sight::Free => Ok(Inspection::Free),
-            _ => Err(unknown_state()),
+        let (mut look, step) = advisory::inspect(lock.as_bytes());
+        let rows = match step {
+            Step::Send(statement) => self.rows(&statement).await?,
+            Step::Done(result) => {
+                return Err(
+                    result.map_or_else(|trouble| of_trouble(self, trouble), |_| unknown_state())
+                );
+            }
+        };
+        let mut readers = Vec::new();
+        for row in &rows {
+            let cells: Vec<_> = row.iter().map(Datum::cell).collect();
+            let Step::Done(Ok(Sight::Held { token, backend, shared, .. })) =
+                look.next(Answer::Row(&cells))
+            else {
+                return Err(unknown_state());
+            };
+            let holder = Some(format!("the session of backend {backend}; see pg_stat_activity"));
+            if !shared {
+                return Ok(Inspection::Held { token, remaining: None, holder });
+            }
+            let mut reader = Grant::new(token, None);
+            reader.holder = holder;
+            readers.push(reader);
         }
+        readers.sort_by_key(|reader| reader.token);
+        Ok(if readers.is_empty() { Inspection::Free } else { Inspection::Shared { readers } })
     }
 
     /// Runs an operation that takes no advisory lock.
@@ -197,13 +217,11 @@ impl Backend {
             return Ok(permit);
         }
         let limit = time_left.unwrap_or(timeouts::DEFAULT).mul_f32(0.75);
-        timeout(limit, self.tries.acquire()).await.ok().and_then(Result::ok).ok_or_else(|| {
-            StoreError::refused_for_now(format!(
-                "{self}: overloaded: requests arrive faster than the server answers them; send \
-                 fewer at once"
-            ))
-            .with_kind(ErrorKind::Overloaded)
-        })
+        timeout(limit, self.tries.acquire())
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .ok_or_else(|| overloaded(self))
     }
 
     fn undone(&self, why: &str) -> StoreError {
@@ -215,18 +233,21 @@ impl Backend {
 async fn wait(
     connection: &LockConnection,
     lock: &[u8],
+    shared: bool,
     time_left: Option<Duration>,
 ) -> Result<Locked, StoreError> {
     let begun = Instant::now();
     let limit = time_left.map_or(Duration::MAX, |time_left| within(Some(time_left), time_left));
-    let mut operation = advisory::acquire(lock, true, Some(limit.min(connection.longest_wait)));
+    let acquire = if shared { advisory::acquire_shared } else { advisory::acquire };
+    let keep_waiting = if shared { advisory::keep_waiting_shared } else { advisory::keep_waiting };
+    let mut operation = acquire(lock, true, Some(limit.min(connection.longest_wait)));
     loop {
         let locked = connection.session.converse(operation).await?;
         let left = limit.saturating_sub(begun.elapsed());
         if left.is_zero() || !matches!(locked, Locked::Busy { .. }) {
             return Ok(locked);
         }
-        operation = advisory::keep_waiting(lock, left.min(connection.longest_wait));
+        operation = keep_waiting(lock, left.min(connection.longest_wait));
     }
 }
 
@@ -247,6 +268,30 @@ impl Tables for Backend {
         token: Token,
     ) -> Result<Result<(), StaleToken>, StoreError> {
         self.run(fence::install(resource, token, Some(ROW_TIMEOUT))).await
+    }
+
+    async fn install_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> Result<Result<(), StaleToken>, StoreError> {
+        self.run(fence::install_read(resource, token, Some(ROW_TIMEOUT))).await
+    }
+
+    async fn admit_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> Result<Result<(), StaleToken>, StoreError> {
+        self.run(fence::admit_read(resource, token)).await
+    }
+
+    fn admin_statements(&self) -> &'static AdminStatements {
+        &admin::ADVISORY
+    }
+
+    async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.pool.any_session().await?.connection.session.all_rows(statement).await
     }
 
     async fn proclaim(

@@ -79,6 +79,8 @@ struct Entry {
 pub(crate) struct Attempt {
     pub(crate) key: Key,
     pub(crate) nonce: Nonce,
+    /// It is a reader's.
+    pub(crate) shared: bool,
 }
 
 enum Slot {

@@ -1,12 +1,12 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::Waiting;
+use tenure_core::{Nonce, Token, Waiting};
 use tenure_store::{
-    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Profile,
-    Pruner, Store, Tenancy,
+    Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
+    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store, Tenancy,
 };
 use tenure_support::{
-    sql::{TableService, connect_in_time},
+    sql::{ReaderStore, SharedView, TableService, admin, connect_in_time},
     timeouts,
 };
 
@@ -24,7 +24,8 @@ use crate::{
 /// also excludes other clients that lock this number. It has no TTL and ends with its session.
 ///
 /// Uncontended locks share up to four connections. Waiting takes one more connection for each lock;
-/// this store's waiters for that lock are served in FIFO order.
+/// this store's waiters for that lock are served in FIFO order. Each reader of a lock needs a
+/// connection of its own.
 #[derive(Clone)]
 pub struct PostgresAdvisoryStore(Arc<Shared>);
 
@@ -77,7 +78,7 @@ impl Store for PostgresAdvisoryStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move { self.backend().execute(call).await.map(Into::into) })
+        Box::pin(async move { self.backend().execute(call, false).await.map(Into::into) })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
@@ -94,6 +95,44 @@ impl Store for PostgresAdvisoryStore {
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         Some(&self.0.tables)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(SharedView::of(self))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self)
+    }
+}
+
+impl ReaderStore for PostgresAdvisoryStore {
+    fn execute_shared<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move { self.backend().execute(call, true).await.map(Into::into) })
+    }
+}
+
+impl Admin for PostgresAdvisoryStore {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        _: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        Box::pin(admin::record_holder(self, self.backend(), lock, token, info))
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        Box::pin(admin::status(self, self.backend(), lock))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        Box::pin(admin::list(self.backend(), prefix, cursor))
+    }
+
+    fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
+        Box::pin(admin::break_lock(self, self.backend(), lock, token))
     }
 }
 

@@ -1,28 +1,36 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Leader, Reply, RequestKind, StaleToken, Token, Waiting};
+use tenure_core::{Leader, ReadToken, Reply, RequestKind, StaleToken, Token, Waiting};
 use tenure_dialects::{
     postgres::{
-        fence,
+        admin, fence,
         leader::{self, Kind},
         lease::{self, Sight},
-        prune,
+        prune, shared,
     },
-    sql::{Conversation, Key, Step},
+    sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
-use tenure_store::{Call, LockName, Profile, Renewals, Shown, StoreError, Unanswered};
+use tenure_store::{
+    BreakOutcome, Call, LockName, Profile, Renewals, Shown, StoreError, Unanswered,
+};
 use tenure_support::{
     admission::{ROW_TIMEOUT, Scheduler},
-    sql::{LeaseBackend, PrunedBatch, Tables},
+    sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
 };
+use tokio::{sync::Semaphore, time::timeout};
 
-use super::connection::LeaseConnector;
-use crate::{address::Address, self_check::TokenCounter};
+use super::connection::{LeaseConnector, Waiter};
+use crate::{address::Address, errors::overloaded, self_check::TokenCounter};
+
+/// The most shared acquires in flight. Each takes a commit of its own, and renewals queue behind them
+/// on the same connection.
+const MAX_JOINS: usize = 4;
 
 /// The lease table of one schema.
 pub(super) struct Backend {
     scheduler: Arc<Scheduler<LeaseConnector>>,
+    joins: Semaphore,
     pub(super) counter: TokenCounter,
 }
 
@@ -34,7 +42,7 @@ impl Backend {
     ) -> Result<Self, StoreError> {
         let scheduler = Scheduler::new(LeaseConnector { address, pooled, waiters: Arc::default() });
         scheduler.connection().get(None).await?;
-        Ok(Self { scheduler: Arc::new(scheduler), counter })
+        Ok(Self { scheduler: Arc::new(scheduler), joins: Semaphore::new(MAX_JOINS), counter })
     }
 
     /// Runs an operation that no state machine waits for.
@@ -53,8 +61,39 @@ impl Backend {
         self.scheduler.connection().connector()
     }
 
-    async fn watch(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        let key = Key::of(call.lock.as_bytes());
+    async fn execute_as(&self, waiter: Waiter, call: Call<'_>) -> Result<Reply, StoreError> {
+        let key = || (Key::of(call.lock.as_bytes()), waiter);
+        if let RequestKind::Unwatch { nonce } = call.request {
+            self.connector().waiters.remove(&key(), nonce);
+            Ok(Reply::Released)
+        } else if matches!(call.request, RequestKind::Watch { .. }) && !self.connector().pooled {
+            self.watch(key(), call).await
+        } else if waiter == Waiter::Reader {
+            // Boxed, so that it does not enlarge the future of an exclusive request.
+            Box::pin(self.send_shared(call)).await
+        } else {
+            self.scheduler.execute(call).await
+        }
+    }
+
+    async fn send_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
+        let _permit = if let RequestKind::Acquire { .. } = call.request {
+            let permit = timeout(time_left.mul_f32(0.75), self.joins.acquire()).await;
+            Some(permit.map_err(|_| overloaded(self))?)
+        } else {
+            None
+        };
+        let connection = self.scheduler.connection().get(call.time_left).await?;
+        let unanswered = Unanswered::new(time_left, || connection.session.discard());
+        let row_timeout = time_left.mul_f32(0.8).min(ROW_TIMEOUT);
+        let operation = shared::start(call.lock.as_bytes(), call.request, row_timeout);
+        let reply = connection.session.converse(operation).await;
+        unanswered.over();
+        reply
+    }
+
+    async fn watch(&self, key: (Key, Waiter), call: Call<'_>) -> Result<Reply, StoreError> {
         let waiter = self.connector().waiters.add(&key, call.request.nonce(), call.notices);
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
@@ -73,14 +112,20 @@ impl LeaseBackend for Backend {
     }
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        if let RequestKind::Unwatch { nonce } = call.request {
-            self.connector().waiters.remove(&Key::of(call.lock.as_bytes()), nonce);
-            Ok(Reply::Released)
-        } else if matches!(call.request, RequestKind::Watch { .. }) && !self.connector().pooled {
-            self.watch(call).await
-        } else {
-            self.scheduler.execute(call).await
-        }
+        self.execute_as(Waiter::Writer, call).await
+    }
+
+    async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        self.execute_as(Waiter::Reader, call).await
+    }
+
+    async fn break_reader(
+        &self,
+        lock: &LockName,
+        token: Token,
+    ) -> Result<BreakOutcome, StoreError> {
+        let statement = shared::break_reader(Key::of(lock.as_bytes()), token, ROW_TIMEOUT);
+        Ok(break_outcome(&self.rows(&statement).await?))
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {
@@ -99,6 +144,34 @@ impl Tables for Backend {
         token: Token,
     ) -> Result<Result<(), StaleToken>, StoreError> {
         self.run(fence::install(resource, token, Some(ROW_TIMEOUT))).await
+    }
+
+    async fn install_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> Result<Result<(), StaleToken>, StoreError> {
+        self.run(fence::install_read(resource, token, Some(ROW_TIMEOUT))).await
+    }
+
+    async fn admit_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> Result<Result<(), StaleToken>, StoreError> {
+        self.run(fence::admit_read(resource, token)).await
+    }
+
+    fn admin_statements(&self) -> &'static AdminStatements {
+        &admin::LEASES
+    }
+
+    async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let connection = self.scheduler.connection().get(None).await?;
+        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.session.discard());
+        let rows = connection.session.all_rows(statement).await;
+        unanswered.over();
+        rows
     }
 
     async fn proclaim(

@@ -34,7 +34,14 @@ pub(super) struct LeaseConnector {
     pub(super) address: Address,
     /// The first connection was not proven to keep its backend.
     pub(super) pooled: bool,
-    pub(super) waiters: Arc<Waiters<Key>>,
+    pub(super) waiters: Arc<Waiters<(Key, Waiter)>>,
+}
+
+/// The mode in which a lock is waited for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Waiter {
+    Writer,
+    Reader,
 }
 
 /// A session that many requests share, and that may listen for releases.
@@ -139,13 +146,14 @@ impl LeaseConnection for Connection {
     }
 }
 
-/// Wakes one waiter of each lock that is released.
-struct Wakeups(Arc<Waiters<Key>>);
+/// Wakes one writer and all readers of each lock that is released.
+struct Wakeups(Arc<Waiters<(Key, Waiter)>>);
 
 impl SessionListener for Wakeups {
     fn notified(&self, payload: &str) {
         if let Some(key) = Key::from_hex(payload.as_bytes()) {
-            self.0.wake_one(&key);
+            self.0.wake_one(&(key, Waiter::Writer));
+            self.0.wake_with(&(key, Waiter::Reader), |()| {});
         }
     }
 }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
+mod admin;
 mod advisory;
 mod batches;
 mod connecting;
@@ -13,6 +14,7 @@ mod lease;
 mod migrations;
 mod pooler;
 mod prune;
+mod readers;
 mod scope;
 mod statements;
 mod transaction;

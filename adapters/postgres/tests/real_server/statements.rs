@@ -116,7 +116,8 @@ async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
     // A client that holds the lock in shared mode has no token either.
     let shared = format!("SELECT pg_advisory_unlock_all(), pg_advisory_lock_shared({number})");
     near.batch_execute(&shared).await.unwrap();
-    assert!(matches!(store.inspect(&lock).await.unwrap(), Inspection::Held { token: None, .. }));
+    let Inspection::Shared { readers } = store.inspect(&lock).await.unwrap() else { panic!() };
+    assert_eq!(readers.iter().map(|reader| reader.token).collect::<Vec<_>>(), [None]);
 }
 
 /// The reserve may be used only while `tenure_v1_intact` shows that the sequence has not gone back.

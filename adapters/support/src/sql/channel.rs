@@ -43,12 +43,15 @@ impl From<Value<'_>> for Datum {
     }
 }
 
+/// The rows that a statement returned.
+pub type Rows = Vec<Vec<Datum>>;
+
 /// The server's response to a statement.
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a caller must handle every response")]
 pub enum Response {
     /// At least one row.
-    Rows(Vec<Vec<Datum>>),
+    Rows(Rows),
     /// No row.
     Done {
         /// The number of changed rows, if the server reports it.

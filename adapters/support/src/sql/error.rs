@@ -61,6 +61,12 @@ pub(super) fn of_operation(
     StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(kind)
 }
 
+/// Converts a failure about which the server said nothing, such as a malformed row.
+#[must_use]
+pub fn of_trouble(server: &(impl fmt::Display + ?Sized), trouble: Trouble) -> StoreError {
+    of_operation(server, trouble, None)
+}
+
 /// Returns the error for a connection that ended after a statement had been sent.
 #[must_use]
 pub fn connection_lost(

@@ -1,16 +1,20 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, future::ready, sync::Arc};
 
-use tenure_core::Reply;
+use tenure_core::{Nonce, Reply, Token};
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Sight;
+use tenure_dialects::sql::Key;
 use tenure_store::{
-    Call, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName, Profile,
-    Pruner, Renewals, Store, StoreError,
+    Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
+    Inspection, Leaders, LockName, LockStatus, Page, Profile, Pruner, Renewals, Sharing, Store,
+    StoreError,
 };
 
 use super::{
+    admin,
     error::unknown_state,
-    tables::{TableService, Tables},
+    shared::{ReaderStore, SharedView},
+    tables::{TableService, Tables, retry},
 };
 use crate::timeouts;
 
@@ -21,6 +25,23 @@ pub trait LeaseBackend: Tables {
 
     /// Executes a state machine's request. Watches, batching and admission control belong here.
     fn execute(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+
+    /// Executes a reader's request. It is called only if the store's guarantees have a shared mode.
+    fn execute_shared(
+        &self,
+        _: Call<'_>,
+    ) -> impl Future<Output = Result<Reply, StoreError>> + Send {
+        ready(Err(StoreError::unsupported("this store has no shared mode")))
+    }
+
+    /// Removes the reader with `token`, if there is one.
+    fn break_reader(
+        &self,
+        _lock: &LockName,
+        _token: Token,
+    ) -> impl Future<Output = Result<BreakOutcome, StoreError>> + Send {
+        ready(Ok(BreakOutcome::NotHeld))
+    }
 
     /// Reads the state of a lease. The store limits the call to [`timeouts::DEFAULT`].
     fn inspect(&self, lock: &LockName) -> impl Future<Output = Result<Sight, StoreError>> + Send;
@@ -79,6 +100,11 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             match timeouts::reply(self.backend(), self.backend().inspect(lock)).await? {
+                Sight::Held { shared: true, .. } => {
+                    let key = Key::of(lock.as_bytes());
+                    let readers = admin::readers(&**self.backend(), key, key).await?.pop();
+                    Ok(readers.map_or(Inspection::Free, |(_, readers)| readers))
+                }
                 Sight::Held { token, remaining, .. } => Ok(Inspection::Held {
                     token: Some(token),
                     remaining: Some(remaining),
@@ -104,6 +130,51 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         Some(self.tables())
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        (self.0.guarantees.sharing != Sharing::None).then(|| SharedView::of(self))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self)
+    }
+}
+
+impl<B: LeaseBackend> ReaderStore for LeaseStore<B> {
+    fn execute_shared<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move { self.backend().execute_shared(call).await.map(Into::into) })
+    }
+}
+
+impl<B: LeaseBackend> Admin for LeaseStore<B> {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        _: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        Box::pin(admin::record_holder(self, &**self.backend(), lock, token, info))
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        Box::pin(admin::status(self, &**self.backend(), lock))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        Box::pin(admin::list(&**self.backend(), prefix, cursor))
+    }
+
+    fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
+        Box::pin(async move {
+            let backend = &**self.backend();
+            // A token never changes its mode, so the inspection only selects the statement.
+            if let Inspection::Shared { .. } = self.inspect(lock).await? {
+                return retry(backend, || backend.break_reader(lock, token)).await;
+            }
+            admin::break_lock(self, backend, lock, token).await
+        })
     }
 }
 

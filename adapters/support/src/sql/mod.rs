@@ -3,6 +3,7 @@
 //!
 //! [`Session`] and [`SessionPool`] are for client libraries that execute one statement at a time.
 
+pub mod admin;
 mod channel;
 mod connect;
 mod delegate;
@@ -12,14 +13,16 @@ mod lock_task;
 mod session;
 mod session_lock;
 mod session_pool;
+mod shared;
 mod tables;
 
-pub use channel::{Channel, Datum, Response, run};
+pub use channel::{Channel, Datum, Response, Rows, run};
 pub use connect::{connect_in_time, reconnect_error};
-pub use error::{ServerError, connection_lost, unknown_state};
+pub use error::{ServerError, connection_lost, of_trouble, unknown_state};
 pub use lease::{LeaseBackend, LeaseStore};
 pub use lock_task::LockSession;
 pub use session::{Client, PING_INTERVAL, Session};
 pub use session_lock::{SessionLockBackend, SessionLockStore};
 pub use session_pool::{SessionConnector, SessionPool};
+pub use shared::{ReaderStore, SharedView};
 pub use tables::{PrunedBatch, TableService, Tables};

@@ -1,13 +1,15 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Reply, RequestKind, Waiting};
+use tenure_core::{Nonce, Reply, RequestKind, Token, Waiting};
 use tenure_store::{
-    Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders, LockName,
-    Profile, Pruner, Store, StoreError,
+    Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
+    HolderInfo, Inspecting, Inspection, Leaders, LockName, LockStatus, Page, Profile, Pruner,
+    Store, StoreError,
 };
 use tokio::time::timeout;
 
 use super::{
+    admin,
     connect::reconnect_error,
     lock_task::{LockSession, LockTask},
     tables::{TableService, Tables},
@@ -110,6 +112,34 @@ impl<B: SessionLockBackend> Store for SessionLockStore<B> {
 
     fn pruner(&self) -> Option<&dyn Pruner> {
         Some(&self.0.tables)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self)
+    }
+}
+
+impl<B: SessionLockBackend> Admin for SessionLockStore<B> {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        _: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        Box::pin(admin::record_holder(self, &**self.0.tables.backend(), lock, token, info))
+    }
+
+    fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        Box::pin(admin::status(self, &**self.0.tables.backend(), lock))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        Box::pin(admin::list(&**self.0.tables.backend(), prefix, cursor))
+    }
+
+    fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
+        Box::pin(admin::break_lock(self, &**self.0.tables.backend(), lock, token))
     }
 }
 

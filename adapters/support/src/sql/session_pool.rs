@@ -1,9 +1,13 @@
 use std::{fmt, time::Duration};
 
-use tenure_dialects::sql::{Conversation, Step};
+use tenure_dialects::sql::{Conversation, Statement, Step};
 use tenure_store::{ConnectError, StoreError, Unanswered};
 
-use super::{channel::run, connect::reconnect_error, session::Session};
+use super::{
+    channel::{Channel as _, Datum, Response, Rows, run},
+    connect::reconnect_error,
+    session::Session,
+};
 use crate::{
     pool::{Pool, PoolConnector},
     reconnect::Connector,
@@ -48,6 +52,30 @@ impl<C: SessionConnector> SessionPool<C> {
         let reply = run(&mut session.channel(time_left), operation).await;
         guard.over();
         reply
+    }
+
+    /// Sends one statement, like [`run`](Self::run), and returns all its rows. MySQL has no
+    /// `RETURNING`, so a last insert ID other than 0 counts as a row.
+    ///
+    /// # Errors
+    ///
+    /// No session could be opened, or the statement failed.
+    pub async fn rows(
+        &self,
+        statement: &Statement<'_>,
+        time_left: Option<Duration>,
+    ) -> Result<Rows, StoreError> {
+        let values = statement.values().map(Datum::from).collect();
+        let session = self.0.get(time_left).await?;
+        let guard = Unanswered::new(time_left.unwrap_or(timeouts::DEFAULT), || session.close());
+        let response = session.channel(time_left).query(statement.text().into(), values).await;
+        guard.over();
+        match response? {
+            Response::Rows(rows) => Ok(rows),
+            Response::Done { last_id: 0, .. } => Ok(Vec::new()),
+            Response::Done { last_id, .. } => Ok(vec![vec![Datum::Integer(last_id.cast_signed())]]),
+            Response::Error(error) => Err(error.of_statement(self.connector())),
+        }
     }
 }
 

@@ -1,21 +1,22 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Failure, Leader, StaleToken, Token};
-use tenure_dialects::sql::Key;
+use tenure_core::{Failure, Leader, ReadToken, StaleToken, Token};
+use tenure_dialects::sql::{AdminStatements, Key, Statement};
 use tenure_store::{
-    Admitting, Fences, Leaders, LockName, Looking, Proclaiming, Pruner, Pruning, Shown, StoreError,
-    until_committed,
+    Admitting, ErrorKind, Fences, Leaders, LockName, Looking, Proclaiming, Pruner, Pruning, Shown,
+    StoreError, until_committed,
 };
 use tokio::time::sleep;
 
+use super::channel::Rows;
 use crate::timeouts;
 
-/// How often a batch is tried while the server refuses it temporarily, as after a deadlock.
-const PRUNE_ATTEMPTS: u32 = 5;
-const PRUNE_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// How often a statement is tried while the server refuses it temporarily, as after a deadlock.
+const ATTEMPTS: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// The statements of an SQL store that no state machine sends: fences, leaders and pruning. It
-/// displays as the server's address, without secrets.
+/// The statements of an SQL store that no state machine sends: fences, leaders, pruning, and those
+/// for operators. It displays as the server's address, without secrets.
 ///
 /// [`TableService`] limits each call to [`timeouts::DEFAULT`].
 pub trait Tables: fmt::Display + Send + Sync + 'static {
@@ -25,6 +26,29 @@ pub trait Tables: fmt::Display + Send + Sync + 'static {
         resource: &[u8],
         token: Token,
     ) -> impl Future<Output = Result<Result<(), StaleToken>, StoreError>> + Send;
+
+    /// Tries once to install a reader's token at the fence of `resource`.
+    fn install_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> impl Future<Output = Result<Result<(), StaleToken>, StoreError>> + Send;
+
+    /// Tries once to check a reader's token at the fence of `resource`.
+    fn admit_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+    ) -> impl Future<Output = Result<Result<(), StaleToken>, StoreError>> + Send;
+
+    /// Returns the operators' statements for this kind of lock.
+    fn admin_statements(&self) -> &'static AdminStatements;
+
+    /// Sends one statement, and returns all its rows.
+    fn rows(
+        &self,
+        statement: &Statement<'_>,
+    ) -> impl Future<Output = Result<Rows, StoreError>> + Send;
 
     /// Publishes a leader's value. Returns `false` if the caller is not the leader.
     fn proclaim(
@@ -82,6 +106,20 @@ impl<B: Tables> Fences for TableService<B> {
         };
         Box::pin(until_committed(attempt, sleep))
     }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let attempt = move || async move {
+            Ok(timeouts::reply(&*self.0, self.0.install_read(resource, token)).await??)
+        };
+        Box::pin(until_committed(attempt, sleep))
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let attempt = move || async move {
+            Ok(timeouts::reply(&*self.0, self.0.admit_read(resource, token)).await??)
+        };
+        Box::pin(until_committed(attempt, sleep))
+    }
 }
 
 impl<B: Tables> Leaders for TableService<B> {
@@ -102,29 +140,15 @@ impl<B: Tables> Leaders for TableService<B> {
     }
 }
 
-impl<B: Tables> TableService<B> {
-    async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
-        let attempt = || timeouts::reply(&*self.0, self.0.prune_batch(after));
-        for _ in 1..PRUNE_ATTEMPTS {
-            match attempt().await {
-                Err(error)
-                    if matches!(error.failure(), Failure::Refused { permanent: false, .. }) =>
-                {
-                    sleep(PRUNE_RETRY_DELAY).await;
-                }
-                result => return result,
-            }
-        }
-        attempt().await
-    }
-}
-
 impl<B: Tables> Pruner for TableService<B> {
     fn prune(&self) -> Pruning<'_> {
         Box::pin(async move {
-            let (mut removed, mut after) = (0, None);
+            let (backend, mut removed, mut after) = (&*self.0, 0, None);
             loop {
-                let batch = self.prune_batch(after).await?;
+                let batch = retry(backend, || backend.prune_batch(after)).await?;
+                let (from, to) = (after.unwrap_or(Key::FLOOR), batch.next.unwrap_or(Key::LAST));
+                let holders = backend.admin_statements().prune_holders(from, to);
+                optional(retry(backend, || backend.rows(&holders)).await)?;
                 removed += batch.removed;
                 if batch.next.is_none() {
                     return Ok(removed);
@@ -133,4 +157,29 @@ impl<B: Tables> Pruner for TableService<B> {
             }
         })
     }
+}
+
+/// Treats the table of holder records as empty if it is missing, or the user has no right to it. Both
+/// are normal in a database that an earlier release set up.
+pub(super) fn optional(rows: Result<Rows, StoreError>) -> Result<Rows, StoreError> {
+    rows.or_else(|error| {
+        let absent = matches!(error.kind(), ErrorKind::NotInitialised | ErrorKind::Permission);
+        if absent { Ok(Vec::new()) } else { Err(error) }
+    })
+}
+
+/// Calls `attempt` again while the server refuses it temporarily.
+pub(super) async fn retry<T, F: Future<Output = Result<T, StoreError>>>(
+    backend: &impl Tables,
+    attempt: impl Fn() -> F,
+) -> Result<T, StoreError> {
+    for _ in 1..ATTEMPTS {
+        match timeouts::reply(backend, attempt()).await {
+            Err(error) if matches!(error.failure(), Failure::Refused { permanent: false, .. }) => {
+                sleep(RETRY_DELAY).await;
+            }
+            result => return result,
+        }
+    }
+    timeouts::reply(backend, attempt()).await
 }

@@ -84,7 +84,10 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     // More than two batches of expired leases, with the tokens 1 to 1200.
     let row = |n| format!("(UNHEX(SHA2('job {n}', 256)), 'job {n}', {n}, NULL, '2001-01-01')");
     let rows: Vec<_> = (1..=1200).map(row).collect();
-    let insert = format!("INSERT INTO tenure_v1_lease VALUES {}", rows.join(", "));
+    let insert = format!(
+        "INSERT INTO tenure_v1_lease (key_hash, name, token, nonce, expires_at) VALUES {}",
+        rows.join(", ")
+    );
     admin.query_drop(insert).await.unwrap();
     lead(&store, "resigned").await;
     ask(&store, &name("resigned"), release(1)).await.unwrap();

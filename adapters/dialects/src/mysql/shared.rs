@@ -1,0 +1,289 @@
+//! Shared leases: the [reader list](crate::readers) in the column `readers` of the lease table.
+//!
+//! To execute a request, send [`Operation::read`], pass its row to [`Operation::decide`], and send the
+//! write that it returns, if any. A write whose last insert ID is 0 has changed nothing, because the
+//! row is no longer as it was read: start again.
+//!
+//! Most writes compare and edit only the reader's own entry, so readers do not collide, and a distant
+//! one is not starved by others that keep changing the list. The whole list is compared and replaced
+//! only to drop expired entries, and to remove the entry that the row's expiry belongs to.
+
+use core::{
+    fmt::{self, Write as _},
+    time::Duration,
+};
+
+use tenure_core::{Reply, RequestKind, Token};
+
+use crate::{
+    readers::{MARKER, MAX_LEN, Outcome, PREFIX, Reader, ReaderList, Request},
+    sql::{Cell, Key, Param, Statement, Trouble, lease::token, micros},
+};
+
+const READ: &str = include_str!("shared_read.sql");
+const CREATE: &str = include_str!("shared_create.sql");
+const JOIN: &str = include_str!("shared_join.sql");
+const RENEW: &str = include_str!("shared_renew.sql");
+const LEAVE: &str = include_str!("shared_leave.sql");
+const REPLACE: &str = include_str!("shared_replace.sql");
+
+/// One request on a lock's reader list.
+#[derive(Clone, Copy, Debug)]
+pub struct Operation<'a> {
+    lock: &'a [u8],
+    key: Key,
+    request: Request,
+}
+
+/// What an [`Operation`] does with the row that it has read.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Decision<'a> {
+    /// The statement that must succeed for the reply to count.
+    pub write: Option<Statement<'a>>,
+    /// The remaining TTL of the reader that the write removes.
+    pub removed: Option<Duration>,
+    reply: Reply,
+}
+
+/// Space for the text that a write sends.
+#[derive(Clone, Debug)]
+pub struct Buffer([u8; MAX_LEN]);
+
+impl<'a> Operation<'a> {
+    /// Creates the operation for a state machine's request.
+    ///
+    /// # Errors
+    ///
+    /// The name or the TTL is out of range, or the lease table does not support the request.
+    pub fn new(lock: &'a [u8], request: RequestKind) -> Result<Self, Trouble> {
+        let request = match request {
+            RequestKind::Acquire { nonce, term, block: false } => {
+                micros(term)?;
+                Request::Acquire { nonce, term, next_token: Token::MIN }
+            }
+            RequestKind::Renew { nonce, term } => {
+                micros(term)?;
+                Request::Renew { nonce, term }
+            }
+            RequestKind::Release { nonce } => Request::Release { nonce },
+            RequestKind::Acquire { block: true, .. }
+            | RequestKind::Enqueue { .. }
+            | RequestKind::Claim { .. }
+            | RequestKind::Disconnect { .. }
+            | RequestKind::Watch { .. }
+            | RequestKind::Unwatch { .. }
+            | _ => return Err(Trouble::Unsupported),
+        };
+        Ok(Self { lock, key: Key::checked(lock)?, request })
+    }
+
+    /// Creates the operation that removes the reader with `token`.
+    #[must_use]
+    pub fn break_reader(lock: &'a [u8], token: Token) -> Self {
+        Self { lock, key: Key::of(lock), request: Request::Break { token } }
+    }
+
+    /// Returns the statement that reads the lock. It always selects one row.
+    #[must_use]
+    pub fn read(&self) -> Statement<'static> {
+        Statement::new(READ, [self.key.into()])
+    }
+
+    /// Applies the request to the `row` that [`read`](Self::read) selected.
+    ///
+    /// # Errors
+    ///
+    /// [`Trouble::Garbled`] if the row is malformed, or the lock's tokens are used up.
+    pub fn decide<'b>(
+        &self,
+        row: &[Cell<'b>],
+        buffer: &'b mut Buffer,
+    ) -> Result<Decision<'b>, Trouble>
+    where
+        'a: 'b,
+    {
+        let row = Row::read(row).ok_or(Trouble::Garbled)?;
+        let unwritten = |reply| Ok(Decision { write: None, removed: None, reply });
+        let Some(before) = row.list() else {
+            let retry_after = Some(Duration::from_micros(row.expires_at.saturating_sub(row.now)));
+            let acquires = matches!(self.request, Request::Acquire { .. });
+            return unwritten(if acquires {
+                Reply::Busy { retry_after, holder: row.token }
+            } else {
+                Reply::Gone
+            });
+        };
+        let mut request = self.request;
+        if let Request::Acquire { next_token, .. } = &mut request {
+            *next_token = row.next_token().ok_or(Trouble::Garbled)?;
+        }
+        let mut after = before.clone();
+        let outcome = after.apply(request);
+        let reply = match request {
+            Request::Acquire { nonce, term, .. } | Request::Renew { nonce, term } => {
+                outcome.reply(nonce, term)
+            }
+            Request::Release { .. } | Request::Break { .. } => {
+                outcome.reply(MARKER, Duration::ZERO)
+            }
+        };
+        if !outcome.changed() {
+            return unwritten(reply);
+        }
+        let (old, new) = (self.own_entry(&before), self.own_entry(&after));
+        let removed = old.filter(|_| outcome == Outcome::Removed).map(|old| before.remaining(old));
+        let write = self.write(&row, (old, new), &after, Cursor::new(buffer));
+        Ok(Decision { write: Some(write.ok_or(Trouble::Garbled)?), removed, reply })
+    }
+
+    fn own_entry(&self, list: &ReaderList) -> Option<Reader> {
+        list.readers().find(|reader| match self.request {
+            Request::Acquire { nonce, .. }
+            | Request::Renew { nonce, .. }
+            | Request::Release { nonce } => reader.nonce == nonce,
+            Request::Break { token } => reader.token == token,
+        })
+    }
+
+    /// Chooses the statement that changes the reader's own entry from `old` to `new`.
+    fn write<'b>(
+        &self,
+        row: &Row<'b>,
+        (old, new): (Option<Reader>, Option<Reader>),
+        after: &ReaderList,
+        mut text: Cursor<'b>,
+    ) -> Option<Statement<'b>>
+    where
+        'a: 'b,
+    {
+        let key = self.key.into();
+        Some(match (row.token, old, new) {
+            (None, _, Some(new)) => {
+                let (list, token) = (text.put(format_args!("{after}"))?, new.token.into());
+                Statement::new(CREATE, [key, self.lock.into(), time(new.expires_at), list, token])
+            }
+            // The server draws the token, which goes between these two parts of the entry.
+            (_, None, Some(new)) if row.stored_readers() < after.readers().count() => {
+                let head = text.put(format_args!(" {}:", new.nonce))?;
+                let tail = text.put(format_args!(":{}", new.expires_at))?;
+                Statement::new(JOIN, [head, tail, time(new.expires_at), key, head])
+            }
+            (_, Some(old), Some(new)) => {
+                let (from, to) = (text.entry(old)?, text.entry(new)?);
+                let values = [from, to, time(new.expires_at), key, from, time(old.expires_at)];
+                Statement::new(RENEW, values)
+            }
+            (_, Some(old), None) if after.expires_at() > Some(old.expires_at) => {
+                let entry = text.entry(old)?;
+                Statement::new(LEAVE, [entry, key, entry, time(old.expires_at)])
+            }
+            (counter, ..) => {
+                let (counter, expiry) = (counter?, time(after.expires_at().unwrap_or(0)));
+                let next = new.map_or(counter, |new| new.token).into();
+                let (list, stored) = (text.put(format_args!("{after}"))?, row.readers?.into());
+                Statement::new(REPLACE, [next, expiry, expiry, list, key, counter.into(), stored])
+            }
+        })
+    }
+}
+
+impl Decision<'_> {
+    /// Returns the reply. `written` is the write's last insert ID, or `None` if that was 0 or there is
+    /// no write. Returns `None` if the operation must start again.
+    #[must_use]
+    pub fn reply(&self, written: Option<Token>) -> Option<Reply> {
+        if self.write.is_none() {
+            return Some(self.reply);
+        }
+        let token = written?;
+        if let Reply::Granted { nonce, promise, .. } = self.reply {
+            return Some(Reply::Granted { nonce, token, promise });
+        }
+        Some(self.reply)
+    }
+}
+
+impl Default for Buffer {
+    fn default() -> Self {
+        Self([0; MAX_LEN])
+    }
+}
+
+/// A lock's row, with times in microseconds since the epoch.
+struct Row<'v> {
+    now: u64,
+    /// `None` if the lock has no row.
+    token: Option<Token>,
+    expires_at: u64,
+    /// The stored list, if readers hold the lock.
+    readers: Option<&'v [u8]>,
+    floor: Token,
+}
+
+impl<'v> Row<'v> {
+    fn read(cells: &[Cell<'v>]) -> Option<Self> {
+        let &[now, counter, expires_at, nonce, readers, floor] = cells else { return None };
+        let now = u64::try_from(now.integer()?).ok()?;
+        let (counter, expires_at) = match counter {
+            Cell::Null => (None, 0),
+            Cell::Integer(_) | Cell::Text(_) => {
+                (Some(token(counter)?), u64::try_from(expires_at.integer()?).unwrap_or(0))
+            }
+        };
+        let shared = expires_at > now && nonce == Cell::Text(&MARKER.to_bytes());
+        let readers = readers.text().filter(|_| shared);
+        Some(Self { now, token: counter, expires_at, readers, floor: token(floor)? })
+    }
+
+    /// Returns `None` if a writer has the lock, or the list is malformed.
+    fn list(&self) -> Option<ReaderList> {
+        let stored = if self.expires_at > self.now { self.readers? } else { PREFIX.as_bytes() };
+        ReaderList::decode(stored, self.now).ok()
+    }
+
+    /// Counts the stored entries, including expired ones.
+    fn stored_readers(&self) -> usize {
+        self.readers.unwrap_or_default().split(|&byte| byte == b' ').skip(1).count()
+    }
+
+    fn next_token(&self) -> Option<Token> {
+        self.token.map_or(Some(self.floor), |last| Token::new(last.get().checked_add(1)?))
+    }
+}
+
+/// Writes texts into a [`Buffer`], one after the other.
+struct Cursor<'b> {
+    free: &'b mut [u8],
+    len: usize,
+}
+
+impl<'b> Cursor<'b> {
+    const fn new(buffer: &'b mut Buffer) -> Self {
+        Self { free: &mut buffer.0, len: 0 }
+    }
+
+    fn put(&mut self, text: fmt::Arguments<'_>) -> Option<Param<'b>> {
+        self.write_fmt(text).ok()?;
+        let (written, free) = core::mem::take(&mut self.free).split_at_mut_checked(self.len)?;
+        *self = Self { free, len: 0 };
+        Some(Param::Bytes(written))
+    }
+
+    fn entry(&mut self, Reader { nonce, token, expires_at }: Reader) -> Option<Param<'b>> {
+        self.put(format_args!(" {nonce}:{token}:{expires_at}"))
+    }
+}
+
+impl fmt::Write for Cursor<'_> {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let end = self.len.saturating_add(text.len());
+        self.free.get_mut(self.len..end).ok_or(fmt::Error)?.copy_from_slice(text.as_bytes());
+        self.len = end;
+        Ok(())
+    }
+}
+
+const fn time<'a>(micros: u64) -> Param<'a> {
+    Param::Integer(micros.cast_signed())
+}

@@ -1,0 +1,35 @@
+//! Shared leases: the [reader list](crate::readers) in the column `readers` of the lease table.
+//!
+//! The function `tenure_v1_share` of the [schema](super::SCHEMA) applies a request while it holds the
+//! row's lock. So a request is one statement, and concurrent readers never collide.
+
+use core::time::Duration;
+
+use tenure_core::{Reply, RequestKind, Token};
+
+use super::lease::{Lease, millis};
+use crate::sql::{Key, Statement, Step};
+
+const ACQUIRE: &str = "SELECT * FROM tenure_v1_share('acquire', $1::bytea, $2::bytea, $3::bytea, $4::bigint, $5::bigint)";
+const RENEW: &str =
+    "SELECT done FROM tenure_v1_share('renew', $1::bytea, '', $2::bytea, $3::bigint, $4::bigint)";
+const RELEASE: &str =
+    "SELECT done FROM tenure_v1_share('release', $1::bytea, '', $2::bytea, 0, $3::bigint)";
+const BREAK: &str =
+    "SELECT remaining FROM tenure_v1_share('break', $1::bytea, '', '', $2::bigint, $3::bigint)";
+
+/// Starts executing a reader's `request` for `lock`, like [`lease::start`](super::lease::start).
+///
+/// [`CHANNEL`](super::CHANNEL) is notified when the last reader leaves, and when a full list has
+/// room again. Wake all waiting readers of the lock, not only one.
+#[must_use]
+pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, Step<'_, Reply>) {
+    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, patience)
+}
+
+/// Returns the statement that removes the reader with `token`. It selects the reader's remaining TTL
+/// in microseconds, or no row if there is no such reader.
+#[must_use]
+pub fn break_reader(lock: Key, token: Token, patience: Duration) -> Statement<'static> {
+    Statement::new(BREAK, [lock.into(), token.into(), millis(patience).into()])
+}
