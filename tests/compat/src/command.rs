@@ -54,6 +54,19 @@ impl Tenure {
         self.start(&[&["run", name], &JOB[..]].concat())
     }
 
+    /// Like [`lock`](Self::lock), for a reader. Only the current build has readers.
+    pub fn read(&self, name: &str) -> Result<Running> {
+        self.start(&[
+            "run",
+            "--shared",
+            name,
+            "--",
+            "sh",
+            "-c",
+            "echo $TENURE_READ_TOKEN; exec cat",
+        ])
+    }
+
     /// Acquires and releases a lock, and returns its token.
     pub fn lock_once(&self, name: &str) -> Result<u64> {
         let mut holder = self.lock(name)?;

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 use libtest_mimic::{Arguments, Trial};
-use tenure_compat::{Deployment, STORES, Tenure, awkward_names};
+use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names};
 
 /// The exit code for a busy lock.
 const BUSY: i32 = 75;
@@ -18,6 +18,15 @@ const STALE: i32 = 77;
 /// Takes the build that acts first, the other build, and a name that no other scenario uses.
 type Scenario = fn(&Tenure, &Tenure, &str) -> Result<()>;
 
+/// Which build acts first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Order {
+    ReleasedFirst,
+    CurrentFirst,
+    /// The released one, after the current one has run `store init`.
+    Upgraded,
+}
+
 fn main() -> ExitCode {
     let mut trials = Vec::new();
     for store in STORES {
@@ -26,31 +35,76 @@ fn main() -> ExitCode {
         if store.has_fence {
             scenarios.push(("fence", fence));
         }
-        // Started by the store's first trial, and dropped with its last.
-        let shared = Arc::new(OnceLock::<Result<Deployment>>::new());
+        // Started by the first trial that uses it, and dropped with the last.
+        let deployment = Arc::default();
         for (name, scenario) in scenarios {
-            for order in ["released_first", "current_first"] {
-                let shared = Arc::clone(&shared);
-                let run = move || {
-                    let deployed = shared.get_or_init(|| store.deploy(Tenure::released));
-                    let url = &deployed.as_ref().map_err(|error| anyhow!("{error:#}"))?.url;
-                    let mut builds = [Tenure::released(url)?, Tenure::current(url)?];
-                    if order == "current_first" {
-                        builds.reverse();
-                    }
-                    let [first, second] = &builds;
-                    let [special, long] = awkward_names();
-                    ["plain", &special, &long].iter().try_for_each(|lock| {
-                        scenario(first, second, &format!("{name}-{order}-{lock}"))
-                    })
-                };
-                trials.push(Trial::test(format!("{}::{name}::{order}", store.name), move || {
-                    run().map_err(|error| format!("{error:#}").into())
-                }));
+            for order in [Order::ReleasedFirst, Order::CurrentFirst] {
+                trials.push(trial(store, &deployment, name, order, scenario));
             }
+        }
+        if store.has_readers {
+            trials.push(trial(store, &Arc::default(), "readers", Order::Upgraded, readers));
         }
     }
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+fn trial(
+    store: &'static Store,
+    deployment: &Arc<OnceLock<Result<Deployment>>>,
+    name: &'static str,
+    order: Order,
+    scenario: Scenario,
+) -> Trial {
+    let deployment = Arc::clone(deployment);
+    let label = match order {
+        Order::ReleasedFirst => "released_first",
+        Order::CurrentFirst => "current_first",
+        Order::Upgraded => "upgraded",
+    };
+    let run = move || {
+        let deployed = deployment.get_or_init(|| store.deploy(Tenure::released));
+        let url = &deployed.as_ref().map_err(|error| anyhow!("{error:#}"))?.url;
+        let (released, current) = (Tenure::released(url)?, Tenure::current(url)?);
+        if order == Order::Upgraded && store.needs_init {
+            current.exits(0, &["store", "init"])?;
+        }
+        let (first, second) = if order == Order::CurrentFirst {
+            (&current, &released)
+        } else {
+            (&released, &current)
+        };
+        let [special, long] = awkward_names();
+        ["plain", &special, &long]
+            .iter()
+            .try_for_each(|lock| scenario(first, second, &format!("{name}-{label}-{lock}")))
+    };
+    Trial::test(format!("{}::{name}::{label}", store.name), move || {
+        run().map_err(|error| format!("{error:#}").into())
+    })
+}
+
+/// Readers and the released exclusive lock keep each other out, and draw from one counter.
+fn readers(released: &Tenure, current: &Tenure, name: &str) -> Result<()> {
+    let mut writer = released.lock(name)?;
+    let before = writer.token()?;
+    let mut first = current.read(name)?;
+    current.exits(BUSY, &["run", "--shared", "--no-wait", name, "--", "true"])?;
+    ensure!(!first.has_started()?, "{name}: a reader started beside a writer");
+    writer.release()?;
+
+    let earlier = first.token()?;
+    let mut second = current.read(name)?;
+    let later = second.token()?;
+    let mut writer = released.lock(name)?;
+    for reader in [second, first] {
+        released.exits(BUSY, &["run", "--no-wait", name, "--", "true"])?;
+        ensure!(!writer.has_started()?, "{name}: a writer started beside a reader");
+        reader.release()?;
+    }
+    let tokens = [before, earlier, later, writer.token()?];
+    ensure!(tokens.is_sorted_by(|a, b| a < b), "{name}: the tokens {tokens:?} do not rise");
+    writer.release()
 }
 
 /// A holder keeps the other build out, and its release lets the other build's waiter in.

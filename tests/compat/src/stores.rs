@@ -17,9 +17,12 @@ pub struct Store {
     pub name: &'static str,
     /// Whether it supports `tenure fence`.
     pub has_fence: bool,
+    /// Whether it supports `tenure run --shared`.
+    pub has_readers: bool,
     scheme: &'static str,
     query: &'static str,
-    needs_init: bool,
+    /// Whether it needs `tenure store init`.
+    pub needs_init: bool,
     start: fn() -> Result<Vec<Server>>,
     dump: fn(&Deployment) -> Result<Vec<String>>,
     /// Patterns for what varies between runs, and their replacements.
@@ -33,6 +36,7 @@ const NONCE: (&str, &str) = (r"\b([0-9a-f]{32}|[0-9A-F]{32})\b", "<nonce>");
 const FILE: Store = Store {
     name: "file",
     has_fence: true,
+    has_readers: true,
     scheme: "file",
     query: "",
     needs_init: false,
@@ -76,6 +80,7 @@ const MYSQL: Store = Store {
 const COSMOS: Store = Store {
     name: "cosmos",
     scheme: "cosmos+http",
+    has_readers: false,
     needs_init: true,
     start: || Ok(vec![cosmos::start()?]),
     dump: |at| block_on(dump::azure::items(at.port())),
@@ -91,6 +96,7 @@ pub const STORES: &[Store] = &[
         name: "redlock",
         scheme: "redlock",
         has_fence: false,
+        has_readers: false,
         start: || (0..3).map(|_| redis::start(&[])).collect(),
         // An attempt that is repeated can skip a token.
         masks: &[(r#"("\d+"),"\d+"$"#, r#"$1,"<token>""#), (r"\b([0-9a-f]{32}) \d+", "$1 <token>")],
@@ -99,7 +105,7 @@ pub const STORES: &[Store] = &[
     POSTGRES,
     Store { name: "postgres_advisory", scheme: "postgres+advisory", ..POSTGRES },
     MYSQL,
-    Store { name: "mysql_getlock", scheme: "mysql+getlock", ..MYSQL },
+    Store { name: "mysql_getlock", scheme: "mysql+getlock", has_readers: false, ..MYSQL },
     Store {
         name: "etcd",
         scheme: "etcd",
@@ -125,6 +131,7 @@ pub const STORES: &[Store] = &[
     Store {
         name: "azure_blob",
         scheme: "azure-blob+http",
+        has_readers: false,
         needs_init: true,
         start: || Ok(vec![azurite::start_blobs()?]),
         dump: |at| block_on(dump::azure::blobs(&at.url)),
