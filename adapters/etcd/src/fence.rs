@@ -1,7 +1,8 @@
-use tenure_core::Token;
+use tenure_core::{ReadToken, Token};
 use tenure_dialects::etcd::{
-    Step,
+    Step, admin,
     fence::{self, Offer, Verdict},
+    read_fence,
 };
 use tenure_store::{Admitting, FenceError, Fences, LockName, StoreError};
 
@@ -23,6 +24,25 @@ impl EtcdStore {
         value: &[u8],
     ) -> Result<(), FenceError> {
         self.offer(fence::write(resource, token, key, value)).await
+    }
+
+    /// Returns the value at `key`, or `None` if there is none, unless a writer after this reader was
+    /// installed for `resource`. Call [`install_read`](Fences::install_read) once before.
+    ///
+    /// # Errors
+    ///
+    /// [`FenceError::Stale`] if a later writer was installed; discard what was read before.
+    /// [`FenceError::Store`] if a request fails.
+    pub async fn read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, FenceError> {
+        let found = self.0.read(admin::fetch(key)).await?.pop();
+        // If no later writer has come by now, none had at the time of the read.
+        self.admit_read(resource, token).await?;
+        Ok(found.map(|found| found.value))
     }
 
     /// Returns the key of the holder of `lock` that has `token`, or `None` if it has lost the lock.
@@ -54,5 +74,15 @@ impl EtcdStore {
 impl Fences for EtcdStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         Box::pin(self.offer(fence::install(resource, token)))
+    }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let (mut offer, step) = read_fence::install(resource, token);
+        Box::pin(async move { Ok(self.0.run(step, |answer| offer.next(answer)).await??) })
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        let (mut offer, step) = read_fence::admit(resource, token);
+        Box::pin(async move { Ok(self.0.run(step, |answer| offer.next(answer)).await??) })
     }
 }

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod admin;
 mod client;
 mod connection;
 mod connector;

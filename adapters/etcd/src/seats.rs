@@ -41,6 +41,8 @@ struct Taken {
     open: u32,
     /// The latest value that it showed as a leader, if any.
     shown: Option<u32>,
+    /// Another key is attached to its lease.
+    attached: bool,
     /// It had a place once. Whatever came of a request since, the key may stand, and only a release ends it.
     placed: bool,
     /// Others came first at the last look, which no claim was told yet.
@@ -49,7 +51,16 @@ struct Taken {
 
 impl Taken {
     const fn new(seat: Seat, as_of: Instant, asked: Duration) -> Self {
-        Self { seat, as_of, asked, open: 0, shown: None, placed: false, waits: false }
+        Self {
+            seat,
+            as_of,
+            asked,
+            open: 0,
+            shown: None,
+            attached: false,
+            placed: false,
+            waits: false,
+        }
     }
 }
 
@@ -83,7 +94,7 @@ impl Seats {
                 taken.waits = false;
                 // What is still on its way could arrive on the lease of the next attempt. A key
                 // that shows something is not known for the attempt's own, and ends with the lease.
-                let keep = taken.open == 0 && taken.shown.is_none();
+                let keep = taken.open == 0 && taken.shown.is_none() && !taken.attached;
                 if !keep && matches!(request, RequestKind::Release { .. }) {
                     taken.open = taken.open.saturating_add(1);
                 }
@@ -136,6 +147,14 @@ impl Seats {
         let taken = state.taken.get_mut(&nonce).filter(|taken| taken.shown <= Some(edition));
         let taken = taken?;
         taken.shown = Some(edition);
+        Some(taken.seat.lease)
+    }
+
+    /// Returns the attempt's lease, to attach another key to. The release will revoke it.
+    pub(crate) fn attach(&self, nonce: Nonce) -> Option<LeaseId> {
+        let mut state = self.state();
+        let taken = state.taken.get_mut(&nonce)?;
+        taken.attached = true;
         Some(taken.seat.lease)
     }
 

@@ -3,7 +3,8 @@ use std::sync::Arc;
 use futures_util::future::{join, join_all};
 use tenure_dialects::etcd::settings::{Concern, Settings};
 use tenure_store::{
-    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
+    Tenancy,
 };
 use tenure_support::{timeouts, tls};
 use tokio::time::Instant;
@@ -134,7 +135,8 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
         )),
         Some(_) => {}
     }
-    let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::Fifo);
+    let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::Fifo)
+        .with_sharing(Sharing::Queued);
     guarantees.findings = findings.into_iter().map(Finding::new).collect();
     Ok(guarantees)
 }

@@ -3,8 +3,8 @@ use std::{fmt, sync::Arc};
 use tenure_core::{Nonce, Reply, RequestKind, Waiting};
 use tenure_dialects::etcd::{self as dialect, Bytes, Operation, Sight, Step, Trouble};
 use tenure_store::{
-    Answer, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection,
-    Leaders, LockName, Notices, Profile, Renewals, Store, StoreError, SystemClock,
+    Admin, Answer, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, Notices, Profile, Renewals, Store, StoreError, SystemClock,
 };
 use tokio::time::{Duration, Instant};
 
@@ -23,7 +23,14 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Locks in an etcd cluster. Cheap to clone; all clones share one connection.
 #[derive(Clone)]
-pub struct EtcdStore(pub(crate) Arc<Shared>);
+pub struct EtcdStore(pub(crate) Arc<Shared>, Mode);
+
+/// What an acquire asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Exclusive,
+    Shared,
+}
 
 pub(crate) struct Shared {
     pub(crate) client: Client,
@@ -59,20 +66,26 @@ impl EtcdStore {
         let client = Client::new(Address::parse(url)?);
         let (guarantees, scope) = self_check(&client).await?;
         let (seats, watches) = (Seats::default(), Watches::default());
-        Ok(Self(Arc::new(Shared {
-            client,
-            guarantees,
-            scope,
-            seats,
-            watches,
-            clock: Box::new(clock),
-        })))
+        Ok(Self(
+            Arc::new(Shared { client, guarantees, scope, seats, watches, clock: Box::new(clock) }),
+            Mode::Exclusive,
+        ))
     }
 }
 
 impl Shared {
+    /// Executes a request of an exclusive attempt.
     pub(crate) async fn execute(
         &self,
+        call: Call<'_>,
+        deadline: Instant,
+    ) -> Result<Answer, StoreError> {
+        self.execute_as(Mode::Exclusive, call, deadline).await
+    }
+
+    async fn execute_as(
+        &self,
+        mode: Mode,
         call: Call<'_>,
         deadline: Instant,
     ) -> Result<Answer, StoreError> {
@@ -87,8 +100,8 @@ impl Shared {
             return Ok(self.not_yet(nonce).into());
         }
         let visit = self.seats.visit(call.request, self.clock.now());
-        let (mut conversation, mut step) =
-            dialect::start(call.lock.as_bytes(), call.request, visit.seat);
+        let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
+        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, visit.seat);
         let mut errors = Vec::new();
         let outcome = loop {
             let operation = match step {
@@ -147,11 +160,17 @@ impl Shared {
         let (mut look, step) = dialect::inspect(lock.as_bytes());
         match self.run(step, |answer| look.next(answer)).await? {
             Sight::Free => Ok(Inspection::Free),
-            Sight::Held { token, nonce, remaining, .. } => Ok(Inspection::Held {
-                token: Some(token),
-                remaining,
-                holder: nonce.map(|nonce| nonce.to_string()),
-            }),
+            Sight::Held { token, nonce, remaining, .. } => {
+                // A reader looks like another client's holder.
+                if nonce.is_none() {
+                    let status = self.holders(lock.clone()).await?;
+                    if status.shared {
+                        return Ok(Inspection::Shared { readers: status.grants });
+                    }
+                }
+                let holder = nonce.map(|nonce| nonce.to_string());
+                Ok(Inspection::Held { token: Some(token), remaining, holder })
+            }
             _ => Err(self.error(Trouble::Garbled, [])),
         }
     }
@@ -202,7 +221,7 @@ impl Store for EtcdStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(self.0.execute(call, deadline(call.time_left)))
+        Box::pin(self.0.execute_as(self.1, call, deadline(call.time_left)))
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
@@ -214,11 +233,19 @@ impl Store for EtcdStore {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
-        Some(self)
+        (self.1 == Mode::Exclusive).then_some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self(Arc::clone(&self.0), Mode::Shared)))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(&*self.0)
     }
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        Some(Arc::clone(&self.0) as _)
+        (self.1 == Mode::Exclusive).then(|| Arc::clone(&self.0) as _)
     }
 }
 

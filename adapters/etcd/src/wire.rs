@@ -64,7 +64,7 @@ fn found(response: &proto::ResponseOp) -> Option<Vec<KeyValue<'_>>> {
     Some(range.kvs.iter().map(key_value).collect())
 }
 
-fn key_value(found: &proto::KeyValue) -> KeyValue<'_> {
+pub(crate) fn key_value(found: &proto::KeyValue) -> KeyValue<'_> {
     let &proto::KeyValue { ref key, ref value, create_revision, mod_revision, lease } = found;
     KeyValue { key, value, create_revision, mod_revision, lease }
 }
@@ -122,12 +122,18 @@ pub(crate) fn range(range: &Range<'_>) -> proto::RangeRequest {
         token.and_then(|token| i64::try_from(token.get()).ok()).unwrap_or_default()
     };
     let order = if range.latest_first { SortOrder::Descend } else { SortOrder::Ascend };
+    // Keys are stored in order. With any sort order, etcd would read the whole range before it applies
+    // the limit.
+    let (limit, order, target) = match range.page {
+        Some(limit) => (limit.into(), SortOrder::None, proto::SortTarget::Key),
+        None => (range.one.into(), order, proto::SortTarget::Create),
+    };
     proto::RangeRequest {
         key: bytes(&range.key),
         range_end: range.end.as_ref().map(bytes).unwrap_or_default(),
-        limit: range.one.into(),
+        limit,
         sort_order: order.into(),
-        sort_target: proto::SortTarget::Create.into(),
+        sort_target: target.into(),
         keys_only: range.keys_only,
         min_create_revision: revision(range.from),
         max_create_revision: revision(range.to),

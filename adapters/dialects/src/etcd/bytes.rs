@@ -1,7 +1,7 @@
 use core::fmt::{self, Write as _};
 
-/// A nonce in hexadecimal is the longest that is made here.
-const LONGEST: usize = 32;
+/// The readers' note, with two tokens, is the longest that is made here.
+const LONGEST: usize = 39;
 
 /// A key or value: borrowed bytes followed by a short generated suffix.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ impl<'a> Bytes<'a> {
         [self.given, self.made.get(..usize::from(self.len)).unwrap_or_default()]
     }
 
-    /// `given`, and then a text of at most 32 bytes; what is longer is cut off.
+    /// `given`, and then a text of at most 39 bytes; what is longer is cut off.
     pub(super) fn made(given: &'a [u8], text: fmt::Arguments<'_>) -> Self {
         let mut bytes = Self::from(given);
         let whole = bytes.write_fmt(text);

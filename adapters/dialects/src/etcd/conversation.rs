@@ -6,14 +6,38 @@ use super::{
     Act, Answer, Bytes, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation, Status,
     Trouble, Txn,
     answer::token,
-    layout::{Place, key, seconds, value},
+    layout::{Place, contenders, key, reader_value, seconds, value},
 };
+use crate::places::{self, blocker};
 
 /// Starts a conversation that executes `request` on `lock`, using the etcd lease in `seat`.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, seat: Seat) -> (Conversation<'_>, Step<'_, Reply>) {
+    start_as(false, lock, request, seat)
+}
+
+/// Like [`start`], for a reader. Every request of the attempt must use this function.
+///
+/// A reader holds the lock when no earlier key is exclusive, and otherwise watches the last one that
+/// is. It reads the whole queue with its values, which the [`gateway`](super::gateway) does not support.
+#[must_use]
+pub fn start_shared(
+    lock: &[u8],
+    request: RequestKind,
+    seat: Seat,
+) -> (Conversation<'_>, Step<'_, Reply>) {
+    start_as(true, lock, request, seat)
+}
+
+fn start_as(
+    shared: bool,
+    lock: &[u8],
+    request: RequestKind,
+    seat: Seat,
+) -> (Conversation<'_>, Step<'_, Reply>) {
     let mut conversation = Conversation {
         lock,
+        shared,
         nonce: request.nonce(),
         seat,
         stays: true,
@@ -78,6 +102,7 @@ pub enum Step<'a, R> {
 #[derive(Clone, Debug)]
 pub struct Conversation<'a> {
     lock: &'a [u8],
+    shared: bool,
     nonce: Nonce,
     seat: Seat,
     /// Whether a place that is not the first is kept.
@@ -281,7 +306,7 @@ impl<'a> Conversation<'a> {
         self.seat.term = Some(term);
         let key = self.key();
         let absent = Compare::new(key, Relation::Equal, Property::CreateRevision(0));
-        let put = Act::Put { key, value: value(self.nonce), lease: Some(self.seat.lease) };
+        let put = Act::Put { key, value: self.value(), lease: Some(self.seat.lease) };
         let first = Act::Range(self.first(false));
         let txn = Txn::when(
             absent,
@@ -319,24 +344,30 @@ impl<'a> Conversation<'a> {
         acquiring: Option<Duration>,
         all: bool,
         own: Token,
-        first: &[KeyValue<'_>],
+        keys: &[KeyValue<'_>],
     ) -> Option<Step<'a, Reply>> {
         let contends = |key: &&KeyValue<'_>| Place::read(self.lock, key.key).is_some();
-        let Some(first) = first.iter().find(contends) else {
+        let Some(first) = keys.iter().find(contends) else {
             // With its own key there, only a look at one key can miss it.
-            return (!all && !first.is_empty()).then(|| self.rank(acquiring, true));
+            return (!all && !keys.is_empty()).then(|| self.rank(acquiring, true));
         };
         let holder = first.token()?;
         let nonce = self.nonce;
         if holder > own {
             return None;
         }
-        let own_first = self.key().is(first.key);
+        let holds = if self.shared {
+            // With its own key among them, the keys are the whole queue.
+            keys.iter().find(|key| self.key().is(key.key))?;
+            self.blocker(own, keys).is_none()
+        } else {
+            self.key().is(first.key)
+        };
         Some(match acquiring {
-            Some(term) if own_first => {
+            Some(term) if holds => {
                 self.done(Reply::Granted { nonce, token: own, promise: Promise::Term(term) })
             }
-            None if own_first => {
+            None if holds => {
                 self.done(Reply::Granted { nonce, token: own, promise: Promise::Place })
             }
             Some(term) if self.stays => {
@@ -360,13 +391,8 @@ impl<'a> Conversation<'a> {
         let Some(to) = Token::new(limit.get().saturating_sub(1)) else {
             return self.done(Reply::Watching);
         };
-        let before = Range {
-            to: Some(to),
-            latest_first: true,
-            one: !all,
-            keys_only: true,
-            ..Range::of_lock(self.lock)
-        };
+        let all = all || self.shared;
+        let before = Range { to: Some(to), latest_first: true, ..self.first(all) };
         self.read(Stage::Preceding { limit, all }, before, None)
     }
 
@@ -377,7 +403,12 @@ impl<'a> Conversation<'a> {
         before: &[KeyValue<'_>],
     ) -> Option<Step<'a, Reply>> {
         let place = |key: &KeyValue<'_>| Some((Place::read(self.lock, key.key)?, key.token()?));
-        let Some((place, revision)) = before.iter().find_map(place) else {
+        let ahead = if self.shared {
+            self.blocker(limit, before).and_then(place)
+        } else {
+            before.iter().find_map(place)
+        };
+        let Some((place, revision)) = ahead else {
             return Some(if all || before.is_empty() {
                 // The first: the claim that follows will find out.
                 self.done(Reply::Watching)
@@ -398,7 +429,7 @@ impl<'a> Conversation<'a> {
     /// Deletes the key, if it is the attempt's own (S8).
     fn delete(&mut self, stage: Stage) -> Step<'a, Reply> {
         let key = self.key();
-        let ours = Compare::new(key, Relation::Equal, Property::Value(value(self.nonce)));
+        let ours = Compare::new(key, Relation::Equal, Property::Value(self.value()));
         let txn = Txn::when(ours, [Some(Act::Delete { key }), None], [None; 2]);
         self.send(stage, Operation::Txn(txn))
     }
@@ -447,15 +478,29 @@ impl<'a> Conversation<'a> {
         Range::of_key(self.key())
     }
 
-    /// The first key of the queue, or all.
+    fn value(&self) -> Bytes<'a> {
+        if self.shared { reader_value(self.nonce) } else { value(self.nonce) }
+    }
+
+    /// The first key of the queue, or all. A reader needs all, and their values.
     fn first(&self, all: bool) -> Range<'a> {
-        Range { one: !all, keys_only: true, ..Range::of_lock(self.lock) }
+        Range { one: !all && !self.shared, keys_only: !self.shared, ..Range::of_lock(self.lock) }
+    }
+
+    /// The last key that a reader created at `revision` must wait for.
+    fn blocker<'k, 'v>(
+        &'k self,
+        revision: Token,
+        keys: &'k [KeyValue<'v>],
+    ) -> Option<&'k KeyValue<'v>> {
+        let order = i64::try_from(revision.get()).unwrap_or(i64::MAX);
+        blocker(places::Place { order, shared: true }, contenders(self.lock, keys))
     }
 
     /// The attempt's key, if it is what the attempt put, on the lease that it sits on. What a leader
     /// shows takes the place of the mark.
     fn ours<'v>(&self, found: &'v [KeyValue<'v>]) -> Option<&'v KeyValue<'v>> {
-        let (key, value, lease) = (self.key(), value(self.nonce), Some(self.seat.lease));
+        let (key, value, lease) = (self.key(), self.value(), Some(self.seat.lease));
         let ours = |found: &&KeyValue<'_>| {
             let put_by_us = value.is(found.value) || found.is_rewritten();
             key.is(found.key) && put_by_us && found.lease() == lease

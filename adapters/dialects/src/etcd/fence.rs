@@ -131,7 +131,7 @@ impl Find {
 }
 
 /// Whether the comparison held, and what was found.
-fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), Trouble> {
+pub(super) fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), Trouble> {
     if let Answer::Txn { succeeded, found, .. } = answer {
         Ok((succeeded, found))
     } else if let Answer::Error { code, message } = answer {
@@ -145,7 +145,7 @@ fn digits<'a>(number: u64) -> Bytes<'a> {
     Bytes::made(&[], format_args!("{number:019}"))
 }
 
-fn read(value: &[u8]) -> Option<Token> {
+pub(super) fn read(value: &[u8]) -> Option<Token> {
     let digits = value.len() == 19 && value.iter().all(u8::is_ascii_digit);
     Token::new(str::from_utf8(value).ok().filter(|_| digits)?.parse().ok()?)
 }

@@ -2,10 +2,14 @@ use core::{fmt, time::Duration};
 
 use tenure_core::Nonce;
 
-use super::Bytes;
+use super::{Bytes, KeyValue};
+use crate::places;
 
 /// What every value of ours begins with; the number is the version of the layout.
 const MARK: &[u8] = b"tenure:1:";
+
+/// What a reader's value begins with.
+const READER_MARK: &[u8] = b"tenure:1:shared:";
 
 /// The id of an etcd lease: from 1 to [`i64::MAX`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -70,6 +74,28 @@ pub(super) fn value<'a>(nonce: Nonce) -> Bytes<'a> {
 /// The attempt that a value tells of; `None` if the key is not Tenure's.
 pub(super) fn nonce_in(value: &[u8]) -> Option<Nonce> {
     Nonce::from_hex(value.strip_prefix(MARK)?)
+}
+
+/// What the key of a reader holds.
+pub(super) fn reader_value<'a>(nonce: Nonce) -> Bytes<'a> {
+    Bytes::made(READER_MARK, format_args!("{nonce}"))
+}
+
+/// Returns the nonce in a reader's value.
+pub(super) fn reader_in(value: &[u8]) -> Option<Nonce> {
+    Nonce::from_hex(value.strip_prefix(READER_MARK)?)
+}
+
+/// Returns the keys that contend for `lock`, with their places in its queue. A key that was read without
+/// its value is exclusive, and so is one that was rewritten, because it is a leader's.
+pub(super) fn contenders<'k, 'v>(
+    lock: &'k [u8],
+    keys: &'k [KeyValue<'v>],
+) -> impl Iterator<Item = (places::Place, &'k KeyValue<'v>)> {
+    keys.iter().filter(|found| Place::read(lock, found.key).is_some()).map(|found| {
+        let shared = reader_in(found.value).is_some() && !found.is_rewritten();
+        (places::Place { order: found.create_revision, shared }, found)
+    })
 }
 
 /// What tells a place in a queue from the others: what follows `lock/` in its key.

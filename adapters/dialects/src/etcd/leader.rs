@@ -10,7 +10,8 @@ use tenure_core::{Leader, Nonce, Token};
 
 use super::{
     Act, Answer, Bytes, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation, Sight,
-    Status, Step, Trouble, Txn, inspect, key, layout::nonce_in,
+    Status, Step, Trouble, Txn, inspect, key,
+    layout::{nonce_in, reader_in},
 };
 
 /// Starts publishing `value` for `leader`, whose key is attached to `lease`. The result is `false`
@@ -138,7 +139,8 @@ where
 /// in office and the value by.
 fn leader(holder: &KeyValue<'_>) -> Option<Leader> {
     let token = holder.token()?;
-    let shows = !holder.value.is_empty() && nonce_in(holder.value).is_none();
+    let shows = !holder.value.is_empty()
+        && nonce_in(holder.value).or_else(|| reader_in(holder.value)).is_none();
     let [.., a, b, c, d] = holder.mod_revision.to_be_bytes();
     (shows || holder.is_rewritten()).then(|| Leader {
         nonce: Nonce::from_bytes(u128::from(token.get()).to_be_bytes()),

@@ -9,6 +9,9 @@
 //! | Key | Value |
 //! | --- | --- |
 //! | `NAME/ID` | `tenure:1:` and the nonce in 32 hexadecimal digits, or a [`leader`]'s value |
+//! | `NAME/ID` of a reader | `tenure:1:shared:` and the nonce ([`start_shared`]) |
+//! | `NAME:holder:1:TOKEN` | What a holder says about itself ([`admin`]) |
+//! | `RESOURCE:read:1` | The readers' note ([`read_fence`]) |
 //! | `RESOURCE:fence:1` | The highest installed token, in 19 digits ([`fence`]) |
 //!
 //! `etcdctl lock`, `etcdctl elect` and the Go client's `concurrency` package use the same keys, so
@@ -48,6 +51,7 @@
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));
 //! ```
 
+pub mod admin;
 mod answer;
 mod bytes;
 mod conversation;
@@ -57,13 +61,14 @@ mod inspect;
 mod layout;
 pub mod leader;
 mod operation;
+pub mod read_fence;
 pub mod settings;
 mod status;
 mod trouble;
 
 pub use answer::{Answer, KeyValue};
 pub use bytes::Bytes;
-pub use conversation::{Conversation, Seat, Step, start};
+pub use conversation::{Conversation, Seat, Step, start, start_shared};
 pub use inspect::{Look, Sight, inspect};
 pub use layout::{LeaseId, key};
 pub use operation::{Act, Compare, Operation, Property, Range, Relation, Txn};

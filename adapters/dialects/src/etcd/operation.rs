@@ -176,6 +176,9 @@ pub struct Range<'a> {
     pub one: bool,
     /// Whether to omit values (`keys_only`). etcd 3.7 then omits the lease too.
     pub keys_only: bool,
+    /// If set, read at most this many keys, sorted by key instead. Only
+    /// [`admin::scan`](super::admin::scan) sets it.
+    pub page: Option<u16>,
 }
 
 impl<'a> Range<'a> {
@@ -188,6 +191,7 @@ impl<'a> Range<'a> {
             latest_first: false,
             one: true,
             keys_only: false,
+            page: None,
         }
     }
 

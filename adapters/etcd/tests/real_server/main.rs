@@ -10,5 +10,6 @@ mod lease;
 mod lock;
 mod login;
 mod set_up;
+mod sharing;
 mod tap;
 mod tls;

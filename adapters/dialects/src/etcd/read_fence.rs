@@ -1,0 +1,96 @@
+//! The fence for readers (invariant S37), on the key of the [`fence`](super::fence) for writers.
+//!
+//! Readers keep a note in `RESOURCE:read:1`: two tokens of 19 digits, or one if no writer came before.
+//! To fence a read, read the data first and call [`admit`] afterwards.
+
+use tenure_core::{ReadNote, ReadToken, SharedFence};
+
+use super::{
+    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Step, Trouble,
+    Txn,
+    fence::{self, Verdict, found, read},
+};
+
+/// Starts installing a reader's `token`, which rejects earlier writers.
+#[must_use]
+pub fn install(resource: &[u8], token: ReadToken) -> (Offer<'_>, Step<'_, Verdict>) {
+    Offer { resource, token, installs: true, writing: false }.start()
+}
+
+/// Starts checking that no writer came after this reader. It changes nothing.
+#[must_use]
+pub fn admit(resource: &[u8], token: ReadToken) -> (Offer<'_>, Step<'_, Verdict>) {
+    Offer { resource, token, installs: false, writing: false }.start()
+}
+
+/// A reader's fence check in progress. An install starts again whenever another client was faster, so
+/// the caller must limit its time.
+#[derive(Clone, Copy, Debug)]
+pub struct Offer<'a> {
+    resource: &'a [u8],
+    token: ReadToken,
+    installs: bool,
+    writing: bool,
+}
+
+impl<'a> Offer<'a> {
+    /// Handles etcd's response to the last operation.
+    #[must_use]
+    pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
+        let step = found(answer).and_then(|(succeeded, found)| match found {
+            [] if self.writing && succeeded => Ok(Step::Done(Ok(Ok(())))),
+            [highest, note] => self.judge(highest.first(), note.first()),
+            _ => Err(Trouble::Garbled),
+        });
+        step.unwrap_or_else(|trouble| Step::Done(Err(trouble)))
+    }
+
+    fn start(self) -> (Self, Step<'a, Verdict>) {
+        let [highest, note] = self.reads();
+        (self, Step::Send(Operation::Txn(Txn::read(highest, note))))
+    }
+
+    fn judge(
+        &mut self,
+        highest: Option<&KeyValue<'_>>,
+        note: Option<&KeyValue<'_>>,
+    ) -> Result<Step<'a, Verdict>, Trouble> {
+        let revision = highest.map_or(0, |key| key.mod_revision);
+        let highest = highest.map(|key| read(key.value).ok_or(Trouble::NoToken)).transpose()?;
+        let mut state = SharedFence::restored(highest, note.and_then(|key| decode(key.value)));
+        let verdict = state.install_read(self.token);
+        let raises = self.installs && state.highest() != highest;
+        let Some(note) = state.note().filter(|_| raises) else {
+            return Ok(Step::Done(Ok(verdict)));
+        };
+        self.writing = true;
+        let key = fence::key(self.resource);
+        let unchanged = Compare::new(key, Relation::Equal, Property::ModRevision(revision));
+        let put = Act::Put { key: self.note_key(), value: encode(note), lease: None };
+        let writes = [Some(fence::raise(self.resource, note.at)), Some(put)];
+        let reads = self.reads().map(|range| Some(Act::Range(range)));
+        Ok(Step::Send(Operation::Txn(Txn::when(unchanged, writes, reads))))
+    }
+
+    fn reads(&self) -> [Range<'a>; 2] {
+        [fence::key(self.resource), self.note_key()].map(Range::of_key)
+    }
+
+    fn note_key(&self) -> Bytes<'a> {
+        Bytes::made(self.resource, format_args!(":read:1"))
+    }
+}
+
+fn encode<'a>(ReadNote { at, written }: ReadNote) -> Bytes<'a> {
+    match written {
+        Some(written) => Bytes::made(&[], format_args!("{:019} {:019}", at.get(), written.get())),
+        None => Bytes::made(&[], format_args!("{:019}", at.get())),
+    }
+}
+
+/// A damaged note is ignored, which rejects more.
+fn decode(value: &[u8]) -> Option<ReadNote> {
+    let (at, rest) = value.split_at_checked(19)?;
+    let written = if rest.is_empty() { None } else { Some(read(rest.strip_prefix(b" ")?)?) };
+    Some(ReadNote { at: read(at)?, written })
+}
