@@ -50,8 +50,12 @@ impl Address {
         if !is_chroot(&chroot) {
             return Err(invalid("the chroot has an empty part, a . or .., or a control character"));
         }
-        let layouts =
-            [("curator", Layout::Curator), ("kazoo", Layout::Kazoo), ("latch", Layout::Latch)];
+        let layouts = [
+            ("curator", Layout::Curator),
+            ("kazoo", Layout::Kazoo),
+            ("latch", Layout::Latch),
+            ("curator-rw", Layout::CuratorReadWrite),
+        ];
         let layout = choice(&mut url, "layout", &layouts)?.unwrap_or_default();
         let sasl = choice(&mut url, "auth", &[("digest", false), ("sasl", true)])?.unwrap_or(false);
         let login = Login::of(&url, sasl)?;

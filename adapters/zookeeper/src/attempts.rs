@@ -4,9 +4,10 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use tenure_core::{Instant, Leader, Nonce, Reply, RequestKind};
+use tenure_core::{Instant, Nonce, Reply, RequestKind, Token};
 use tenure_dialects::zookeeper::{
     Answer, Attempt, Conversation, Layout, LockPath, NodePath, Session as SessionId, Step, leader,
+    start, start_shared,
 };
 use tenure_store::{Notices, StoreError};
 use tenure_support::locked;
@@ -27,9 +28,33 @@ pub(crate) struct Attempts {
 
 type Records = HashMap<Nonce, Record>;
 
+/// What an acquire asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Exclusive,
+    Shared,
+}
+
+impl Mode {
+    pub(crate) fn start(
+        self,
+        layout: Layout,
+        lock: &LockPath,
+        session: SessionId,
+        attempt: Attempt,
+        request: RequestKind,
+    ) -> (Conversation, Step) {
+        match self {
+            Self::Exclusive => start(layout, lock, session, attempt, request),
+            Self::Shared => start_shared(layout, lock, session, attempt, request),
+        }
+    }
+}
+
 struct Record {
     session: Arc<Session>,
     lock: LockPath,
+    mode: Mode,
     attempt: Attempt,
     notices: Notices,
     watch: Option<Watch>,
@@ -62,6 +87,7 @@ impl Attempts {
         nonce: Nonce,
         session: &Arc<Session>,
         lock: LockPath,
+        mode: Mode,
         notices: &Notices,
         now: Instant,
     ) -> Attempt {
@@ -69,6 +95,7 @@ impl Attempts {
         let record = records.entry(nonce).or_insert_with(|| Record {
             session: Arc::clone(session),
             lock,
+            mode,
             attempt: Attempt::Fresh,
             notices: notices.clone(),
             watch: None,
@@ -91,13 +118,21 @@ impl Attempts {
         Some((Arc::clone(&record.session), record.attempt))
     }
 
-    /// The node of a leader's place, and the session that it lives in. `None` if it has none any more.
-    pub(crate) fn place(&self, layout: Layout, leader: Leader) -> Option<(Arc<Session>, NodePath)> {
+    /// The node of a holder's place, and the session that it lives in. `None` if it has none any more.
+    pub(crate) fn place(
+        &self,
+        layout: Layout,
+        nonce: Nonce,
+        granted: Token,
+    ) -> Option<(Arc<Session>, NodePath)> {
         let records = self.records();
-        let record = records.get(&leader.nonce).filter(|record| !record.given_up)?;
+        let record = records.get(&nonce).filter(|record| !record.given_up)?;
         let Attempt::Placed { number, token, .. } = record.attempt else { return None };
-        let place = leader::place(layout, &record.lock, leader.nonce, number);
-        (token == leader.token).then(|| (Arc::clone(&record.session), place))
+        let place = match record.mode {
+            Mode::Exclusive => leader::place(layout, &record.lock, nonce, number),
+            Mode::Shared => leader::reader_place(layout, &record.lock, nonce, number),
+        };
+        (token == granted).then(|| (Arc::clone(&record.session), place))
     }
 
     /// The same, of an attempt that is to be undone.
@@ -133,7 +168,7 @@ impl Attempts {
         &self,
         session: SessionId,
         now: Instant,
-    ) -> Vec<(Nonce, LockPath, Attempt)> {
+    ) -> Vec<(Nonce, LockPath, Mode, Attempt)> {
         let overdue = |record: &Record| {
             record.session.connection().session().id == session.id
                 && now.saturating_since(record.asked) > session.term
@@ -142,7 +177,7 @@ impl Attempts {
         let overdue = records.iter_mut().filter(|(_, record)| overdue(record));
         let given_up = overdue.map(|(&nonce, record)| {
             record.given_up = true;
-            (nonce, record.lock, record.attempt)
+            (nonce, record.lock, record.mode, record.attempt)
         });
         given_up.collect()
     }

@@ -58,6 +58,11 @@ impl Connection {
         self.acls
     }
 
+    /// Returns the data that queue entries are created with.
+    pub(crate) fn label(&self) -> &[u8] {
+        &self.label
+    }
+
     pub(crate) fn place(&self) -> &str {
         &self.place
     }

@@ -1,4 +1,4 @@
-use tenure_core::Token;
+use tenure_core::{ReadToken, Token};
 use tenure_dialects::zookeeper::{
     LockPath,
     fence::{Entry, Refusal, judge},
@@ -6,7 +6,7 @@ use tenure_dialects::zookeeper::{
 use tenure_store::{Admitting, FenceError, Fences, StoreError};
 use zookeeper_client::{CreateMode, Error, MultiWriter};
 
-use crate::{connection::Connection, failure::failed, store::ZooKeeperStore};
+use crate::{connection::Connection, failure::failed, read_fence, store::ZooKeeperStore};
 
 /// How often others may come in between before it is told.
 const ROUNDS: usize = 16;
@@ -61,13 +61,7 @@ impl ZooKeeperStore {
         for _ in 0..ROUNDS {
             match attempt(session.connection(), &path, token, writes).await {
                 Ok(()) => return Ok(()),
-                Err(Trouble::Refused(Refusal::Stale(stale))) => return Err(stale.into()),
-                Err(Trouble::Refused(_)) => {
-                    let text = format!(
-                        "{place}: this node holds no token, so it is not a fence; use another resource name"
-                    );
-                    return Err(StoreError::refused(text).into());
-                }
+                Err(Trouble::Refused(refusal)) => return Err(refused(&place, refusal)),
                 Err(Trouble::Failed(error)) => return Err(failed(&place, &error).into()),
                 Err(Trouble::Overtaken) => {}
             }
@@ -75,11 +69,41 @@ impl ZooKeeperStore {
         let text = format!("{place}: other clients raised it first {ROUNDS} times; try again");
         Err(StoreError::refused_for_now(text).into())
     }
+
+    async fn offer_read(
+        &self,
+        resource: &[u8],
+        token: ReadToken,
+        installs: bool,
+    ) -> Result<(), FenceError> {
+        let (session, resource) = (self.session().await?, LockPath::of(resource));
+        let offer = read_fence::offer(session.connection(), &resource, token, installs);
+        let place = || format!("{}: fence {}", session.connection().place(), resource.fence());
+        self.0.with_timeout(offer).await?.map_err(|refusal| refused(&place(), refusal))
+    }
+}
+
+fn refused(place: &str, refusal: Refusal) -> FenceError {
+    if let Refusal::Stale(stale) = refusal {
+        return stale.into();
+    }
+    let text = format!(
+        "{place}: this node holds no token, so it is not a fence; use another resource name"
+    );
+    StoreError::refused(text).into()
 }
 
 impl Fences for ZooKeeperStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         Box::pin(self.write(resource, token, &[]))
+    }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        Box::pin(self.offer_read(resource, token, true))
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        Box::pin(self.offer_read(resource, token, false))
     }
 }
 

@@ -4,10 +4,7 @@ use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 use tenure_support::timeouts;
 use zookeeper_client::{CreateMode, Error, MultiWriteError::OperationFailed};
 
-use crate::{
-    connection::Connection,
-    store::{Holder, ZooKeeperStore},
-};
+use crate::{connection::Connection, holder::Holder, store::ZooKeeperStore};
 
 impl Leaders for ZooKeeperStore {
     fn proclaim<'a>(
@@ -18,7 +15,7 @@ impl Leaders for ZooKeeperStore {
     ) -> Proclaiming<'a> {
         Box::pin(async move {
             let layout = self.0.sessions.address().layout;
-            let place = self.0.attempts.place(layout, leader);
+            let place = self.0.attempts.place(layout, leader.nonce, leader.token);
             let (session, place) = place.ok_or_else(StoreError::deposed)?;
             session.connection().ready(timeouts::DEFAULT).await?;
             let node = LockPath::of(lock.as_bytes()).leader();
@@ -76,7 +73,9 @@ async fn show(
 
 /// What is left of a leader's term is not told: nobody can ask it of another's session.
 async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<Shown>, Error> {
-    let Some(Holder { place, data, czxid }) = Holder::find(connection.client(), lock).await? else {
+    let Some(Holder { place, data, czxid }) =
+        Holder::find(connection.client(), lock).await?.into_iter().next()
+    else {
         return Ok(None);
     };
     if let Some(leader) = leader::latch(&place, &data, czxid) {

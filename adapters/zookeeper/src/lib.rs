@@ -1,12 +1,16 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod admin;
 mod attempts;
 mod connection;
 mod failure;
 mod fence;
+mod holder;
 mod leaders;
+mod listing;
 mod open;
+mod read_fence;
 mod self_check;
 mod session;
 mod sessions;

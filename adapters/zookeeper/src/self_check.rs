@@ -1,7 +1,9 @@
 use std::time::Duration;
 
 use tenure_dialects::zookeeper::survey::voters;
-use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
+use tenure_store::{
+    ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, Tenancy,
+};
 use tokio::{task::JoinSet, time::timeout};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
@@ -126,7 +128,8 @@ pub(crate) fn assess(
         Some(2..) => Failover::Keeps,
         Some(_) | None => Failover::Impossible,
     };
-    let mut guarantees = Guarantees::new(Fencing::Durable, Tenancy::Term, failover, Fairness::Fifo);
+    let mut guarantees = Guarantees::new(Fencing::Durable, Tenancy::Term, failover, Fairness::Fifo)
+        .with_sharing(Sharing::Queued);
     let alone = voters == Some(0);
     let by_minimum = survey.shortest.map(|shortest| shortest / 2);
     let tick = stated_tick.or(survey.tick).or(by_minimum);

@@ -1,12 +1,10 @@
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Instant, Nonce, RequestKind, Token, Waiting};
-use tenure_dialects::zookeeper::{
-    Attempt, LockPath, Pulse, Session as SessionId, Step, first, start,
-};
+use tenure_core::{Instant, Nonce, RequestKind, Waiting};
+use tenure_dialects::zookeeper::{Attempt, LockPath, Pulse, Session as SessionId, Step, start};
 use tenure_store::{
-    Answer, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection, Leaders,
-    LockName, Profile, Store, StoreError,
+    Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
 };
 use tenure_support::timeouts;
 use tokio::time::timeout;
@@ -14,9 +12,10 @@ use zookeeper_client::{Client, Error};
 
 use crate::{
     address::Address,
-    attempts::Attempts,
+    attempts::{Attempts, Mode},
     connection::now,
     failure::failed,
+    holder::{self, Holder},
     open::open,
     self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
     session::Session,
@@ -26,7 +25,7 @@ use crate::{
 
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
-pub struct ZooKeeperStore(pub(crate) Arc<Shared>);
+pub struct ZooKeeperStore(pub(crate) Arc<Shared>, Mode);
 
 #[derive(Debug)]
 pub(crate) struct Shared {
@@ -44,8 +43,8 @@ impl ZooKeeperStore {
     /// rustls provider if the program has set none. The sessions run on the calling tokio runtime. The
     /// options are:
     ///
-    /// - `layout=kazoo` or `layout=latch`: name nodes like kazoo's `Lock` or Curator's
-    ///   `LeaderLatch`.
+    /// - `layout=kazoo`, `layout=latch` or `layout=curator-rw`: name nodes like kazoo's locks,
+    ///   Curator's `LeaderLatch` or its `InterProcessReadWriteLock`.
     ///
     /// - `auth=sasl`: log in with SASL (DIGEST-MD5) instead of the `digest` scheme.
     ///
@@ -88,7 +87,7 @@ impl ZooKeeperStore {
         let attempts = Arc::<Attempts>::default();
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
         sessions.insert(DEFAULT_TERM, client, started);
-        Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope })))
+        Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope }), Mode::Exclusive))
     }
 
     /// A session for what is no lock.
@@ -112,7 +111,7 @@ async fn survey(address: &Address) -> Survey {
 }
 
 impl Shared {
-    async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+    async fn execute(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
         let nonce = call.request.nonce();
         let lock = LockPath::of(call.lock.as_bytes());
         let limit = timeouts::before_sending(call.time_left);
@@ -121,7 +120,7 @@ impl Shared {
                 let session = self.session(nonce, term, limit).await?;
                 // No record is begun for what is never sent.
                 session.connection().ready(limit).await?;
-                let attempt = self.attempts.begin(nonce, &session, lock, call.notices, now());
+                let attempt = self.attempts.begin(nonce, &session, lock, mode, call.notices, now());
                 Some((session, attempt))
             }
             RequestKind::Release { .. } => self.attempts.give_up(nonce, now()),
@@ -140,7 +139,7 @@ impl Shared {
         session.connection().ready(limit).await?;
         let layout = self.sessions.address().layout;
         let conversation =
-            start(layout, &lock, session.connection().session(), attempt, call.request);
+            mode.start(layout, &lock, session.connection().session(), attempt, call.request);
         let outcome = self.attempts.run(&session, conversation).await?;
         if let Some(watcher) = outcome.watcher {
             self.attempts.watch(nonce, watcher);
@@ -167,7 +166,7 @@ impl Shared {
         }
     }
 
-    async fn any_session(&self) -> Result<Arc<Session>, StoreError> {
+    pub(crate) async fn any_session(&self) -> Result<Arc<Session>, StoreError> {
         let session = self.sessions.of_term(DEFAULT_TERM, timeouts::DEFAULT).await?;
         session.connection().ready(timeouts::DEFAULT).await?;
         Ok(session)
@@ -185,14 +184,20 @@ impl Shared {
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+        let LockStatus { shared, mut grants, .. } = self.holders(lock).await?;
+        if shared {
+            return Ok(Inspection::Shared { readers: grants });
+        }
+        Ok(grants.pop().map_or(Inspection::Free, |Grant { token, remaining, holder, .. }| {
+            Inspection::Held { token, remaining, holder }
+        }))
+    }
+
+    pub(crate) async fn holders(&self, lock: &LockName) -> Result<LockStatus, StoreError> {
         let path = LockPath::of(lock.as_bytes());
         let session = self.any_session().await?;
         let found = self.with_timeout(Holder::find(session.connection().client(), &path)).await?;
-        Ok(found.map_or(Inspection::Free, |Holder { data, czxid, .. }| Inspection::Held {
-            token: u64::try_from(czxid).ok().and_then(Token::new),
-            remaining: None,
-            holder: String::from_utf8(data).ok().filter(|text| !text.is_empty()),
-        }))
+        Ok(holder::status(lock.clone(), &found))
     }
 
     /// Runs a request that no state machine times.
@@ -203,39 +208,6 @@ impl Shared {
         let address = self.sessions.address();
         timeouts::reply(address, async { request.await.map_err(|error| failed(address, &error)) })
             .await
-    }
-}
-
-/// The first place in a queue.
-pub(crate) struct Holder {
-    pub(crate) place: String,
-    pub(crate) data: Vec<u8>,
-    /// The transaction that made it, which is its token.
-    pub(crate) czxid: i64,
-}
-
-impl Holder {
-    /// Who has the lock at this path.
-    pub(crate) async fn find(client: &Client, path: &LockPath) -> Result<Option<Self>, Error> {
-        let path = path.as_str();
-        // A server that lags behind still names the one before (S31).
-        client.sync(path).await?;
-        loop {
-            let children = match client.list_children(path).await {
-                Err(Error::NoNode) => return Ok(None),
-                children => children?,
-            };
-            let children: Vec<&str> = children.iter().map(String::as_str).collect();
-            let Some(place) = first(&children) else { return Ok(None) };
-            match client.get_data(&format!("{path}/{place}")).await {
-                // It has gone in between.
-                Err(Error::NoNode) => {}
-                Err(error) => return Err(error),
-                Ok((data, stat)) => {
-                    return Ok(Some(Self { place: place.to_owned(), data, czxid: stat.czxid }));
-                }
-            }
-        }
     }
 }
 
@@ -253,7 +225,7 @@ impl Store for ZooKeeperStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(self.0.execute(call))
+        Box::pin(self.0.execute(self.1, call))
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
@@ -265,6 +237,14 @@ impl Store for ZooKeeperStore {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
-        Some(self)
+        (self.1 == Mode::Exclusive).then_some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self(Arc::clone(&self.0), Mode::Shared)))
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(&*self.0)
     }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure_core::RequestKind;
-use tenure_dialects::zookeeper::{self as dialect, Layout};
+use tenure_dialects::zookeeper::Layout;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{
@@ -53,9 +53,8 @@ async fn maintain(
             session.connection().heartbeat().await;
         }
         let id = session.connection().session();
-        for (nonce, lock, attempt) in attempts.overdue(id, now()) {
-            let release =
-                dialect::start(layout, &lock, id, attempt, RequestKind::Release { nonce });
+        for (nonce, lock, mode, attempt) in attempts.overdue(id, now()) {
+            let release = mode.start(layout, &lock, id, attempt, RequestKind::Release { nonce });
             // After a failure, the next tick tries again.
             let _ = attempts.run(&session, release).await;
         }

@@ -24,11 +24,35 @@ pub fn start(
     attempt: Attempt,
     request: RequestKind,
 ) -> (Conversation, Step) {
+    start_named(layout.prefix(request.nonce()), lock, session, attempt, request)
+}
+
+/// Like [`start`], for a reader. Every request of the attempt must use this function.
+///
+/// A reader holds the lock when no earlier entry is exclusive, and otherwise watches the last one that is.
+#[must_use]
+pub fn start_shared(
+    layout: Layout,
+    lock: &LockPath,
+    session: Session,
+    attempt: Attempt,
+    request: RequestKind,
+) -> (Conversation, Step) {
+    start_named(layout.reader_prefix(request.nonce()), lock, session, attempt, request)
+}
+
+fn start_named(
+    prefix: Text<56>,
+    lock: &LockPath,
+    session: Session,
+    attempt: Attempt,
+    request: RequestKind,
+) -> (Conversation, Step) {
     let mut conversation = Conversation {
         lock: *lock,
         session,
         request,
-        prefix: layout.prefix(request.nonce()),
+        prefix,
         attempt,
         doing: Doing::Nothing,
         rounds: 0,

@@ -6,7 +6,7 @@
 //! `create` or a `setData` with the version that was read, so two clients cannot both pass on one
 //! read. Put the fenced writes in one `multi` with the entry that [`judge`] returns.
 
-use tenure_core::{Fence, StaleToken, Token};
+use tenure_core::{Fence, ReadNote, ReadToken, SharedFence, StaleToken, Token};
 
 use super::Text;
 
@@ -31,11 +31,45 @@ pub enum Entry {
 pub fn judge(data: Option<&[u8]>, token: Token) -> Result<Entry, Refusal> {
     let raised = Text::of(format_args!("{token}"));
     let Some(data) = data else { return Ok(Entry::Create(raised)) };
-    let digits = !data.is_empty() && data.iter().all(u8::is_ascii_digit);
-    let highest = str::from_utf8(data).ok().filter(|_| digits).and_then(|text| text.parse().ok());
-    let highest = highest.and_then(Token::new).ok_or(Refusal::NoFence)?;
+    let highest = read(data).ok_or(Refusal::NoFence)?;
     Fence::restored(highest).install(token).map_err(Refusal::Stale)?;
     Ok(if highest == token { Entry::Keep } else { Entry::Raise(raised) })
+}
+
+/// Checks a reader's `token` against the data of the fence and of its
+/// [note](super::LockPath::read_note), which is `at written` or only `at` (invariant S37).
+///
+/// Returns the new data of both, or `None` if the token is installed already. To install it, write both
+/// in one `multi`, with the versions that were read.
+///
+/// # Errors
+///
+/// [`Refusal::Stale`] if a later writer was installed, or [`Refusal::NoFence`] if the fence holds no
+/// token.
+pub fn judge_read(
+    fence: Option<&[u8]>,
+    note: Option<&[u8]>,
+    token: ReadToken,
+) -> Result<Option<[Text<40>; 2]>, Refusal> {
+    let highest = fence.map(|data| read(data).ok_or(Refusal::NoFence)).transpose()?;
+    let mut state = SharedFence::restored(highest, note.and_then(read_note));
+    state.install_read(token).map_err(Refusal::Stale)?;
+    Ok(state.note().filter(|note| Some(note.at) != highest).map(|ReadNote { at, written }| {
+        let fence = Text::of(format_args!("{at}"));
+        [fence, written.map_or(fence, |written| Text::of(format_args!("{at} {written}")))]
+    }))
+}
+
+fn read(data: &[u8]) -> Option<Token> {
+    let digits = !data.is_empty() && data.iter().all(u8::is_ascii_digit);
+    Token::new(str::from_utf8(data).ok().filter(|_| digits)?.parse().ok()?)
+}
+
+/// A damaged note is ignored, which rejects more.
+fn read_note(data: &[u8]) -> Option<ReadNote> {
+    let mut words = data.splitn(2, |&byte| byte == b' ').map(read);
+    let (at, written) = (words.next()??, words.next());
+    (written != Some(None)).then_some(ReadNote { at, written: written.flatten() })
 }
 
 /// The reason why a fence rejects a token.

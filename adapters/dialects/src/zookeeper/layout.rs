@@ -19,26 +19,56 @@ pub enum Layout {
     Kazoo,
     /// `_c_<UUID>-latch-<number>`, as Curator's `LeaderLatch` names them.
     Latch,
+    /// `_c_<UUID>-__WRIT__<number>` and `_c_<UUID>-__READ__<number>`, as Curator's
+    /// `InterProcessReadWriteLock` names them. Releases without a shared mode do not see these entries.
+    CuratorReadWrite,
 }
 
 impl Layout {
-    /// The name of a node of `nonce`, without its number.
+    /// The name of an exclusive node of `nonce`, without its number.
     pub(super) fn prefix(self, nonce: Nonce) -> Text<56> {
-        match self {
-            Self::Curator | Self::Latch => {
-                let mut name = Text::of(format_args!("_c_"));
-                for (at, byte) in nonce.to_bytes().into_iter().enumerate() {
-                    let hyphen = if matches!(at, 4 | 6 | 8 | 10) { "-" } else { "" };
-                    let whole = write!(name, "{hyphen}{byte:02x}");
-                    debug_assert!(whole.is_ok(), "a UUID has 36 characters");
-                }
-                let whole = name.write_str(if self == Self::Latch { "-latch-" } else { "-lock-" });
-                debug_assert!(whole.is_ok(), "it has room");
-                name
-            }
-            Self::Kazoo => Text::of(format_args!("{nonce}__lock__")),
-        }
+        let mark = match self {
+            Self::Curator => "-lock-",
+            Self::Kazoo => "__lock__",
+            Self::Latch => "-latch-",
+            Self::CuratorReadWrite => "-__WRIT__",
+        };
+        self.name(nonce, mark)
     }
+
+    /// The name of a reader's node. It ends like an exclusive one wherever a client that knows no
+    /// readers must wait for it.
+    pub(super) fn reader_prefix(self, nonce: Nonce) -> Text<56> {
+        let mark = match self {
+            Self::Curator => "-read-lock-",
+            Self::Kazoo => "__rlock____lock__",
+            Self::Latch => "-read-latch-",
+            Self::CuratorReadWrite => "-__READ__",
+        };
+        self.name(nonce, mark)
+    }
+
+    fn name(self, nonce: Nonce, mark: &str) -> Text<56> {
+        if self == Self::Kazoo {
+            return Text::of(format_args!("{nonce}{mark}"));
+        }
+        let mut name = Text::of(format_args!("_c_"));
+        for (at, byte) in nonce.to_bytes().into_iter().enumerate() {
+            let hyphen = if matches!(at, 4 | 6 | 8 | 10) { "-" } else { "" };
+            let whole = write!(name, "{hyphen}{byte:02x}");
+            debug_assert!(whole.is_ok(), "a UUID has 36 characters");
+        }
+        let whole = name.write_str(mark);
+        debug_assert!(whole.is_ok(), "it has room");
+        name
+    }
+}
+
+/// Returns whether `child` is a reader's queue entry: Tenure's, kazoo's or Curator's.
+#[must_use]
+pub fn is_reader(child: &str) -> bool {
+    let marks = ["-read-lock-", "__rlock____lock__", "-read-latch-", "__rlock__", "__READ__"];
+    number_after(&marks, child).is_some()
 }
 
 /// What comes before the number of a `LeaderLatch`.
@@ -56,8 +86,18 @@ const NUMBER: usize = 10;
 ///
 /// It is counted in a signed 32-bit number, and wraps to negative ones.
 pub(super) fn number(child: &str) -> Option<i32> {
+    mutex_number(child).or_else(|| number_after(&["__rlock__", "__READ__", "__WRIT__"], child))
+}
+
+/// The same, without the entries of kazoo's and Curator's read-write locks. The paths of locks depend on
+/// it, so it must not change.
+pub(super) fn mutex_number(child: &str) -> Option<i32> {
+    number_after(&["lock-", "__lock__", LATCH], child)
+}
+
+fn number_after(marks: &[&str], child: &str) -> Option<i32> {
     let head = child.trim_end_matches(|c: char| c.is_ascii_digit());
-    let marked = |head: &str| ["lock-", "__lock__", LATCH].iter().any(|mark| head.ends_with(mark));
+    let marked = |head: &str| marks.iter().any(|mark| head.ends_with(mark));
     let start = match head.strip_suffix('-') {
         Some(unsigned) if marked(unsigned) => unsigned.len(),
         Some(_) | None if marked(head) => head.len(),
@@ -95,6 +135,18 @@ mod tests {
     }
 
     #[test]
+    fn clients_without_a_shared_mode_see_readers_in_their_layouts() {
+        for layout in [Layout::Curator, Layout::Kazoo, Layout::Latch, Layout::CuratorReadWrite] {
+            let [writer, reader] = [layout.prefix(NONCE), layout.reader_prefix(NONCE)]
+                .map(|it| format!("{it}0000000007"));
+            assert!(is_reader(&reader) && !is_reader(&writer), "{layout:?}");
+            assert_eq!([number(&writer), number(&reader)], [Some(7); 2], "{layout:?}");
+            assert_eq!(mutex_number(&reader), mutex_number(&writer), "{layout:?}");
+            assert!(reader.len() <= 64, "{layout:?}");
+        }
+    }
+
+    #[test]
     fn a_place_is_known_by_its_number() {
         for (child, expected) in [
             ("_c_00112233-4455-6677-8899-aabbccddeeff-lock-0000000007", Some(7)),
@@ -105,13 +157,15 @@ mod tests {
             ("x-lock--000000001", Some(-1)),
             ("lock-0000000012", Some(12)),
             ("a-lock-b__lock__0000000001", Some(1)),
-            // What else may be there: another lock below this one, a reader, a leaf of somebody's.
+            ("00112233445566778899aabbccddeeff__rlock__0000000001", Some(1)),
+            ("_c_a-__READ__0000000002", Some(2)),
+            ("_c_a-__WRIT__0000000003", Some(3)),
+            // What else may be there: another lock below this one, a leaf of somebody's.
             ("nightly", None),
             ("lock-", None),
             ("lock-7", None),
             ("lock-000000000x", None),
             ("lock-99999999999", None),
-            ("00112233445566778899aabbccddeeff__rlock__0000000001", None),
             ("", None),
         ] {
             assert_eq!(number(child), expected, "{child}");

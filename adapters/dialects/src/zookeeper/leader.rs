@@ -18,6 +18,12 @@ pub fn place(layout: Layout, lock: &LockPath, nonce: Nonce, number: i32) -> Node
     Text::of(format_args!("{}/{}{number:010}", lock.as_str(), layout.prefix(nonce)))
 }
 
+/// Returns the path of a reader's queue entry.
+#[must_use]
+pub fn reader_place(layout: Layout, lock: &LockPath, nonce: Nonce, number: i32) -> NodePath {
+    Text::of(format_args!("{}/{}{number:010}", lock.as_str(), layout.reader_prefix(nonce)))
+}
+
 /// Returns the text that precedes the value in the node's data.
 #[must_use]
 pub fn heading(Leader { nonce, token, edition }: Leader) -> Text<64> {

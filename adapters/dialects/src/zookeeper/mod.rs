@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | [`LockPath`], such as `/jobs/nightly` | A container, which the server removes when empty |
 //! | Its children, named by [`Layout`] | Ephemeral sequential queue entries; the lowest holds it |
-//! | Its child `fence%` | The [`fence`], if any |
+//! | Its children `fence%` and `read%` | The [`fence`] and the readers' note, if any |
 //! | Its sibling `/jobs/nightly%leader` | The last [`leader`]'s value, if any |
 //!
 //! Curator's `InterProcessMutex` and `LeaderLatch` and kazoo's `Lock` use the same layout, so they
@@ -62,12 +62,12 @@ pub mod survey;
 mod text;
 mod trouble;
 
-pub use conversation::{Attempt, Conversation, Session, Step, start};
+pub use conversation::{Attempt, Conversation, Session, Step, start, start_shared};
 pub use error_code::ErrorCode;
-pub use layout::Layout;
+pub use layout::{Layout, is_reader};
 pub use operation::{Answer, Operation, Stat};
 pub use path::{LockPath, NodePath};
 pub use pulse::Pulse;
-pub use queue::first;
+pub use queue::{first, holders};
 pub use text::Text;
 pub use trouble::Trouble;

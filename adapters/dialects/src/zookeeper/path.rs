@@ -2,7 +2,7 @@ use core::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
 
-use super::{Text, layout::number};
+use super::{Text, layout::mutex_number};
 
 /// A node's path, from the chroot.
 pub type NodePath = Text<{ 512 + 1 + 64 }>;
@@ -35,6 +35,43 @@ impl LockPath {
         Self(spelt(name).unwrap_or_else(|| hashed(name)))
     }
 
+    /// Returns the lock at `path`, or `None` if no lock has that path.
+    #[must_use]
+    pub fn parse(path: &str) -> Option<Self> {
+        let mut parsed = Self(Text::EMPTY);
+        parsed.0.write_str(path).ok()?;
+        let mut name = [0; LONGEST];
+        let len = name.iter_mut().zip(parsed.name()).map(|(place, byte)| *place = byte).count();
+        (parsed.is_hashed() || Self::of(name.get(..len)?) == parsed).then_some(parsed)
+    }
+
+    /// Returns the bytes of the lock's name. A name that was hashed is lost, and its node's name stands
+    /// in for it.
+    pub fn name(&self) -> impl Iterator<Item = u8> {
+        let (mut rest, is_hashed) =
+            (self.0.as_bytes().get(1..).unwrap_or_default(), self.is_hashed());
+        core::iter::from_fn(move || {
+            // An empty part.
+            if let [b'%'] | [b'%', b'/', ..] = rest {
+                rest = rest.get(1..)?;
+            }
+            let (&byte, after) = rest.split_first()?;
+            rest = after;
+            if byte != b'%' || is_hashed {
+                return Some(byte);
+            }
+            let (digits, after) = rest.split_at_checked(2)?;
+            rest = after;
+            u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
+        })
+    }
+
+    fn is_hashed(&self) -> bool {
+        let is_hash =
+            |hash: &str| hash.len() == 64 && hash.bytes().all(|it| it.is_ascii_hexdigit());
+        self.0.strip_prefix("/%sha256-").is_some_and(is_hash)
+    }
+
     /// Returns the path relative to the chroot. It starts with `/`.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -46,6 +83,12 @@ impl LockPath {
     #[must_use]
     pub fn fence(&self) -> NodePath {
         Text::of(format_args!("{}/fence%", self.0))
+    }
+
+    /// Returns the path of the note that readers keep beside the [`fence`](Self::fence).
+    #[must_use]
+    pub fn read_note(&self) -> NodePath {
+        Text::of(format_args!("{}/read%", self.0))
     }
 
     /// Returns the path of the [`leader`](super::leader)'s value. It is beside the lock's node, so
@@ -83,7 +126,7 @@ fn spelt(name: &[u8]) -> Option<Text<LONGEST>> {
 
 fn is_numbered(part: &[u8]) -> bool {
     let tail = part.utf8_chunks().last().filter(|chunk| chunk.invalid().is_empty());
-    tail.is_some_and(|tail| number(tail.valid()).is_some())
+    tail.is_some_and(|tail| mutex_number(tail.valid()).is_some())
 }
 
 fn spell(path: &mut Text<LONGEST>, part: &[u8]) -> core::fmt::Result {
@@ -170,6 +213,22 @@ mod tests {
             ),
         ] {
             assert_eq!(path(name), expected);
+        }
+    }
+
+    #[test]
+    fn a_path_leads_back_to_its_name() {
+        for name in
+            [&b"jobs/nightly"[..], b"/a//%/", b"../\xff%25", b"zookeeper", b"x-lock-0000000007"]
+        {
+            assert!(LockPath::parse(&path(name)).unwrap().name().eq(name.iter().copied()));
+        }
+        let hashed = path(&[b'x'; 600]);
+        assert!(LockPath::parse(&hashed).unwrap().name().eq(hashed.bytes().skip(1)));
+        for other in
+            ["/zookeeper", "/a/fence%", "/a/read%", "/a%leader", "/a/x-lock-0000000007", "/%61"]
+        {
+            assert_eq!(LockPath::parse(other), None, "{other}");
         }
     }
 

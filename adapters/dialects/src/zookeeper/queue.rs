@@ -1,6 +1,7 @@
-use super::layout::number;
+use super::layout::{is_reader, number};
+use crate::places::{Place, blocker};
 
-/// Returns the first queue entry, which holds the lock.
+/// Returns the first queue entry, which holds the lock. See also [`holders`].
 #[must_use]
 pub fn first<'a>(children: &[&'a str]) -> Option<&'a str> {
     children
@@ -10,16 +11,31 @@ pub fn first<'a>(children: &[&'a str]) -> Option<&'a str> {
         .min_by_key(|child| number(child))
 }
 
+/// Returns the entries that hold the lock, in no particular order: one writer, or the readers before the
+/// first writer.
+pub fn holders<'a>(children: &[&'a str]) -> impl Iterator<Item = &'a str> {
+    // Only these two can be the first that another entry has to wait for.
+    let earliest = [true, false].map(|shared| {
+        places(children)
+            .filter(|(place, _)| place.shared == shared)
+            .min_by_key(|(place, _)| place.order)
+    });
+    let holds = move |own| blocker(own, earliest.into_iter().flatten()).is_none();
+    places(children).filter(move |&(own, _)| holds(own)).map(|(_, child)| child)
+}
+
+fn places<'a>(children: &[&'a str]) -> impl Iterator<Item = (Place, &'a str)> {
+    children.iter().filter_map(|&child| Some((place(child)?, child)))
+}
+
+fn place(child: &str) -> Option<Place> {
+    Some(Place { order: number(child)?.into(), shared: is_reader(child) })
+}
+
 /// Where `own` stands.
 pub(super) fn stand<'a>(children: &[&'a str], own: &str) -> Stand<'a> {
-    if !children.contains(&own) {
-        return Stand::Gone;
-    }
-    let before = children.iter().copied().filter(|child| number(child) < number(own));
-    match before.filter(|child| number(child).is_some()).max_by_key(|child| number(child)) {
-        None => Stand::First,
-        Some(child) => Stand::Behind(child),
-    }
+    let Some(own) = place(own).filter(|_| children.contains(&own)) else { return Stand::Gone };
+    blocker(own, places(children)).map_or(Stand::First, Stand::Behind)
 }
 
 /// The newest of the children whose name begins with `prefix`.
@@ -61,6 +77,25 @@ mod tests {
         assert_eq!(stand(&QUEUE, "_c_b-lock-0000000009"), Stand::Behind("_c_a-lock-0000000003"));
         assert_eq!(stand(&QUEUE, "a__lock__0000000010"), Stand::Behind("_c_b-lock-0000000009"));
         assert_eq!(stand(&QUEUE, "_c_c-lock-0000000011"), Stand::Gone);
+    }
+
+    #[test]
+    fn a_reader_waits_for_the_last_writer_before_it() {
+        let queue = [
+            "a__rlock__0000000001",
+            "_c_b-read-lock-0000000002",
+            "_c_c-__WRIT__0000000003",
+            "_c_d-__READ__0000000004",
+            "e__rlock____lock__0000000005",
+            "_c_f-lock-0000000006",
+        ];
+        assert_eq!(stand(&queue, queue[1]), Stand::First);
+        assert_eq!(stand(&queue, queue[2]), Stand::Behind(queue[1]));
+        assert_eq!(stand(&queue, queue[4]), Stand::Behind(queue[2]));
+        assert_eq!(stand(&queue, queue[5]), Stand::Behind(queue[4]));
+        assert!(holders(&queue).eq([queue[0], queue[1]]));
+        assert!(holders(&queue[2..]).eq([queue[2]]));
+        assert!(holders(&["readme"]).next().is_none());
     }
 
     #[test]

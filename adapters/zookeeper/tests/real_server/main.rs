@@ -10,4 +10,5 @@ mod lock;
 mod login;
 mod session;
 mod set_up;
+mod sharing;
 mod wake;

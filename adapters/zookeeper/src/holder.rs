@@ -1,0 +1,84 @@
+//! Reads who holds a lock.
+
+use tenure_core::Token;
+use tenure_dialects::zookeeper::{LockPath, holders, is_reader};
+use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus};
+use zookeeper_client::{Client, Error};
+
+/// A queue entry that holds the lock.
+pub(crate) struct Holder {
+    pub(crate) place: String,
+    pub(crate) data: Vec<u8>,
+    /// The transaction that created it, which is its token.
+    pub(crate) czxid: i64,
+}
+
+impl Holder {
+    /// Returns the holders of the lock at this path, the earliest first.
+    pub(crate) async fn find(client: &Client, path: &LockPath) -> Result<Vec<Self>, Error> {
+        // A server that lags behind would still name the previous holder (S31).
+        client.sync(path.as_str()).await?;
+        loop {
+            if let Some(holders) =
+                Self::among(client, path, &children(client, path.as_str()).await?).await?
+            {
+                return Ok(holders);
+            }
+        }
+    }
+
+    /// Reads the holders among the lock's `children`. Returns `None` if all of them have left since.
+    pub(crate) async fn among(
+        client: &Client,
+        path: &LockPath,
+        children: &[String],
+    ) -> Result<Option<Vec<Self>>, Error> {
+        let children: Vec<&str> = children.iter().map(String::as_str).collect();
+        let read = |place: &str| client.get_data(&format!("{}/{place}", path.as_str()));
+        let reads: Vec<_> = holders(&children).map(|place| (place, read(place))).collect();
+        let (is_free, mut found) = (reads.is_empty(), Vec::new());
+        for (place, read) in reads {
+            match read.await {
+                Ok((data, stat)) => {
+                    found.push(Self { place: place.into(), data, czxid: stat.czxid })
+                }
+                Err(Error::NoNode) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        found.sort_by_key(|holder| holder.czxid);
+        Ok((is_free || !found.is_empty()).then_some(found))
+    }
+
+    pub(crate) fn token(&self) -> Option<Token> {
+        u64::try_from(self.czxid).ok().and_then(Token::new)
+    }
+
+    /// A holder's record follows the text that its node was created with, after a space.
+    fn grant(&self) -> Grant {
+        let mut grant = Grant::new(self.token(), None);
+        let mut text = str::from_utf8(&self.data).unwrap_or_default();
+        if let Some((label, record)) = text.rsplit_once(' ')
+            && let Some(info) = HolderInfo::decode(record.as_bytes())
+        {
+            (text, grant.info) = (label, Some(info));
+        }
+        grant.holder = (!text.is_empty()).then(|| text.to_owned());
+        grant
+    }
+}
+
+pub(crate) fn status(name: LockName, holders: &[Holder]) -> LockStatus {
+    let mut status = LockStatus::new(name, Inspection::Free);
+    status.shared = holders.first().is_some_and(|holder| is_reader(&holder.place));
+    status.grants = holders.iter().map(Holder::grant).collect();
+    status
+}
+
+/// Returns the children of a node, of which a missing node has none.
+pub(crate) async fn children(client: &Client, path: &str) -> Result<Vec<String>, Error> {
+    match client.list_children(path).await {
+        Err(Error::NoNode) => Ok(Vec::new()),
+        children => children,
+    }
+}

@@ -1,0 +1,93 @@
+//! Readers, their fence, and what operators see.
+
+use std::time::UNIX_EPOCH;
+
+use futures_util::future::join_all;
+use tenure_core::{Input, ReadToken, Reply, RequestKind, Token};
+use tenure_store::{Call, FenceError, Fences as _, HolderInfo, LockName, Notices, Store as _};
+use tenure_zookeeper::ZooKeeperStore;
+use zookeeper_client::{Acls, CreateMode};
+
+use crate::asking::*;
+
+async fn read(
+    store: &ZooKeeperStore,
+    lock: &LockName,
+    request: RequestKind,
+    notices: &Notices,
+) -> Reply {
+    let call = Call { lock, request, time_left: Some(GENEROUS), notices };
+    store.shared().unwrap().execute(call).await.unwrap().reply
+}
+
+#[tokio::test]
+async fn the_read_write_locks_of_other_clients_are_respected() {
+    let server = server(&[]);
+    let (store, client) = (store(server.port()).await, client(server.port()).await);
+    for (byte, mark, shared) in
+        [(1, "__rlock__", true), (3, "__READ__", true), (5, "__WRIT__", false)]
+    {
+        let lock = name(format!("a{byte}"));
+        create(&client, &format!("/{lock}"), CreateMode::Persistent).await;
+        create(&client, &format!("/{lock}/x{mark}"), CreateMode::EphemeralSequential).await;
+        let reader = read(&store, &lock, enqueue(byte), &deaf()).await;
+        assert_eq!(matches!(reader, Reply::Granted { .. }), shared, "{mark}");
+        assert_eq!(read(&store, &lock, release(byte), &deaf()).await, Reply::Released);
+
+        let (notices, mut hints) = notices();
+        let writer = tell(&store, &lock, enqueue(byte + 1), &notices).await.unwrap();
+        assert_eq!(writer.reply, enqueued(byte + 1), "{mark}");
+        ask(&store, &lock, watch(byte + 1)).await.unwrap();
+        client.delete(&format!("/{lock}/x{mark}0000000000"), None).await.unwrap();
+        assert_eq!(noticed(&mut hints).await, Input::Hint);
+        token(ask(&store, &lock, claim(byte + 1)).await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn concurrent_readers_pass_the_fence_until_a_later_writer() {
+    let server = server(&[]);
+    let store = store(server.port()).await;
+    let (writer, reader) = (|n| Token::new(n).unwrap(), |n| ReadToken::new(n).unwrap());
+    let installs = (1..8).map(|number| store.install_read(b"orders", reader(number)));
+    join_all(installs).await.into_iter().for_each(Result::unwrap);
+    assert!(matches!(store.install(b"orders", writer(6)).await, Err(FenceError::Stale(_))));
+    store.admit_read(b"orders", reader(1)).await.unwrap();
+    store.install(b"orders", writer(8)).await.unwrap();
+    store.install_read(b"orders", reader(10)).await.unwrap();
+    store.admit_read(b"orders", reader(9)).await.unwrap();
+    assert!(matches!(store.admit_read(b"orders", reader(7)).await, Err(FenceError::Stale(_))));
+}
+
+#[tokio::test]
+async fn a_listing_walks_the_tree_in_pages() {
+    let server = server(&["maxSessionTimeout=300000"]);
+    let client = client(server.port()).await;
+    create(&client, "/b", CreateMode::Persistent).await;
+    let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+    // In small transactions, because the client leaves a server that is slow to answer.
+    for start in (0..1200).step_by(20) {
+        let mut data = client.new_multi_writer();
+        for number in start..start + 20 {
+            data.add_create(&format!("/b/{number}"), b"", &options).unwrap();
+        }
+        data.commit().await.unwrap();
+    }
+    let store = store(server.port()).await;
+    let locks = ["a", "a/100%", "b/0/x", "b/999/x", "c"];
+    let (admin, info) =
+        (store.admin().unwrap(), HolderInfo::new("web".into(), 7, None, UNIX_EPOCH));
+    for (byte, lock) in (1..).zip(locks.map(name)) {
+        let enqueue = RequestKind::Enqueue { nonce: nonce(byte), term: GENEROUS * 5 };
+        let token = token(read(&store, &lock, enqueue, &deaf()).await);
+        admin.record_holder(&lock, nonce(byte), token, &info).await.unwrap();
+    }
+    let first = admin.list(b"", None).await.unwrap();
+    let second = admin.list(b"", first.next.as_deref()).await.unwrap();
+    assert_eq!((first.locks.len(), second.next), (3, None));
+    let listed = [first.locks, second.locks].concat();
+    assert_eq!(listed.iter().map(|lock| lock.name.to_string()).collect::<Vec<_>>(), locks);
+    assert!(listed.iter().all(|lock| lock.shared && lock.grants[0].info.as_ref() == Some(&info)));
+    let below = admin.list(b"a/", None).await.unwrap().locks;
+    assert_eq!(below.into_iter().map(|lock| lock.name).collect::<Vec<_>>(), [name("a/100%")]);
+}
