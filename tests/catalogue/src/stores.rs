@@ -265,7 +265,7 @@ const ETCD: Entry = Entry {
         term: Duration::from_secs(10),
         // HTTP/2 sends more than requests. The adapter's tests count those.
         round_trips: None,
-        ..SERVER
+        ..FULL
     },
     // The shortest TTL is 1.5 times the election timeout.
     start: || Ok(vec![etcd::start(&["--heartbeat-interval=50", "--election-timeout=500"])?]),
@@ -277,7 +277,7 @@ const ZOOKEEPER: Entry = Entry {
     feature: "zookeeper",
     enabled: cfg!(feature = "zookeeper"),
     needs_init: false,
-    traits: Traits { fairness: Fairness::Fifo, round_trips: Some([2, 1]), ..SERVER },
+    traits: Traits { fairness: Fairness::Fifo, round_trips: Some([2, 1]), ..FULL },
     // By default it cuts TTLs to twenty ticks, and removes empty containers once a minute.
     start: || {
         let server = ZooKeeper::with(&["maxSessionTimeout=300000"]);
