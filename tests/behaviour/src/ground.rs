@@ -1,5 +1,6 @@
 use std::{
     env,
+    fmt::Debug,
     future::poll_fn,
     pin::{Pin, pin},
     sync::{
@@ -11,14 +12,14 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use tenure::{AcquireError, Basis, Guard, Held, Lock, LockBuilder, LockName, Store as _};
+use tenure::{AcquireError, Basis, Guard, Lock, LockBuilder, LockName, MultiGuard, Store as _};
 use tenure_core::{Failure, Nonce, Reply, RequestKind, Token, Waiting};
 use tenure_proxy::Proxy;
 use tenure_store::{Call, Notices, StoreError};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
-    other_process::OtherProcess,
+    other_process::{OtherProcess, Role},
     rig::Rig,
     subject::{Client, Subject},
     traits::Traits,
@@ -29,6 +30,9 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest that every store grants.
 pub(crate) const TERM: Duration = Duration::from_secs(60);
+
+/// Long enough to acquire a free lock, and too short for a lease of [`TERM`] to expire.
+pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// Where a case takes place: a store, and a lock name that no other case uses.
 pub(crate) struct Ground {
@@ -117,12 +121,17 @@ impl Ground {
 
     /// A process that takes the lock of this case, and holds it until it is killed.
     pub(crate) async fn other_process(&self) -> Result<OtherProcess> {
-        OtherProcess::start(&self.subject, &self.address(), self.name(), None).await
+        self.other(Role::Holder).await
     }
 
     /// A process that leads the election of this case, with this value, until it is killed.
     pub(crate) async fn other_leader(&self, value: &str) -> Result<OtherProcess> {
-        OtherProcess::start(&self.subject, &self.address(), self.name(), Some(value)).await
+        self.other(Role::Leader(value)).await
+    }
+
+    /// A process that holds the lock of this case in this role, until it is killed.
+    pub(crate) async fn other(&self, role: Role<'_>) -> Result<OtherProcess> {
+        OtherProcess::start(&self.subject, &self.address(), self.name(), role).await
     }
 
     /// The servers, to be harmed: only of a case that asked for its own.
@@ -233,7 +242,6 @@ pub(crate) async fn take(lock: &Lock) -> Result<Guard> {
 /// Acquires a lock that nobody has any more. A lease of [`TERM`] that was left behind is still there when this gives
 /// up.
 pub(crate) async fn take_freed(lock: &Lock) -> Result<Guard> {
-    const SOON: Duration = Duration::from_secs(20);
     let freed = lock.acquire_timeout(SOON).await;
     let guard = freed.with_context(|| format!("{lock:?} is not free after {SOON:?}"))?;
     let lasts = guard.remaining().is_none_or(|left| left > SOON);
@@ -242,8 +250,9 @@ pub(crate) async fn take_freed(lock: &Lock) -> Result<Guard> {
 }
 
 /// Gives back, and the store must say so.
-pub(crate) async fn give_back(guard: Guard) -> Result<()> {
-    let session = matches!(guard.held(), Some(Held { basis: Basis::Session { .. }, .. }));
+pub(crate) async fn give_back(guard: impl Into<MultiGuard>) -> Result<()> {
+    let guard = guard.into();
+    let session = matches!(guard.held(), Some(Basis::Session { .. }));
     let released = within("the release", guard.release()).await?;
     // A session that does not answer in time is closed instead.
     ensure!(released.confirmed || session, "the release was not confirmed");
@@ -261,22 +270,37 @@ pub(crate) async fn excludes(guard: &Guard, lock: &Lock) -> Result<()> {
 
 /// Somebody else has it, and nobody gets it who asks.
 pub(crate) async fn is_taken(lock: &Lock) -> Result<()> {
+    is_refused(|| lock.try_acquire()).await
+}
+
+/// The store answers `attempt` with "busy".
+pub(crate) async fn is_refused<G: Debug, F>(attempt: impl Fn() -> F) -> Result<()>
+where
+    F: Future<Output = Result<G, AcquireError>>,
+{
+    match answer_to(attempt).await? {
+        None => Ok(()),
+        Some(guard) => bail!("one holder too many: {guard:?}"),
+    }
+}
+
+/// Repeats `attempt` until the store answers it. Returns `None` for "busy".
+pub(crate) async fn answer_to<G, F>(attempt: impl Fn() -> F) -> Result<Option<G>>
+where
+    F: Future<Output = Result<G, AcquireError>>,
+{
     let answered = async {
         loop {
-            match lock.try_acquire().await {
+            match attempt().await {
                 // The machine is busy, or a cluster has just been started.
-                Err(AcquireError::Failed(error)) if !is_for_good(&error) => {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                answer => break answer,
+                Err(AcquireError::Failed(error)) if !is_for_good(&error) => {}
+                Err(AcquireError::Busy(_)) => break Ok(None),
+                answer => break answer.map(Some),
             }
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    match within("an answer", answered).await? {
-        Err(AcquireError::Busy(_)) => Ok(()),
-        Err(error) => Err(error).context("busy was expected"),
-        Ok(guard) => bail!("two holders: token {} was given too", guard.token()),
-    }
+    within("an answer", answered).await?.context("a grant or \"busy\" was expected")
 }
 
 fn is_for_good(error: &StoreError) -> bool {

@@ -4,7 +4,7 @@ use std::{env, future::pending, process::ExitCode, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use tenure::{Election, Guard, Lock, Token};
+use tenure::{Election, Lock, RwLock, Semaphore, Token, Watch};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::{Child, Command},
@@ -13,8 +13,19 @@ use tokio::{
 
 use crate::subject::Subject;
 
-/// Tells this program to be one: the store, its place and the lock, a line each, and a leader's value.
+/// Tells this program to be one: the store, its place, the lock and the role, a line each.
 const VARIABLE: &str = "TENURE_BEHAVIOUR_HOLD";
+
+/// How another process holds the lock.
+#[derive(Clone, Copy)]
+pub(crate) enum Role<'a> {
+    Holder,
+    /// It leads, and publishes this value.
+    Leader(&'a str),
+    Reader,
+    /// It has the only permit of a semaphore.
+    Permit,
+}
 
 /// A process that holds a lock.
 pub(crate) struct OtherProcess {
@@ -23,16 +34,20 @@ pub(crate) struct OtherProcess {
 }
 
 impl OtherProcess {
-    /// With a value it leads, and shows that.
     pub(crate) async fn start(
         subject: &Subject,
         place: &str,
         lock: &str,
-        value: Option<&str>,
+        role: Role<'_>,
     ) -> Result<Self> {
         let mut command = Command::new(env::current_exe()?);
-        let job = [subject.name, place, lock].into_iter().chain(value).collect::<Vec<_>>();
-        command.env(VARIABLE, job.join("\n"));
+        let role = match role {
+            Role::Holder => "holder".to_owned(),
+            Role::Leader(value) => format!("leader\n{value}"),
+            Role::Reader => "reader".to_owned(),
+            Role::Permit => "permit".to_owned(),
+        };
+        command.env(VARIABLE, [subject.name, place, lock, &role].join("\n"));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut process = command.spawn()?;
         let mut lines = BufReader::new(process.stdout.take().context("no output")?).lines();
@@ -80,27 +95,45 @@ pub(crate) fn hold(subjects: &[Subject]) -> Option<ExitCode> {
 }
 
 fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
-    let (name, place, lock, value) = match *job.lines().collect::<Vec<_>>() {
-        [name, place, lock] => (name, place, lock, None),
-        [name, place, lock, value] => (name, place, lock, Some(value)),
-        _ => anyhow::bail!("not three or four lines"),
+    let (name, place, lock, role) = match *job.lines().collect::<Vec<_>>() {
+        [name, place, lock, "holder"] => (name, place, lock, Role::Holder),
+        [name, place, lock, "leader", value] => (name, place, lock, Role::Leader(value)),
+        [name, place, lock, "reader"] => (name, place, lock, Role::Reader),
+        [name, place, lock, "permit"] => (name, place, lock, Role::Permit),
+        _ => anyhow::bail!("the job has no known role"),
     };
     let subject = subjects.iter().find(|subject| subject.name == name).context("no such store")?;
     runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         let client = subject.connect(place).await?;
         let lock = Lock::builder(client, lock).term(subject.traits.term).build()?;
-        match value {
-            Some(value) => {
-                let leadership = Election::new(lock)?.campaign(value).await?;
-                stay(&leadership).await
+        match role {
+            Role::Holder => {
+                let guard = lock.acquire().await?;
+                stay(guard.watch(), guard.token()).await
             }
-            None => stay(&lock.acquire().await?).await,
+            Role::Leader(value) => {
+                let leadership = Election::new(lock)?.campaign(value).await?;
+                stay(leadership.watch(), leadership.token()).await
+            }
+            Role::Reader => {
+                let reader = RwLock::from_lock(lock)?.read().await?;
+                stay(reader.watch(), reader.token().to_grant()).await
+            }
+            Role::Permit => {
+                let create = if subject.traits.readers {
+                    Semaphore::from_lock
+                } else {
+                    Semaphore::slots_only
+                };
+                let permit = create(lock, 1)?.acquire().await?;
+                stay(permit.watch(), permit.token()).await
+            }
         }
     })
 }
 
-async fn stay(guard: &Guard) -> Result<()> {
-    ensure!(guard.held().is_some(), "lost at once");
-    println!("{}", guard.token());
+async fn stay(lease: Watch, token: Token) -> Result<()> {
+    ensure!(lease.is_held(), "lost at once");
+    println!("{token}");
     pending().await
 }

@@ -46,7 +46,17 @@ fn is_selected(name: &str, feature: &str) -> bool {
 fn memory() -> Subject {
     let store = MemoryStore::new();
     let subject = Subject::new("memory", move |_| ready(Ok::<_, Infallible>(store.clone())));
-    subject.traits(Traits { elections: true, crowded: true, ..Traits::BASIC })
+    subject.traits(Traits {
+        elections: true,
+        crowded: true,
+        fenced: true,
+        readers: true,
+        read_fences: true,
+        holder_info: true,
+        list: true,
+        break_lock: true,
+        ..Traits::BASIC
+    })
 }
 
 fn subject(entry: &'static Entry) -> Subject {

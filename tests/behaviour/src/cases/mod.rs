@@ -1,5 +1,6 @@
 //! The cases, by what they are about.
 
+mod admin;
 mod blocking;
 mod cancelling;
 mod elections;
@@ -12,6 +13,9 @@ mod periods;
 mod pruning;
 mod releasing;
 mod restarts;
+mod sharing_multi;
+mod sharing_permits;
+mod sharing_readers;
 mod tokens;
 mod waiting;
 
@@ -27,6 +31,10 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("names", names::CASES),
     ("tokens", tokens::CASES),
     ("fence", fence::CASES),
+    ("sharing_readers", sharing_readers::CASES),
+    ("sharing_permits", sharing_permits::CASES),
+    ("sharing_multi", sharing_multi::CASES),
+    ("admin", admin::CASES),
     ("elections", elections::CASES),
     ("periods", periods::CASES),
     ("pruning", pruning::CASES),
