@@ -11,7 +11,7 @@ use tenure_dialects::record::{Answer, Exchange, Operation, Service, Trouble};
 use tenure_store::{ConnectError, StoreAddress, StoreError};
 use tenure_support::{
     http::Response,
-    record::{Backend, Key, Record, Stored, Value, Version},
+    record::{Backend, Key, Stored, Value, Version, Write},
 };
 
 use crate::account::Account;
@@ -98,10 +98,7 @@ impl Backend for Collection {
         match answer {
             Answer::Missing => Ok(None),
             Answer::Found(record, version, age) => {
-                let stored = Stored::new(record, version).with_age(age);
-                let Key::Leader(_) = key else { return Ok(Some(stored)) };
-                let mut buffer = vec![0; response.body.len()];
-                Ok(Some(stored.with_value(Value::read(&response.body, &mut buffer))))
+                Ok(Some(Stored::new(record, version).with_age(age).with_value_of(&response.body)))
             }
             Answer::Written(_) | Answer::Changed | Answer::Failed(_) => {
                 Err(self.error(Trouble::Nonsense, &response))
@@ -109,16 +106,8 @@ impl Backend for Collection {
         }
     }
 
-    async fn write(
-        &self,
-        key: Key<'_>,
-        record: Record,
-        value: Option<Value<'_>>,
-        expected: Option<Version>,
-    ) -> Result<Option<Version>, StoreError> {
-        let replace = expected.map(|version| Operation::Replace(record, version));
-        let operation = replace.unwrap_or(Operation::Create(record));
-        let (answer, response) = self.send(key, operation, value).await?;
+    async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
+        let (answer, response) = self.send(write.key, write.operation(), write.value).await?;
         match answer {
             Answer::Written(version) => Ok(Some(version)),
             Answer::Changed => Ok(None),

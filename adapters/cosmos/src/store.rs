@@ -3,8 +3,8 @@ use std::sync::Arc;
 use tenure_azure::Identity;
 use tenure_core::{Leader, Token};
 use tenure_store::{
-    Admitting, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName,
-    Looking, Proclaiming, Profile, Store,
+    Admin, Admitting, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders,
+    LockName, Looking, Proclaiming, Profile, Store,
 };
 use tenure_support::record;
 
@@ -82,6 +82,10 @@ impl Store for RecordStore {
 
     fn leaders(&self) -> Option<&dyn Leaders> {
         Some(self)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        self.0.admin()
     }
 }
 

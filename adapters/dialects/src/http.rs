@@ -12,11 +12,23 @@ pub(crate) fn fields(headers: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// An `ETag`. It identifies a version, but does not tell which of two is newer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// For a record it also carries the write counter of that version, which takes no part in
+/// comparisons.
+#[derive(Clone, Copy, Debug)]
 pub struct Version {
     bytes: [u8; 80],
     length: usize,
+    writes: u64,
 }
+
+impl PartialEq for Version {
+    fn eq(&self, other: &Self) -> bool {
+        self.length == other.length && self.bytes == other.bytes
+    }
+}
+
+impl Eq for Version {}
 
 impl Version {
     /// Creates a version from a service's text. Returns `None` if that is longer than 80 bytes.
@@ -24,7 +36,19 @@ impl Version {
     pub fn read(text: &str) -> Option<Self> {
         let mut bytes = [0; 80];
         bytes.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
-        Some(Self { bytes, length: text.len() })
+        Some(Self { bytes, length: text.len(), writes: 0 })
+    }
+
+    /// Sets the write counter that is stored in this version of a record.
+    #[must_use]
+    pub const fn with_writes(self, writes: u64) -> Self {
+        Self { writes, ..self }
+    }
+
+    /// Returns the record's write counter, or 0 if it has none.
+    #[must_use]
+    pub const fn writes(&self) -> u64 {
+        self.writes
     }
 
     /// Returns the text that the service sent.

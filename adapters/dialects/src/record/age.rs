@@ -6,7 +6,7 @@ use super::Service;
 use crate::{http::header, json::Json};
 
 /// More than the clocks of a service's machines differ by: one of them wrote the record, and another answers.
-const SLACK: Duration = Duration::from_secs(60);
+pub(super) const SLACK: Duration = Duration::from_secs(60);
 
 /// For how long at least, in whole seconds. Zero if the service does not say.
 pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
@@ -20,6 +20,15 @@ pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
         Some(Duration::from_secs(age.try_into().ok()?))
     };
     age().unwrap_or_default().saturating_sub(SLACK)
+}
+
+/// Returns the minimum age of a record that a service wrote at `written` and returned at `now`: the
+/// difference, less one minute for the service's clocks. Each is an HTTP date, or RFC 3339 in UTC.
+/// The age is zero if either is malformed.
+#[must_use]
+pub fn age_between(written: &str, now: &str) -> Duration {
+    let age = || u64::try_from(seconds(now)?.checked_sub(seconds(written)?)?).ok();
+    Duration::from_secs(age().unwrap_or(0)).saturating_sub(SLACK)
 }
 
 /// The seconds from 1970 to `Sun, 20 Dec 2026 08:00:00 GMT`, or to `2026-12-20T08:00:00.1234567Z`.

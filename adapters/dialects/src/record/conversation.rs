@@ -19,6 +19,22 @@ pub enum Operation {
     Replace(Record, Version),
 }
 
+impl Operation {
+    /// Returns the write counter that this operation stores with the record.
+    ///
+    /// It makes every write differ from all earlier ones (S41). A renewal changes nothing else, so a
+    /// store that derives versions from content would keep the version, and waiters would take the
+    /// lock from a live holder.
+    #[must_use]
+    pub fn writes(&self) -> u64 {
+        match self {
+            Self::Read => 0,
+            Self::Create(_) => 1,
+            Self::Replace(_, version) => version.writes().wrapping_add(1),
+        }
+    }
+}
+
 /// The store's response to an [`Operation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "whoever carries records builds it")]

@@ -1,13 +1,7 @@
-use core::{
-    fmt::{self, Display},
-    time::Duration,
-};
-
-use tenure_core::{Nonce, Token};
+use core::fmt::{self, Display};
 
 use super::{
-    Answer, Holder, Id, Operation, Record, Service, Trouble, Version, age, cosmos, leader::Value,
-    table,
+    Answer, Id, Operation, Service, Trouble, Version, age, cosmos, document, leader::Value, table,
 };
 use crate::{http::header, json::Json};
 
@@ -89,7 +83,7 @@ impl Exchange<'_> {
             if let Some(value) = &exchange.value {
                 value.fmt(f)?;
             }
-            f.write_str("}")
+            write!(f, ",\"writes\":\"{}\"}}", exchange.operation.writes())
         })
     }
 
@@ -98,14 +92,15 @@ impl Exchange<'_> {
     pub fn read(&self, status: u16, headers: &str, body: &[u8]) -> Answer {
         let version = header(headers, "etag").and_then(Version::read);
         match (self.operation, status, version) {
-            (Operation::Read, 200, Some(version)) => match record(body) {
-                Some(record) => {
-                    Answer::Found(record, version, age::of(self.service, headers, body))
+            (Operation::Read, 200, Some(version)) => match document::parse(body) {
+                Some((record, writes)) => {
+                    let age = age::of(self.service, headers, body);
+                    Answer::Found(record, version.with_writes(writes), age)
                 }
                 None => Answer::Failed(Trouble::NoRecord),
             },
             (Operation::Create(_) | Operation::Replace(..), 200 | 201 | 204, Some(version)) => {
-                Answer::Written(version)
+                Answer::Written(version.with_writes(self.operation.writes()))
             }
             (_, 404, _) if is_collection_missing(headers, body) => {
                 Answer::Failed(Trouble::NoCollection)
@@ -128,31 +123,18 @@ fn is_collection_missing(headers: &str, body: &[u8]) -> bool {
     code == Some(b"TableNotFound") || header(headers, "x-ms-substatus") == Some("1003")
 }
 
-/// Numbers of 64 bits travel in quotes.
-fn record(body: &[u8]) -> Option<Record> {
-    let body = Json::read(body)?;
-    let number = |name| u64::try_from(body.get(name)?.number()?).ok();
-    let token = match number("token")? {
-        0 => None,
-        number => Some(Token::new(number)?),
-    };
-    let holder = match body.get("nonce").and_then(Json::text) {
-        None | Some(b"") => None,
-        Some(nonce) => Some(Holder {
-            nonce: Nonce::from_hex(nonce)?,
-            term: Duration::from_micros(number("term")?),
-        }),
-    };
-    Some(Record { token, holder })
-}
-
 #[cfg(test)]
 mod tests {
     use alloc::string::ToString as _;
 
-    use tenure_core::Leader;
+    use core::time::Duration;
 
-    use super::*;
+    use tenure_core::{Leader, Nonce, Token};
+
+    use super::{
+        super::{Holder, Record},
+        *,
+    };
 
     const SERVICES: [Service; 2] = [Service::Cosmos, Service::AzureTable];
 
@@ -188,6 +170,22 @@ mod tests {
                 let version = Version::read("7").unwrap();
                 let answer = read.read(200, "etag: 7\n", body.as_bytes());
                 assert_eq!(answer, Answer::Found(record, version, Duration::ZERO), "{body}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_record_without_a_counter_is_read_and_each_renewal_differs() {
+        for service in SERVICES {
+            let mut bodies = alloc::vec![r#"{"token":"3"}"#.to_string()];
+            for _ in 0..3 {
+                let stored = bodies.last().unwrap().as_bytes();
+                let answer = exchange(service, Operation::Read).read(200, "etag: 7", stored);
+                let Answer::Found(record, version, _) = answer else { panic!("{answer:?}") };
+                let body =
+                    exchange(service, Operation::Replace(record, version)).body().to_string();
+                assert!(!bodies.contains(&body), "{body}");
+                bodies.push(body);
             }
         }
     }

@@ -9,7 +9,7 @@ const LONGEST: usize = 200;
 ///
 /// A name of up to 200 ASCII letters, digits, `.`, `_` and `-` that starts with a letter or digit
 /// is its own id. Any other becomes `~` and its SHA-256 in hexadecimal. Fences have the suffix
-/// `~fence`, and leader values `~leader`. An id needs no escaping in a path or in JSON.
+/// `~fence`, leader values `~leader` and holder descriptions `~holder`. An id needs no escaping in a path or in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Id<'n> {
     name: Spelling<'n>,
@@ -39,6 +39,30 @@ impl<'n> Id<'n> {
     #[must_use]
     pub fn of_leader(name: &'n [u8]) -> Self {
         Self::of(name, "~leader")
+    }
+
+    /// Returns the id of the description of the holder of the lock `name`.
+    #[must_use]
+    pub fn of_holder(name: &'n [u8]) -> Self {
+        Self::of(name, "~holder")
+    }
+
+    /// Returns the id of the scratch record of the [`probe`](super::probe).
+    #[must_use]
+    pub const fn of_probe() -> Self {
+        Self { name: Spelling::Plain("tenure"), role: "~probe" }
+    }
+
+    /// Returns whether this is the id of a lock.
+    #[must_use]
+    pub const fn is_lock(&self) -> bool {
+        self.role.is_empty()
+    }
+
+    /// Returns whether the id is a hash, from which the name cannot be recovered.
+    #[must_use]
+    pub const fn is_hashed(&self) -> bool {
+        matches!(self.name, Spelling::Hashed(_))
     }
 
     fn of(name: &'n [u8], role: &'static str) -> Self {

@@ -1,4 +1,4 @@
-//! The dialect of compare-and-swap stores, such as Cosmos DB and Azure Table Storage.
+//! The dialect of compare-and-swap stores, such as S3, SQLite, Kubernetes and Cosmos DB.
 //!
 //! # Storage layout
 //!
@@ -13,6 +13,12 @@
 //! reports the record's age, that counts as time waited, so a single attempt can replace a crashed
 //! holder. A client keeps the last state that it read as a [`Seen`], with which acquiring a free
 //! lock or renewing its own takes one request.
+//!
+//! # Every write is new
+//!
+//! Some stores derive the version from the content, or skip a write that changes nothing. Each write
+//! therefore stores a counter, [`Operation::writes`], which a driver passes back with the version
+//! ([`Version::with_writes`]). The [`probe`] checks this, and that conditions are enforced.
 //!
 //! # Late requests
 //!
@@ -37,17 +43,23 @@
 mod age;
 mod conversation;
 mod cosmos;
+mod document;
 mod exchange;
 pub mod fence;
 mod id;
 pub mod leader;
+pub mod probe;
+pub mod s3;
 mod seen;
 mod service;
+pub mod sqlite;
 mod table;
 mod trouble;
 
 pub use crate::http::Version;
+pub use age::age_between;
 pub use conversation::{Answer, Conversation, Operation, Step, start};
+pub use document::Document;
 pub use exchange::Exchange;
 pub use id::Id;
 pub use seen::{Holder, Record, Seen};

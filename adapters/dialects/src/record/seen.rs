@@ -74,6 +74,14 @@ impl Seen {
         if is_same && other.until < self.until { other } else { self }
     }
 
+    /// Returns the record that frees the grant with this `token` and keeps the counter, or `None`
+    /// if that grant has ended. Write it on condition of [`version`](Self::version).
+    #[must_use]
+    pub fn broken(&self, token: Token, now: Instant) -> Option<Record> {
+        self.remaining(now)?;
+        (self.record.token == Some(token)).then_some(Record { token: Some(token), holder: None })
+    }
+
     pub(super) fn is_of(&self, nonce: Nonce) -> bool {
         self.record.holder.is_some_and(|holder| holder.nonce == nonce)
     }

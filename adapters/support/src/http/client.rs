@@ -10,7 +10,7 @@ use http::{HeaderValue, Method, Request, header, uri::Authority};
 use http_body_util::Full;
 use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, pki_types::ServerName};
 use tenure_core::{Failure, Instant};
 use tenure_store::{Clock as _, ConnectError, ErrorKind, StoreError, SystemClock};
 use tokio::{
@@ -40,7 +40,10 @@ type Connection = SendRequest<Full<Bytes>>;
 pub struct HttpClient {
     host: Authority,
     tls: Option<TlsConnector>,
+    /// The name to verify, if it is not the host's.
+    server_name: Option<String>,
     ca_option: &'static str,
+    reuses_after_failed_write: bool,
     /// Each with the time of its last use, the most recent last.
     idle: Mutex<Vec<(Connection, Instant)>>,
     permits: Semaphore,
@@ -62,11 +65,27 @@ impl HttpClient {
         Ok(Self {
             host,
             tls: config.map(|config| Arc::new(config).into()),
+            server_name: None,
             ca_option: "the environment variable SSL_CERT_FILE",
+            reuses_after_failed_write: true,
             idle: Mutex::default(),
             permits: Semaphore::new(MAX_CONNECTIONS),
             background_permits: Semaphore::new(MAX_CONNECTIONS - 1),
         })
+    }
+
+    /// Uses TLS with a configuration that a client library has built. The certificate must be for
+    /// `server_name`, or else for the host.
+    #[must_use]
+    pub fn with_tls_config(self, config: ClientConfig, server_name: Option<String>) -> Self {
+        Self { tls: Some(Arc::new(config).into()), server_name, ..self }
+    }
+
+    /// Closes a connection after an error response to a request with a body. A server that has not
+    /// read the body may close it without notice, and the next request would have an unknown outcome.
+    #[must_use]
+    pub fn closing_after_failed_writes(self) -> Self {
+        Self { reuses_after_failed_write: false, ..self }
     }
 
     /// Sets how errors tell the user to name a CA, such as `cacert=FILE`. The default names
@@ -119,7 +138,9 @@ impl HttpClient {
                 None => (timeouts::connection(self, timeouts::DEFAULT, self.open()).await?, true),
             };
             let mut error = match connection.try_send_request(request).await {
-                Ok(response) => return self.finish(connection, Response::read(response).await),
+                Ok(response) => {
+                    return self.finish(connection, length > 0, Response::read(response).await);
+                }
                 Err(error) => error,
             };
             // hyper returns the request only if it has written none of it.
@@ -134,6 +155,7 @@ impl HttpClient {
     fn finish(
         &self,
         connection: Connection,
+        had_body: bool,
         response: Result<Response, BodyError>,
     ) -> Result<Response, StoreError> {
         let response = response.map_err(|error| match error {
@@ -146,7 +168,9 @@ impl HttpClient {
             .with_kind(ErrorKind::Other),
         })?;
         // After a failover the old server refuses requests, and its name leads to another one.
-        if response.status != 403 && response.status < 500 && !connection.is_closed() {
+        let is_healthy = response.status != 403 && response.status < 500;
+        let may_close = had_body && response.status >= 300 && !self.reuses_after_failed_write;
+        if is_healthy && !may_close && !connection.is_closed() {
             locked(&self.idle).push((connection, SystemClock::default().now()));
         }
         Ok(response)
@@ -170,7 +194,8 @@ impl HttpClient {
             let stream = TcpStream::connect((host, port)).await?;
             stream.set_nodelay(true)?;
             let Some(tls) = &self.tls else { return Ok(handshake(stream).await?) };
-            let name = ServerName::try_from(host.to_owned())?;
+            let name =
+                ServerName::try_from(self.server_name.as_deref().unwrap_or(host).to_owned())?;
             Ok(handshake(tls.connect(name, stream).await?).await?)
         }
         .await;

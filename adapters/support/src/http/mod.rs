@@ -3,6 +3,8 @@
 
 mod client;
 mod response;
+mod status;
 
 pub use client::{BACKGROUND_TIMEOUT, HttpClient};
 pub use response::{MAX_BODY, MAX_HEAD, Response};
+pub use status::Statuses;

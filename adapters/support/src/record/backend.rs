@@ -1,8 +1,8 @@
 use std::{fmt, time::Duration};
 
 use tenure_core::{Leader, Waiting};
-use tenure_dialects::record::{Id, Record, Version, leader::Value};
-use tenure_store::{Profile, StoreError};
+use tenure_dialects::record::{Document, Id, Operation, Record, Version, leader::Value};
+use tenure_store::{LockName, Profile, StoreError};
 
 use crate::timeouts;
 
@@ -20,27 +20,37 @@ pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
     fn read(&self, key: Key<'_>)
     -> impl Future<Output = Result<Option<Stored>, StoreError>> + Send;
 
-    /// Atomically replaces the record if it has the version `expected`, or creates it if `expected`
-    /// is `None` and it does not exist. `value` is given for a [`Key::Leader`], and is part of the
-    /// record.
+    /// Atomically replaces the record if it has the version [`Write::expected`], or creates it if
+    /// that is `None` and the record does not exist.
     ///
     /// Returns the new version, or `None` if the condition was false and nothing was written.
     ///
-    /// **Every write must produce a version that the record never had**, even if its content is
-    /// unchanged. A renewal writes the same record, and waiters take over a lock whose version
-    /// stays the same. Where the service derives the version from the content or skips such a
-    /// write, the backend must add a field that always changes.
+    /// **Every write must produce a version that the record never had**, because waiters take over
+    /// a lock whose version stays the same. So store [`Write::writes`] in the record, and return it
+    /// from `read` with [`Version::with_writes`].
     ///
     /// # Errors
     ///
     /// The request failed.
     fn write(
         &self,
-        key: Key<'_>,
-        record: Record,
-        value: Option<Value<'_>>,
-        expected: Option<Version>,
+        write: Write<'_>,
     ) -> impl Future<Output = Result<Option<Version>, StoreError>> + Send;
+
+    /// Returns a bounded page of the locks' records. It may include free locks, and names without
+    /// `prefix`. Each request needs its own timeout. By default the backend cannot list.
+    ///
+    /// # Errors
+    ///
+    /// A request failed.
+    fn list(
+        &self,
+        _prefix: &[u8],
+        _cursor: Option<&str>,
+    ) -> impl Future<Output = Result<Listed, StoreError>> + Send {
+        let reason = format!("{self} cannot list its locks: ask for the status of each by name");
+        async { Err(StoreError::unsupported(reason)) }
+    }
 
     /// Runs requests that no state machine times, such as a fence check, with a timeout. A backend
     /// with few connections should also keep them from delaying renewals.
@@ -71,6 +81,10 @@ pub enum Key<'a> {
     Fence(&'a [u8]),
     /// The leader's value for the lock with this name.
     Leader(&'a [u8]),
+    /// The description of the holder of the lock with this name.
+    Holder(&'a [u8]),
+    /// The scratch record of [`probe`](super::probe()).
+    Probe,
 }
 
 impl<'a> Key<'a> {
@@ -82,6 +96,68 @@ impl<'a> Key<'a> {
             Self::Lock(name) => Id::of_lock(name),
             Self::Fence(resource) => Id::of_fence(resource),
             Self::Leader(name) => Id::of_leader(name),
+            Self::Holder(name) => Id::of_holder(name),
+            Self::Probe => Id::of_probe(),
+        }
+    }
+}
+
+/// A conditional write of one record.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Write<'a> {
+    /// Which record.
+    pub key: Key<'a>,
+    /// Its new state.
+    pub record: Record,
+    /// The value of a [`Key::Leader`] or [`Key::Holder`], which is part of the record.
+    pub value: Option<Value<'a>>,
+    /// The version to replace, or `None` to create the record.
+    pub expected: Option<Version>,
+}
+
+impl<'a> Write<'a> {
+    /// Returns the dialect's operation.
+    #[must_use]
+    pub const fn operation(&self) -> Operation {
+        match self.expected {
+            Some(version) => Operation::Replace(self.record, version),
+            None => Operation::Create(self.record),
+        }
+    }
+
+    /// Returns the write counter to store.
+    #[must_use]
+    pub fn writes(&self) -> u64 {
+        self.operation().writes()
+    }
+
+    /// Returns the whole record as JSON, for a service that stores any bytes.
+    #[must_use]
+    pub fn document(&self) -> Document<'a> {
+        let name = if let Key::Lock(name) = self.key { Some(name) } else { None };
+        let name = name.filter(|_| self.key.id().is_hashed());
+        Document { record: self.record, writes: self.writes(), name, value: self.value }
+    }
+}
+
+/// One page of [`Backend::list`].
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Listed {
+    /// The locks and their records.
+    pub locks: Vec<(LockName, Stored)>,
+    /// The cursor of the next page, or `None` after the last.
+    pub next: Option<String>,
+}
+
+impl Listed {
+    /// Adds the lock whose [`Id`] is `id` and whose record is the JSON `document`.
+    pub fn push_document(&mut self, id: &str, document: &[u8], stored: Stored) {
+        let mut buffer = vec![0; document.len()];
+        let name = Document::read_name(document, &mut buffer).unwrap_or(id.as_bytes());
+        if Id::of_lock(name).to_string() == id {
+            self.locks.extend(LockName::new(name).ok().map(|name| (name, stored)));
         }
     }
 }
@@ -93,13 +169,15 @@ pub struct Stored {
     pub(super) version: Version,
     pub(super) age: Duration,
     pub(super) value: Option<(Leader, Vec<u8>)>,
+    pub(super) holder: Option<String>,
+    pub(super) is_foreign: bool,
 }
 
 impl Stored {
     /// Creates a record of unknown age.
     #[must_use]
     pub const fn new(record: Record, version: Version) -> Self {
-        Self { record, version, age: Duration::ZERO, value: None }
+        Self { record, version, age: Duration::ZERO, value: None, holder: None, is_foreign: false }
     }
 
     /// Sets a lower bound on the time since the record was written, by the service's own clocks.
@@ -109,7 +187,20 @@ impl Stored {
         Self { age, ..self }
     }
 
-    /// Sets the value of a [`Key::Leader`] record.
+    /// Sets what the service itself says about a lock's holder. A holder that `is_foreign` does not
+    /// use Tenure, and this text stands in for its leader's value.
+    #[must_use]
+    pub fn with_holder(self, holder: String, is_foreign: bool) -> Self {
+        Self { holder: Some(holder), is_foreign, ..self }
+    }
+
+    /// Sets the value from the record's JSON `document`, if it has one.
+    #[must_use]
+    pub fn with_value_of(self, document: &[u8]) -> Self {
+        self.with_value(Value::read(document, &mut vec![0; document.len()]))
+    }
+
+    /// Sets the value of a [`Key::Leader`] or [`Key::Holder`] record.
     #[must_use]
     pub fn with_value(self, value: Option<Value<'_>>) -> Self {
         Self { value: value.map(|value| (value.leader, value.bytes.to_vec())), ..self }

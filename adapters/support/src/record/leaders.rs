@@ -3,9 +3,30 @@ use tenure_dialects::record::{Record, leader::Value};
 use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
 
 use super::{
-    backend::{Backend, Key},
+    backend::{Backend, Key, Write},
     store::RecordStore,
 };
+
+impl<B: Backend> RecordStore<B> {
+    /// Stores `value`, unless the record has a later one. Returns whether it did.
+    pub(super) async fn publish(&self, key: Key<'_>, value: Value<'_>) -> Result<bool, StoreError> {
+        let record = Record { token: Some(value.leader.token), holder: None };
+        // After a conflict the record is read again, because the other writer may be newer.
+        loop {
+            let stored = self.backend().read(key).await?;
+            if let Some((other, bytes)) = stored.as_ref().and_then(|it| it.value.as_ref())
+                && (Value { leader: *other, bytes }).is_after(value.leader)
+            {
+                return Ok(false);
+            }
+            let expected = stored.map(|stored| stored.version);
+            let write = Write { key, record, value: Some(value), expected };
+            if self.backend().write(write).await?.is_some() {
+                return Ok(true);
+            }
+        }
+    }
+}
 
 impl<B: Backend> Leaders for RecordStore<B> {
     fn proclaim<'a>(
@@ -15,25 +36,10 @@ impl<B: Backend> Leaders for RecordStore<B> {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            if self.lease(lock).await?.is_none_or(|lease| lease.nonce != leader.nonce) {
-                return Err(StoreError::deposed());
-            }
-            let key = Key::Leader(lock.as_bytes());
-            let record = Record { token: Some(leader.token), holder: None };
-            let value = Some(Value { leader, bytes: value });
-            // After a conflict the record is read again, because the other writer may be newer.
-            loop {
-                let stored = self.backend().read(key).await?;
-                if let Some((other, bytes)) = stored.as_ref().and_then(|it| it.value.as_ref())
-                    && (Value { leader: *other, bytes }).is_after(leader)
-                {
-                    return Err(StoreError::deposed());
-                }
-                let expected = stored.map(|stored| stored.version);
-                if self.backend().write(key, record, value, expected).await?.is_some() {
-                    return Ok(());
-                }
-            }
+            let (key, value) = (Key::Leader(lock.as_bytes()), Value { leader, bytes: value });
+            let leads = self.lease(lock).await?.is_some_and(|lease| lease.nonce == leader.nonce);
+            let published = leads && self.publish(key, value).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -41,9 +47,15 @@ impl<B: Backend> Leaders for RecordStore<B> {
         Box::pin(self.backend().background(async move {
             // The value comes first: if its token still holds the lock afterwards, it was current.
             let stored = self.backend().read(Key::Leader(lock.as_bytes())).await?;
-            let Some((leader, value)) = stored.and_then(|it| it.value) else { return Ok(None) };
-            let lease = self.lease(lock).await?.filter(|lease| lease.token == leader.token);
-            Ok(lease.map(|lease| Shown { leader, remaining: Some(lease.remaining), value }))
+            let Some(lease) = self.lease(lock).await? else { return Ok(None) };
+            let published = if lease.is_foreign {
+                let leader = Leader { nonce: lease.nonce, token: lease.token, edition: 1 };
+                lease.holder.map(|identity| (leader, identity.into_bytes()))
+            } else {
+                stored.and_then(|it| it.value).filter(|(leader, _)| leader.token == lease.token)
+            };
+            let remaining = Some(lease.remaining);
+            Ok(published.map(|(leader, value)| Shown { leader, remaining, value }))
         }))
     }
 }

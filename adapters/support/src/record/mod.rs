@@ -3,12 +3,16 @@
 //! The protocol is in [`tenure_dialects::record`]. A store supplies a [`Backend`], which reads and
 //! writes one record, and runs its own self-check to obtain the guarantees.
 
+mod admin;
 mod backend;
 mod cache;
+mod delegate;
 mod leaders;
+mod probe;
 mod store;
 
-pub use backend::{Backend, Key, Stored};
+pub use backend::{Backend, Key, Listed, Stored, Write};
+pub use probe::probe;
 pub use store::RecordStore;
 pub use tenure_dialects::record::{Holder, Record, Version, leader::Value};
 

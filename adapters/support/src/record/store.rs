@@ -1,14 +1,14 @@
 use std::time::Duration;
 
 use tenure_core::{Instant, Nonce, Reply, Token};
-use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, fence};
+use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, Version, fence};
 use tenure_store::{
-    Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees, Inspecting, Inspection,
-    Leaders, LockName, Profile, Store, StoreError, SystemClock,
+    Admin, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
 };
 
 use super::{
-    backend::{Backend, Key},
+    backend::{Backend, Key, Stored, Write},
     cache::RecordCache,
 };
 use crate::attempts::Attempts;
@@ -29,6 +29,14 @@ pub(super) struct Lease {
     pub(super) nonce: Nonce,
     /// An upper bound.
     pub(super) remaining: Duration,
+    pub(super) holder: Option<String>,
+    pub(super) is_foreign: bool,
+}
+
+impl From<Lease> for Inspection {
+    fn from(Lease { token, remaining, holder, .. }: Lease) -> Self {
+        Self::Held { token: Some(token), remaining: Some(remaining), holder }
+    }
 }
 
 impl<B: Backend> RecordStore<B> {
@@ -49,16 +57,30 @@ impl<B: Backend> RecordStore<B> {
         let Some(stored) = self.backend.read(Key::Lock(lock.as_bytes())).await? else {
             return Ok(None);
         };
-        let now = now();
-        let seen = Seen::at(now, stored.record, stored.version, stored.age);
-        let remaining = self.cache.put(lock, seen, now).remaining(now);
-        match (stored.record.holder.zip(remaining), stored.record.token) {
+        self.cache.put(lock, stored.seen(), now());
+        self.lease_in(lock, stored)
+    }
+
+    /// Returns the lease in a record that has just been read. It caches nothing.
+    pub(super) fn lease_in(
+        &self,
+        lock: &LockName,
+        stored: Stored,
+    ) -> Result<Option<Lease>, StoreError> {
+        let remaining = self.seen(lock, &stored).remaining(now());
+        let Stored { record, holder, is_foreign, .. } = stored;
+        match (record.holder.zip(remaining), record.token) {
             (None, _) => Ok(None),
-            (Some((holder, remaining)), Some(token)) => {
-                Ok(Some(Lease { token, nonce: holder.nonce, remaining }))
+            (Some((grant, remaining)), Some(token)) => {
+                Ok(Some(Lease { token, nonce: grant.nonce, remaining, holder, is_foreign }))
             }
             (Some(_), None) => Err(self.error(Trouble::NoRecord)),
         }
+    }
+
+    /// Returns the state of a record that has just been read, timed from its first sighting.
+    pub(super) fn seen(&self, lock: &LockName, stored: &Stored) -> Seen {
+        self.cache.get(lock).map_or_else(|| stored.seen(), |known| stored.seen().or_earlier(known))
     }
 
     async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
@@ -91,17 +113,15 @@ impl<B: Backend> RecordStore<B> {
     }
 
     async fn send(&self, key: Key<'_>, operation: Operation) -> Result<Answer, StoreError> {
-        let (record, expected) = match operation {
-            Operation::Read => {
-                let stored = self.backend.read(key).await?;
-                let found = stored.map(|it| Answer::Found(it.record, it.version, it.age));
-                return Ok(found.unwrap_or(Answer::Missing));
-            }
-            Operation::Create(record) => (record, None),
-            Operation::Replace(record, version) => (record, Some(version)),
-        };
-        let version = self.backend.write(key, record, None, expected).await?;
-        Ok(version.map_or(Answer::Changed, Answer::Written))
+        let answer = send(&self.backend, key, operation).await?;
+        // Waiters cannot see such a renewal, so it must not count.
+        if let (Operation::Replace(_, old), Answer::Written(new)) = (operation, answer)
+            && old == new
+        {
+            let text = format!("{}: a write did not change the record's version", self.backend);
+            return Err(StoreError::unknown(text).with_kind(ErrorKind::UnsafeSettings));
+        }
+        Ok(answer)
     }
 
     /// Converts an error that the protocol found. The backend reports the service's errors.
@@ -112,7 +132,33 @@ impl<B: Backend> RecordStore<B> {
     }
 }
 
-fn now() -> Instant {
+/// Executes one operation of the dialect.
+pub(super) async fn send(
+    backend: &impl Backend,
+    key: Key<'_>,
+    operation: Operation,
+) -> Result<Answer, StoreError> {
+    let (record, expected) = match operation {
+        Operation::Read => {
+            let found = backend.read(key).await?;
+            let found = found.map(|it| Answer::Found(it.record, it.version, it.age));
+            return Ok(found.unwrap_or(Answer::Missing));
+        }
+        Operation::Create(record) => (record, None),
+        Operation::Replace(record, version) => (record, Some(version)),
+    };
+    let version = backend.write(Write { key, record, value: None, expected }).await?;
+    let written = |version: Version| Answer::Written(version.with_writes(operation.writes()));
+    Ok(version.map_or(Answer::Changed, written))
+}
+
+impl Stored {
+    fn seen(&self) -> Seen {
+        Seen::at(now(), self.record, self.version, self.age)
+    }
+}
+
+pub(super) fn now() -> Instant {
     SystemClock::default().now()
 }
 
@@ -136,11 +182,7 @@ impl<B: Backend> Store for RecordStore<B> {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             let lease = self.backend.background(self.lease(lock)).await?;
-            Ok(lease.map_or(Inspection::Free, |lease| Inspection::Held {
-                token: Some(lease.token),
-                remaining: Some(lease.remaining),
-                holder: None,
-            }))
+            Ok(lease.map_or(Inspection::Free, Into::into))
         })
     }
 
@@ -149,6 +191,10 @@ impl<B: Backend> Store for RecordStore<B> {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
         Some(self)
     }
 }

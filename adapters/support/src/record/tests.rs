@@ -1,19 +1,36 @@
-//! The generic store on a backend that is only a map.
+//! The generic store on a backend that is only a map, whose versions are hashes of the content.
 
-use std::{collections::HashMap, fmt, sync::Mutex, time::Duration};
+use std::{
+    collections::HashMap,
+    fmt,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::Mutex,
+    time::{Duration, SystemTime},
+};
 
 use tenure_core::{Failure, Leader, Nonce, Reply, RequestKind, Token};
+use tenure_dialects::record::Document;
 use tenure_store::{
-    Call, ErrorKind, Failover, Fairness, FenceError, Fences as _, Fencing, Guarantees, Inspection,
-    Leaders as _, LockName, Notices, Store as _, StoreError, Tenancy,
+    Admin as _, BreakOutcome, Call, ConnectError, ErrorKind, Failover, Fairness, FenceError,
+    Fences as _, Fencing, Guarantees, HolderInfo, Inspection, Leaders as _, LockName, Notices,
+    Store as _, StoreError, Tenancy,
 };
 
 use super::*;
 use crate::mutex::locked;
 
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Flaw {
+    Overwrites,
+    IgnoresVersion,
+    DropsCounter,
+    ReadOnly,
+}
+
 #[derive(Debug, Default)]
 struct Map {
-    records: Mutex<HashMap<String, (u64, Stored)>>,
+    records: Mutex<HashMap<String, Stored>>,
+    flaw: Mutex<Option<Flaw>>,
     /// Reported as the age of every record.
     age: Mutex<Duration>,
     read_error: Mutex<Option<StoreError>>,
@@ -29,23 +46,27 @@ impl Backend for Map {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         locked(&self.read_error).take().map_or(Ok(()), Err)?;
         let entry = locked(&self.records).get(&key.id().to_string()).cloned();
-        Ok(entry.map(|(_, stored)| stored.with_age(*locked(&self.age))))
+        Ok(entry.map(|stored| stored.with_age(*locked(&self.age))))
     }
 
-    async fn write(
-        &self,
-        key: Key<'_>,
-        record: Record,
-        value: Option<Value<'_>>,
-        expected: Option<Version>,
-    ) -> Result<Option<Version>, StoreError> {
-        let (mut records, id) = (locked(&self.records), key.id().to_string());
-        if records.get(&id).map(|(_, stored)| stored.version) != expected {
+    async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
+        let (mut records, id) = (locked(&self.records), write.key.id().to_string());
+        let flaw = *locked(&self.flaw);
+        let ignored =
+            if write.expected.is_some() { Flaw::IgnoresVersion } else { Flaw::Overwrites };
+        if flaw == Some(Flaw::ReadOnly) {
+            return Err(StoreError::refused("read only").with_kind(ErrorKind::Permission));
+        }
+        if records.get(&id).map(|stored| stored.version) != write.expected && flaw != Some(ignored)
+        {
             return Ok(None);
         }
-        let writes = records.get(&id).map_or(1, |(writes, _)| writes + 1);
-        let version = Version::read(&writes.to_string()).unwrap();
-        records.insert(id, (writes, Stored::new(record, version).with_value(value)));
+        let writes = if flaw == Some(Flaw::DropsCounter) { 0 } else { write.writes() };
+        let content = Document { writes, ..write.document() }.to_string();
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(content);
+        let version = Version::read(&hash.to_string()).unwrap();
+        let stored = Stored::new(write.record, version.with_writes(writes));
+        records.insert(id, stored.with_value(write.value));
         Ok(Some(version))
     }
 }
@@ -100,4 +121,61 @@ async fn failed_read_is_a_refusal_that_keeps_its_kind_and_code() {
     let error = acquire(&store, 1).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
     assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some("SlowDown")));
+}
+
+async fn renew(store: &RecordStore<Map>, nonce: Nonce) -> Result<Reply, StoreError> {
+    let request = RequestKind::Renew { nonce, term: TTL };
+    let call = Call { lock: &lock(), request, time_left: None, notices: &Notices::new(|_| {}) };
+    Ok(store.execute(call).await?.reply)
+}
+
+#[tokio::test]
+async fn a_renewal_counts_only_if_it_changes_the_version() {
+    let store = store();
+    let holder = acquire(&store, 1).await.unwrap().unwrap();
+    for _ in 0..3 {
+        assert_eq!(renew(&store, holder.nonce).await.unwrap(), Reply::Renewed { term: TTL });
+    }
+    *locked(&store.backend().flaw) = Some(Flaw::DropsCounter);
+    renew(&store, holder.nonce).await.unwrap();
+    assert_eq!(renew(&store, holder.nonce).await.unwrap_err().kind(), ErrorKind::UnsafeSettings);
+}
+
+#[tokio::test]
+async fn the_probe_refuses_each_flaw_and_leaves_one_record() {
+    let map = Map::default();
+    for _ in 0..3 {
+        assert_eq!(probe(&map).await.unwrap(), None);
+    }
+    assert_eq!(Vec::from_iter(locked(&map.records).keys()), ["tenure~probe"]);
+    for (flaw, cause) in [
+        (Flaw::Overwrites, "overwrote"),
+        (Flaw::IgnoresVersion, "outdated version"),
+        (Flaw::DropsCounter, "kept the version"),
+    ] {
+        let refused = probe(&Map { flaw: Some(flaw).into(), ..Map::default() }).await;
+        let Err(ConnectError::Unsafe(text)) = refused else { panic!("{flaw:?}: {refused:?}") };
+        assert!(text.contains(cause), "{text}");
+    }
+    let read_only = Map { flaw: Some(Flaw::ReadOnly).into(), ..Map::default() };
+    assert!(probe(&read_only).await.unwrap().unwrap().text.contains("may not write"));
+}
+
+#[tokio::test]
+async fn break_frees_only_its_grant_and_a_description_ends_with_it() {
+    let (store, lock) = (store(), lock());
+    let info = HolderInfo::new("web-1".into(), 7, None, SystemTime::UNIX_EPOCH);
+    let first = acquire(&store, 1).await.unwrap().unwrap();
+    store.record_holder(&lock, first.nonce, first.token, &info).await.unwrap();
+    assert_eq!(store.status(&lock).await.unwrap().grants[0].info, Some(info));
+    let freed = store.break_lock(&lock, first.token).await.unwrap();
+    assert!(matches!(freed, BreakOutcome::Freed { remaining: Some(_) }), "{freed:?}");
+
+    let second = acquire(&store, 2).await.unwrap().unwrap();
+    assert!(second.token > first.token);
+    assert_eq!(renew(&store, first.nonce).await.unwrap(), Reply::Gone);
+    assert_eq!(store.break_lock(&lock, first.token).await.unwrap(), BreakOutcome::NotHeld);
+    let grant = store.status(&lock).await.unwrap().grants.remove(0);
+    assert_eq!((grant.token, grant.info), (Some(second.token), None));
+    assert_eq!(store.list(b"", None).await.unwrap_err().kind(), ErrorKind::Unsupported);
 }

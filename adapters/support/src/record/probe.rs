@@ -1,0 +1,77 @@
+use std::time::Duration;
+
+use tenure_core::Failure;
+use tenure_dialects::record::{Answer, Operation, Step, probe};
+use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
+
+use super::{
+    backend::{Backend, Key},
+    store::send,
+};
+
+/// How often a throttled request is repeated. Some services allow one write a second to a record.
+const RETRIES: usize = 3;
+
+/// The longest pause before a retry.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
+
+/// Checks on a scratch record that the service enforces the conditions of writes.
+///
+/// A client that may read that record but not write it gets a warning instead, so that read-only
+/// credentials can show a lock's status.
+///
+/// # Errors
+///
+/// [`ConnectError::Unsafe`] if the service ignores a condition, and [`ConnectError::Unreachable`]
+/// if a request fails.
+pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectError> {
+    let (mut probe, mut step) = probe::start();
+    loop {
+        step = match step {
+            Step::Send(operation) => match send_patiently(backend, operation).await {
+                Ok(answer) => probe.next(answer),
+                Err(error)
+                    if error.kind() == ErrorKind::Permission && operation != Operation::Read =>
+                {
+                    return Ok(Some(Finding::new(
+                        "this client may not write the probe record, so it is not known whether \
+                         the server enforces conditional writes; to take locks, grant it the \
+                         rights that the store's page lists",
+                    )));
+                }
+                Err(error) => return Err(ConnectError::Unreachable(error)),
+            },
+            Step::Done(Ok(Ok(()))) => return Ok(None),
+            Step::Done(Ok(Err(flaw))) => {
+                return Err(ConnectError::Unsafe(format!(
+                    "{backend} does not enforce conditional writes, so two clients could hold one \
+                     lock: {flaw}; upgrade the server, remove any proxy that drops the \
+                     conditions, or use another store"
+                )));
+            }
+            Step::Done(Err(trouble)) => {
+                let error = StoreError::new(trouble.failure(), format!("{backend}: {trouble}"));
+                return Err(ConnectError::Unreachable(error));
+            }
+        };
+    }
+}
+
+/// Repeats only a request that certainly was not executed.
+async fn send_patiently(backend: &impl Backend, op: Operation) -> Result<Answer, StoreError> {
+    let attempt = || backend.background(send(backend, Key::Probe, op));
+    for _ in 0..RETRIES {
+        let outcome = attempt().await;
+        let Err((ErrorKind::Overloaded, Failure::Refused { permanent: false, retry_after })) =
+            outcome.as_ref().map_err(|error| (error.kind(), error.failure()))
+        else {
+            return outcome;
+        };
+        let pause = retry_after.unwrap_or(MAX_PAUSE / 2);
+        if pause > MAX_PAUSE {
+            return outcome;
+        }
+        tokio::time::sleep(pause).await;
+    }
+    attempt().await
+}
