@@ -34,6 +34,7 @@ mod obligations;
 mod oracles;
 mod random;
 mod record;
+mod records;
 mod resource;
 mod run;
 mod scenario;
@@ -48,6 +49,7 @@ mod world;
 
 pub use coverage::Coverage;
 pub use record::replay_trace;
+pub use records::{RecordCoverage, run_records};
 pub use run::{Failure, Replay, replay, run, run_all, survey};
 pub use scenario::Kind;
 pub use settings::{Settings, Weather, Without};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tenure_sim::{
-    Failure, Settings, Summary, Weather, Without, replay, run, run_all, shrink, survey,
+    Failure, Settings, Summary, Weather, Without, replay, run, run_all, run_records, shrink, survey,
 };
 
 const USAGE: &str = "\
@@ -23,6 +23,7 @@ usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [WORLD]
   --shrink           make its world smaller while it fails by the same invariant
   --trace FILE       store what every machine was told and said, with postcard
   --html FILE        draw it
+  --records          run the record dialect, on a store whose versions are hashes of the content
 
 the world:
   --drift-at-bound   clocks as slow as the bound allows, and nothing to hide it
@@ -60,6 +61,7 @@ struct Options {
     seed: Option<u64>,
     expect_failure: bool,
     survey: bool,
+    records: bool,
     shrink: bool,
     trace: Option<PathBuf>,
     html: Option<PathBuf>,
@@ -75,6 +77,7 @@ impl Options {
             seed: None,
             expect_failure: false,
             survey: false,
+            records: false,
             shrink: false,
             trace: None,
             html: None,
@@ -93,6 +96,7 @@ impl Options {
                 "--seeds" => options.seeds = number(value()?)?,
                 "--first" => options.first = number(value()?)?,
                 "--seed" => options.seed = Some(number(value()?)?),
+                "--records" => options.records = true,
                 "--survey" => options.survey = true,
                 "--expect-failure" => options.expect_failure = true,
                 "--shrink" => options.shrink = true,
@@ -116,12 +120,23 @@ impl Options {
 
     fn run(&self) -> ExitCode {
         match self.seed {
+            _ if self.records => self.records(),
             Some(seed) if self.shrink => shrunk(seed, self.settings),
             Some(seed) => self.one(seed),
             None if self.survey => self.survey(),
             None if self.expect_failure => self.expect_failure(),
             None => self.all(),
         }
+    }
+
+    fn records(&self) -> ExitCode {
+        let (first, seeds) = self.seed.map_or((self.first, self.seeds), |seed| (seed, 1));
+        let outcome = run_records(first..first.saturating_add(seeds), self.settings.by_harm_alone);
+        match &outcome {
+            Ok(coverage) => println!("{coverage:?}\nevery invariant held"),
+            Err(failure) => println!("{failure}"),
+        }
+        if outcome.is_err() == self.expect_failure { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
 
     fn one(&self, seed: u64) -> ExitCode {

@@ -14,7 +14,7 @@ use super::{
 use crate::shell::{cargo, root, run, target};
 
 /// What is copied: the machines and what judges them.
-const MEMBERS: [&str; 2] = ["core", "tests/sim"];
+const MEMBERS: [&str; 3] = ["core", "adapters/dialects", "tests/sim"];
 
 /// A small workspace with every mutant in it, built.
 pub(super) struct Copy {

@@ -65,6 +65,9 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Stri
     let seeds = SEEDS.saturating_sub(first);
     let mut sim = copy.sim();
     sim.args(["--expect-failure", "--first", &first.to_string(), "--seeds", &seeds.to_string()]);
+    if mutant.file.starts_with("adapters/dialects/src/record") {
+        sim.arg("--records");
+    }
     if mutant.by_harm_alone {
         sim.arg("--by-harm-alone");
     }

@@ -1,0 +1,282 @@
+//! Leases on a compare-and-swap store whose versions are hashes of the content, as S3's are.
+//!
+//! The real machines run the real record dialect, one operation at a time, over a network that
+//! delays, reorders and loses messages. Clocks drift within the bound, and clients crash.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    time::Duration,
+};
+
+use tenure_core::{Event, Input, Instant, Lease, LeaseConfig, OpId, Output, Token, Wait, Waiting};
+use tenure_dialects::record::{
+    self, Answer, Conversation, Document, Operation, Seen, Step, Version,
+};
+
+use crate::{
+    clock::{Clock, MILLIS, Micros, SECONDS},
+    random::{Ppm, Random},
+    violation::{Violation, require},
+};
+
+const TERM: Micros = 3 * SECONDS;
+const LENGTH: Micros = 60 * SECONDS;
+
+/// What happened in runs that broke nothing.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct RecordCoverage {
+    /// How often the lock was acquired.
+    pub grants: u64,
+    /// How often a holder rewrote its own record.
+    pub renewals: u64,
+    /// How often a record that still had a holder went to another.
+    pub takeovers: u64,
+}
+
+/// Runs these seeds on the record store. `by_harm_alone` leaves S41 itself unchecked.
+///
+/// # Errors
+///
+/// The first failure, as `INVARIANT broken by seed N` and a line with the reason.
+pub fn run_records(
+    seeds: impl Iterator<Item = u64>,
+    by_harm_alone: bool,
+) -> Result<RecordCoverage, String> {
+    let mut coverage = RecordCoverage::default();
+    for seed in seeds {
+        let outcome = World::new(seed, by_harm_alone, &mut coverage).run();
+        outcome.map_err(|it| format!("{} broken by seed {seed}\n{}", it.invariant, it.why))?;
+    }
+    Ok(coverage)
+}
+
+enum Happening {
+    Tick,
+    Acquire,
+    Release,
+    Crash,
+    Arrives(Box<(OpId, Conversation, Operation)>),
+    Returns(Box<(OpId, Conversation, Answer)>),
+}
+
+struct Client {
+    lease: Lease,
+    clock: Clock,
+    seen: Option<Seen>,
+    /// Raised by each crash. Nothing reaches an earlier process.
+    life: u32,
+    wake: Option<Micros>,
+}
+
+struct World<'c> {
+    random: Random,
+    now: Micros,
+    /// By time and then by order of scheduling, with the client and its life.
+    queue: BTreeMap<(Micros, u64), (usize, u32, Happening)>,
+    scheduled: u64,
+    clients: Vec<Client>,
+    loss: Ppm,
+    /// The stored document, and when it was written.
+    object: Option<(String, Micros)>,
+    tells_age: bool,
+    /// Every document so far, unless only harm is judged.
+    history: Option<BTreeSet<String>>,
+    last_token: Option<Token>,
+    coverage: &'c mut RecordCoverage,
+}
+
+impl<'c> World<'c> {
+    fn new(seed: u64, by_harm_alone: bool, coverage: &'c mut RecordCoverage) -> Self {
+        let mut random = Random::new(seed);
+        let clients = (0..random.between(2, 4)).map(|_| {
+            let clock = Clock::new(random.between(0, LENGTH), random.between(0, 800) as i32 - 400);
+            Client { lease: lease(0), clock, seen: None, life: 0, wake: None }
+        });
+        Self {
+            clients: clients.collect(),
+            loss: random.pick(&[0, 20_000, 150_000]),
+            tells_age: random.coin(),
+            random,
+            now: 0,
+            queue: BTreeMap::new(),
+            scheduled: 0,
+            object: None,
+            history: (!by_harm_alone).then(BTreeSet::new),
+            last_token: None,
+            coverage,
+        }
+    }
+
+    fn run(mut self) -> Result<(), Violation> {
+        (0..self.clients.len()).for_each(|client| self.within(TERM, client, Happening::Acquire));
+        while let Some(((now, _), (client, life, happening))) = self.queue.pop_first() {
+            if now > LENGTH {
+                break;
+            }
+            self.now = now;
+            self.happen(client, life, happening)?;
+            let holds =
+                |it: &&Client| it.lease.held(Instant::from_micros(it.clock.read(now))).is_some();
+            let holders = self.clients.iter().filter(holds).count();
+            require(holders <= 1, "S1", || format!("{holders} holders at {now} µs"))?;
+        }
+        Ok(())
+    }
+
+    fn happen(&mut self, client: usize, life: u32, happening: Happening) -> Result<(), Violation> {
+        let is_alive = self.clients[client].life == life;
+        let input = match happening {
+            // A request outlives its sender.
+            Happening::Arrives(request) => {
+                let (op, conversation, operation) = *request;
+                let answer = self.execute(operation)?;
+                if is_alive {
+                    self.send(client, Happening::Returns(Box::new((op, conversation, answer))));
+                }
+                return Ok(());
+            }
+            _ if !is_alive => return Ok(()),
+            Happening::Returns(response) => {
+                let (op, mut conversation, answer) = *response;
+                let step = conversation.next(answer, self.reading(client));
+                let known = &mut self.clients[client].seen;
+                let merged = |seen: Seen| known.map_or(seen, |known| seen.or_earlier(known));
+                *known = conversation.seen().map(merged).or(*known);
+                self.proceed(client, op, conversation, step)
+            }
+            Happening::Crash => {
+                let crashed = &mut self.clients[client];
+                (crashed.lease, crashed.seen, crashed.life) = (lease(life + 1), None, life + 1);
+                crashed.wake = None;
+                self.within(TERM, client, Happening::Acquire);
+                return Ok(());
+            }
+            Happening::Acquire => {
+                Input::Acquire { entropy: self.random.bytes(), wait: Wait::Forever }
+            }
+            Happening::Release => Input::Release,
+            Happening::Tick => Input::Tick,
+        };
+        self.drive(client, input)
+    }
+
+    fn drive(&mut self, client: usize, input: Input) -> Result<(), Violation> {
+        let now = self.reading(client);
+        self.clients[client].lease.handle(now, input);
+        loop {
+            match self.clients[client].lease.poll() {
+                Output::Request { op, kind, .. } => {
+                    let (conversation, step) = record::start(kind, self.clients[client].seen, now);
+                    let input = self.proceed(client, op, conversation, step);
+                    self.clients[client].lease.handle(now, input);
+                }
+                Output::Event { event: Event::Acquired { token, .. }, .. } => {
+                    let last = self.last_token.replace(token);
+                    require(last < Some(token), "S13", || format!("{token} after {last:?}"))?;
+                    self.coverage.grants += 1;
+                    let crashes = self.random.chance(250_000);
+                    let end = if crashes { Happening::Crash } else { Happening::Release };
+                    self.within(3 * TERM, client, end);
+                }
+                Output::Event { event: Event::Closed, .. } => {
+                    self.within(TERM, client, Happening::Acquire);
+                }
+                Output::Event { .. } => {}
+                Output::Wait(until) => {
+                    let Client { clock, wake, .. } = &mut self.clients[client];
+                    let next = until.map(|until| clock.when(self.now + 1, until.as_micros()));
+                    if let Some(at) = next.filter(|_| next != std::mem::replace(wake, next)) {
+                        self.at(at, client, Happening::Tick);
+                    }
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    /// Sends the conversation's next operation, or returns its outcome.
+    fn proceed(
+        &mut self,
+        client: usize,
+        op: OpId,
+        conversation: Conversation,
+        step: Step,
+    ) -> Input {
+        match step {
+            Step::Send(operation) => {
+                self.send(client, Happening::Arrives(Box::new((op, conversation, operation))));
+                Input::Tick
+            }
+            Step::Done(Ok(reply)) => Input::Reply { op, reply, as_of: None },
+            Step::Done(Err(trouble)) => {
+                Input::Failed { op, failure: conversation.interrupted(trouble.failure()) }
+            }
+        }
+    }
+
+    fn execute(&mut self, operation: Operation) -> Result<Answer, Violation> {
+        let current = self.object.as_ref().and_then(|(body, written)| {
+            let (record, writes) = Document::read(body.as_bytes())?;
+            // The store's clock may be as fast as any client's.
+            let age = (self.now - written) * u64::from(self.tells_age) * 10_004 / 10_000;
+            Some((record, hash(body).with_writes(writes), Duration::from_micros(age)))
+        });
+        let record = match (operation, current) {
+            (Operation::Read, Some((record, version, age))) => {
+                return Ok(Answer::Found(record, version, age));
+            }
+            (Operation::Read, None) => return Ok(Answer::Missing),
+            (Operation::Create(record), None) => record,
+            (Operation::Replace(record, expected), Some((_, version, _)))
+                if expected == version =>
+            {
+                record
+            }
+            _ => return Ok(Answer::Changed),
+        };
+        if let Some((old, new)) = current.and_then(|(old, ..)| old.holder.zip(record.holder)) {
+            self.coverage.renewals += u64::from(old.nonce == new.nonce);
+            self.coverage.takeovers += u64::from(old.nonce != new.nonce);
+        }
+        let writes = operation.writes();
+        let body = Document { record, writes, name: None, value: None }.to_string();
+        let is_new = self.history.as_mut().is_none_or(|history| history.insert(body.clone()));
+        require(is_new, "S41", || format!("written twice: {body}"))?;
+        let version = hash(&body).with_writes(writes);
+        self.object = Some((body, self.now));
+        Ok(Answer::Written(version))
+    }
+
+    fn send(&mut self, client: usize, message: Happening) {
+        if !self.random.chance(self.loss) {
+            let longest = if self.random.chance(self.loss) { 2 * TERM } else { 50 * MILLIS };
+            self.within(longest, client, message);
+        }
+    }
+
+    fn within(&mut self, longest: Micros, client: usize, happening: Happening) {
+        let at = self.now + self.random.between(1, longest);
+        self.at(at, client, happening);
+    }
+
+    fn at(&mut self, at: Micros, client: usize, happening: Happening) {
+        self.scheduled += 1;
+        self.queue.insert((at, self.scheduled), (client, self.clients[client].life, happening));
+    }
+
+    fn reading(&self, client: usize) -> Instant {
+        Instant::from_micros(self.clients[client].clock.read(self.now))
+    }
+}
+
+fn lease(instance: u32) -> Lease {
+    let config = LeaseConfig::builder().term(Duration::from_micros(TERM)).waiting(Waiting::Poll);
+    Lease::new(config.build().unwrap_or_else(|error| unreachable!("{error}")), instance)
+}
+
+fn hash(body: &str) -> Version {
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(body);
+    Version::read(&hash.to_string()).unwrap_or_else(|| unreachable!("20 digits fit"))
+}
