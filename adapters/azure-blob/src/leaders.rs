@@ -13,19 +13,10 @@ impl Leaders for AzureBlobStore {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            let (container, blob) = (self.container(), BlobName::of_leader(lock.as_bytes()));
-            if !self.is_held_by(lock, leader).await? {
-                return Err(StoreError::deposed());
-            }
-            loop {
-                let shown = container.send(&blob, &leader::look(), Bytes::new()).await?;
-                let shown = container.decode(&shown, leader::read)?;
-                let show = leader::show(leader, shown).ok_or_else(StoreError::deposed)?;
-                let written = container.send(&blob, &show, Bytes::copy_from_slice(value)).await?;
-                if container.decode(&written, leader::is_shown)? {
-                    return Ok(());
-                }
-            }
+            let blob = BlobName::of_leader(lock.as_bytes());
+            let published =
+                self.is_held_by(lock, leader).await? && self.publish(&blob, leader, value).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -45,7 +36,30 @@ impl Leaders for AzureBlobStore {
 }
 
 impl AzureBlobStore {
-    async fn is_held_by(&self, lock: &LockName, leader: Leader) -> Result<bool, StoreError> {
+    /// Writes `value` to `blob`, unless that has a later one. Returns whether it did.
+    pub(crate) async fn publish(
+        &self,
+        blob: &BlobName<'_>,
+        leader: Leader,
+        value: &[u8],
+    ) -> Result<bool, StoreError> {
+        let container = self.container();
+        loop {
+            let shown = container.send(blob, &leader::look(), Bytes::new()).await?;
+            let shown = container.decode(&shown, leader::read)?;
+            let Some(show) = leader::show(leader, shown) else { return Ok(false) };
+            let written = container.send(blob, &show, Bytes::copy_from_slice(value)).await?;
+            if container.decode(&written, leader::is_shown)? {
+                return Ok(true);
+            }
+        }
+    }
+
+    pub(crate) async fn is_held_by(
+        &self,
+        lock: &LockName,
+        leader: Leader,
+    ) -> Result<bool, StoreError> {
         let (container, blob) = (self.container(), BlobName::of(lock.as_bytes()));
         let look = leader::look_under(leader);
         let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;

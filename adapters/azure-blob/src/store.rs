@@ -11,7 +11,7 @@ use tenure_dialects::{
     },
 };
 use tenure_store::{
-    Admitting, Call, ConnectError, Executing, FenceError, Fences, Guarantees, Inspecting,
+    Admin, Admitting, Call, ConnectError, Executing, FenceError, Fences, Guarantees, Inspecting,
     Inspection, Leaders, LockName, Profile, Store, StoreError,
 };
 
@@ -89,7 +89,7 @@ impl AzureBlobStore {
         })
     }
 
-    async fn sight(&self, lock: &LockName) -> Result<Sight, StoreError> {
+    pub(crate) async fn sight(&self, lock: &LockName) -> Result<Sight, StoreError> {
         let container = self.container();
         let (blob, look) = (BlobName::of(lock.as_bytes()), inspect());
         let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
@@ -171,6 +171,10 @@ impl Store for AzureBlobStore {
     }
 
     fn leaders(&self) -> Option<&dyn Leaders> {
+        Some(self)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
         Some(self)
     }
 }

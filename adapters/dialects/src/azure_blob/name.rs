@@ -40,6 +40,12 @@ impl<'n> BlobName<'n> {
         Self::with("~leader/", name)
     }
 
+    /// Returns the blob that holds the description of the holder of the lock `name`.
+    #[must_use]
+    pub fn of_holder(name: &'n [u8]) -> Self {
+        Self::with("~holder/", name)
+    }
+
     fn with(role: &'static str, name: &'n [u8]) -> Self {
         // It counts as .NET does.
         let fits = |name: &str| {
