@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 use std::{
+    fmt,
     future::pending,
     io,
     net::Ipv4Addr,
@@ -17,7 +18,7 @@ use tokio::{
         TcpListener, TcpStream,
         tcp::{OwnedReadHalf, OwnedWriteHalf},
     },
-    sync::{Notify, watch},
+    sync::{Notify, mpsc, watch},
 };
 
 /// Carries bytes between clients and a server, and counts how often the client spoke and then was
@@ -44,6 +45,17 @@ struct Wire {
     heard: Notify,
     answered: Notify,
     hung_up: Notify,
+    interceptor: watch::Sender<Option<Interceptor>>,
+}
+
+type Intercept = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
+
+struct Interceptor(Box<Intercept>);
+
+impl fmt::Debug for Interceptor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Interceptor")
+    }
 }
 
 impl Proxy {
@@ -106,6 +118,27 @@ impl Proxy {
         self.wire.refuse.store(on, Ordering::SeqCst);
     }
 
+    /// From now on, `reply` sees what each read from a client returns. If it returns bytes, the client
+    /// gets those, the server gets nothing, and the rest of that connection is discarded.
+    pub fn intercept(&self, reply: impl Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync + 'static) {
+        self.wire.interceptor.send_replace(Some(Interceptor(Box::new(reply))));
+    }
+
+    /// Answers the next `times` HTTP requests that start with `start`, such as `PUT`, in the server's
+    /// place. `head` is the status, followed by any header lines. It replaces any other interception.
+    pub fn respond(&self, start: &'static str, times: usize, head: &str, body: &str) {
+        let length = body.len();
+        let response = format!(
+            "HTTP/1.1 {head}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+        );
+        let count = AtomicUsize::new(0);
+        self.intercept(move |request| {
+            let matches = request.starts_with(start.as_bytes());
+            (matches && count.fetch_add(1, Ordering::SeqCst) < times)
+                .then(|| response.clone().into())
+        });
+    }
+
     /// Closes every connection.
     pub fn cut(&self) {
         self.wire.cut.send_modify(|cuts| *cuts += 1);
@@ -150,8 +183,9 @@ async fn carry(client: TcpStream, server: TcpStream, wire: &Wire) {
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
     let mut cut = wire.cut.subscribe();
-    let mut requests = pin!(requests(from_client, to_server, wire));
-    let answers = answers(from_server, to_client, wire, cut.clone());
+    let (reply, replies) = mpsc::unbounded_channel();
+    let mut requests = pin!(requests(from_client, to_server, wire, reply));
+    let answers = answers(from_server, to_client, wire, cut.clone(), replies);
     tokio::select! {
         _ = cut.changed() => return,
         () = &mut requests => {}
@@ -161,14 +195,21 @@ async fn carry(client: TcpStream, server: TcpStream, wire: &Wire) {
     wire.hung_up.notify_one();
 }
 
-async fn requests(mut client: OwnedReadHalf, mut server: OwnedWriteHalf, wire: &Wire) {
-    let mut buffer = [0; 16 * 1024];
+async fn requests(
+    mut client: OwnedReadHalf,
+    mut server: OwnedWriteHalf,
+    wire: &Wire,
+    replies: mpsc::UnboundedSender<Vec<u8>>,
+) {
+    let (mut buffer, mut intercepted) = ([0; 16 * 1024], false);
     while let Ok(length @ 1..) = client.read(&mut buffer).await {
         if !wire.client_spoke_last.swap(true, Ordering::SeqCst) {
             wire.round_trips.fetch_add(1, Ordering::SeqCst);
         }
         wire.heard.notify_waiters();
-        let lost = wire.swallow.load(Ordering::SeqCst);
+        let reply = wire.interceptor.borrow().as_ref().and_then(|it| it.0(&buffer[..length]));
+        intercepted |= reply.is_some_and(|reply| replies.send(reply).is_ok());
+        let lost = intercepted || wire.swallow.load(Ordering::SeqCst);
         let these = Some(wire.spoken.fetch_add(1, Ordering::SeqCst));
         let _ = wire.detained.subscribe().wait_for(|detained| *detained != these).await;
         if !lost && server.write_all(&buffer[..length]).await.is_err() {
@@ -182,9 +223,15 @@ async fn answers(
     mut client: OwnedWriteHalf,
     wire: &Wire,
     cut: watch::Receiver<u64>,
+    mut replies: mpsc::UnboundedReceiver<Vec<u8>>,
 ) {
     let mut buffer = [0; 16 * 1024];
-    while let Ok(length @ 1..) = server.read(&mut buffer).await {
+    loop {
+        let read = tokio::select! {
+            Some(reply) = replies.recv() => return drop(client.write_all(&reply).await),
+            read = server.read(&mut buffer) => read,
+        };
+        let Ok(length @ 1..) = read else { break };
         wire.answered.notify_waiters();
         let _ = wire.hold.subscribe().wait_for(|held| !held).await;
         // What was held when the connection was cut must not come through, though it may go on since.

@@ -8,6 +8,21 @@ pub const MYSQL: &str = "TENURE_TEST_MYSQL";
 pub const POSTGRES: &str = "TENURE_TEST_POSTGRES";
 /// Names the folder that contains `redis-server` or `valkey-server`.
 pub const REDIS: &str = "TENURE_TEST_REDIS";
+/// Names the folder that contains `minio`.
+pub const MINIO: &str = "TENURE_MINIO";
+/// Names the folder of a `python` that has moto.
+pub const MOTO: &str = "TENURE_MOTO";
+/// Names the folder that contains `kube-apiserver` and `kube-scheduler`.
+pub const KUBERNETES: &str = "TENURE_KUBERNETES";
+
+/// Returns `program` in the folder that `variable` names, or else where `cargo xtask setup` installs
+/// the tool `name`.
+pub(crate) fn tool(variable: &str, name: &str, program: &str) -> PathBuf {
+    let exe = env::current_exe().unwrap_or_default();
+    let mut installed = exe.ancestors().map(|folder| folder.join("tools").join(name).join("bin"));
+    let folder = folder(variable).or_else(|| installed.find(|folder| folder.exists()));
+    folder.unwrap_or_else(|| "run `cargo xtask setup` for this".into()).join(program)
+}
 
 /// Returns the folder that `variable` names, if it is set.
 pub(crate) fn folder(variable: &str) -> Option<PathBuf> {
