@@ -24,4 +24,5 @@ mod store;
 mod workers;
 
 pub use fence::FileFence;
+pub use medium::Medium;
 pub use store::{FileStore, FileStoreBuilder};

@@ -1,8 +1,11 @@
+use std::{io, path::Path};
+
 use rustix::fs::StatFs;
 
-/// What a folder lies on, as far as locks and counters care.
+/// The kind of file system that a folder is on, as far as it matters to locks and tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Medium {
+#[non_exhaustive]
+pub enum Medium {
     /// A disk of this machine.
     Local,
     /// Gone at the next boot.
@@ -12,6 +15,15 @@ pub(crate) enum Medium {
 }
 
 impl Medium {
+    /// Returns the kind of file system that `folder` is on.
+    ///
+    /// # Errors
+    ///
+    /// The folder cannot be examined.
+    pub fn of_folder(folder: &Path) -> io::Result<Self> {
+        Ok(Self::of(&rustix::fs::statfs(folder)?))
+    }
+
     #[cfg(any(target_os = "linux", target_os = "android"))]
     pub(crate) fn of(stat: &StatFs) -> Self {
         // The type's width and sign differ between architectures; the numbers have 32 bits.

@@ -10,6 +10,7 @@ mod parts;
 mod password_file;
 mod rules;
 mod scheme;
+mod sqlite;
 mod stack_exchange;
 mod url_form;
 mod wrapping;
@@ -19,7 +20,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use self::scheme::Scheme;
+use self::scheme::{Family, Scheme};
 use crate::{AtAfterSlash, ConnectError, Secret, StoreUrl};
 
 /// A store's address in its clean form: a URL with the store's own scheme and option names.
@@ -89,9 +90,10 @@ impl StoreAddress {
     }
 
     /// Returns whether `name` is a spelling of the scheme of one of Tenure's own server stores.
+    /// Those of S3 and Kubernetes do not count, because such URLs also name what a lock protects.
     #[must_use]
     pub fn is_server_scheme(name: &str) -> bool {
-        Scheme::parse(name).is_some()
+        Scheme::parse(name).is_some_and(|it| !matches!(it.family, Family::S3 | Family::Kubernetes))
     }
 
     /// Returns the scheme, in lower case and without `://`.
@@ -104,6 +106,12 @@ impl StoreAddress {
     #[must_use]
     pub fn folder(&self) -> Option<PathBuf> {
         self.expose().strip_prefix("file://").map(folder::decode)
+    }
+
+    /// Returns the absolute path of the database, if this is the address of an SQLite store.
+    #[must_use]
+    pub fn sqlite_file(&self) -> Option<PathBuf> {
+        self.expose().strip_prefix("sqlite://").filter(|path| !path.is_empty()).map(folder::decode)
     }
 
     /// Returns the URL, which may contain a password. Do not print it.
@@ -152,6 +160,9 @@ fn normalise(text: &str, expected: Option<&Scheme>) -> Result<Option<String>, Co
         return Ok(Some(url));
     }
     let (text, jdbc) = scheme::strip_api_prefix(text);
+    if let Some(url) = sqlite::normalise(text)? {
+        return Ok(Some(url));
+    }
     if let Some((name, rest)) = text.split_once("://").filter(|(name, _)| scheme::is_name(name)) {
         return url_form::normalise(name, rest, jdbc, expected);
     }

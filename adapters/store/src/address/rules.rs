@@ -55,6 +55,10 @@ pub(super) fn find(family: Family, name: &str) -> Option<Rule> {
         Family::SqlServer => &[SQL_SERVER, SQL, LOGIN],
         Family::Etcd => &[&[(CA, Keep("cacert"))], COORDINATORS, LOGIN],
         Family::ZooKeeper => &[ZOOKEEPER, COORDINATORS, LOGIN],
+        Family::S3 => &[S3, &[(CA, Keep("cacert"))]],
+        Family::Kubernetes => {
+            &[&[("kubeconfig", Keep("kubeconfig")), ("kubecontext", Keep("context"))]]
+        }
         Family::Redis | Family::AzureStorage | Family::Cosmos => &[],
     };
     let mut rules =
@@ -64,6 +68,20 @@ pub(super) fn find(family: Family, name: &str) -> Option<Rule> {
 
 const CA: &str = "ca cacert cacerts cafile cacertfile sslca sslrootcert tlsca tlscafile sslcafile \
                   rootcertificate cacertificatefile serversslcert";
+
+const S3: &[(&str, Rule)] = &[
+    ("endpoint endpointurl endpointoverride awsendpointurl", Keep("endpoint")),
+    ("region regionname awsregion", Keep("region")),
+    ("profile awsprofile", Keep("profile")),
+    ("accesskey accesskeyid awsaccesskeyid", User),
+    ("secretkey secretaccesskey awssecretaccesskey", Password),
+    ("sessiontoken awssessiontoken", Keep("session_token")),
+    (
+        "pathstyle usepathstyle forcepathstyle s3forcepathstyle",
+        Word("path_style", &[(TRUE, "true"), (FALSE, "false")]),
+    ),
+    ("awssdk", Skip),
+];
 
 const MODES: &[(&str, Option<TlsMode>)] = &[
     ("disable disabled none false 0 no off", Some(Off)),

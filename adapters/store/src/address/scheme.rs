@@ -11,6 +11,8 @@ pub(super) enum Family {
     ZooKeeper,
     AzureStorage,
     Cosmos,
+    S3,
+    Kubernetes,
 }
 
 impl Family {
@@ -27,7 +29,7 @@ pub(super) struct Scheme {
 }
 
 /// Other names for the part before the first `+`.
-const ALIASES: [(&str, &str); 17] = [
+const ALIASES: [(&str, &str); 19] = [
     ("postgres", "postgresql postgis pgsql psql pg pgx pgx5 timescale timescaledb postgresext"),
     ("mysql", "mariadb maria mysql2 trilogy mysqlgis mysql-connector"),
     ("sqlserver", "mssql sqlsrv azuresql mssqlms"),
@@ -45,6 +47,8 @@ const ALIASES: [(&str, &str); 17] = [
     ("azure-blob", "azureblob"),
     ("azure-table", "azuretable"),
     ("cosmos", "cosmosdb azure-cosmos"),
+    ("s3", "s3a s3n"),
+    ("kubernetes", "k8s kube"),
 ];
 
 /// Suffixes that name another client's driver. An unknown suffix is never dropped: it may be a
@@ -67,7 +71,7 @@ const DRIVERS: [(&str, &str); 6] = [
 ];
 
 /// The base, its remaining suffixes in alphabetical order, and the scheme that they mean.
-const SCHEMES: [(&str, &str, &str, Family); 26] = [
+const SCHEMES: [(&str, &str, &str, Family); 28] = [
     ("postgres", "", "postgres", Family::Postgres),
     ("postgres", "advisory", "postgres+advisory", Family::Postgres),
     ("mysql", "", "mysql", Family::MySql),
@@ -94,6 +98,8 @@ const SCHEMES: [(&str, &str, &str, Family); 26] = [
     ("cosmos", "", "cosmos", Family::Cosmos),
     ("cosmos", "tls", "cosmos", Family::Cosmos),
     ("cosmos", "http", "cosmos+http", Family::Cosmos),
+    ("s3", "", "s3", Family::S3),
+    ("kubernetes", "", "kubernetes", Family::Kubernetes),
 ];
 
 impl Scheme {

@@ -41,6 +41,10 @@ pub(super) fn normalise(
     {
         parts.hosts = host.to_owned();
     }
+    if scheme.family == Family::S3 {
+        // An AWS secret key often contains a `/`.
+        parts.password = parts.password.map(|secret| secret.replace('/', "%2F"));
+    }
     if scheme.name.ends_with("+sentinel") {
         move_primary_name_to_path(&mut parts);
     }

@@ -1,0 +1,152 @@
+use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
+
+use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
+use tenure_dialects::record::{Document, Trouble, sqlite};
+use tenure_store::StoreError;
+use tenure_support::record::{Backend, Key, Listed, Stored, Version, Write};
+use tokio::{sync::Semaphore, task::spawn_blocking};
+
+use crate::error::store_error;
+
+/// How long a statement waits for other connections: this many pauses of [`BUSY_PAUSE`]. SQLite's own
+/// pauses grow, which lets newer waiters overtake a renewal.
+const BUSY_PAUSES: i32 = 1_000;
+const BUSY_PAUSE: Duration = Duration::from_millis(2);
+
+/// The database file.
+///
+/// Each request has its own connection. An open one must not cross a `fork`, and would go on using a
+/// file that was deleted while other processes lock its replacement.
+#[derive(Debug)]
+pub(crate) struct Database {
+    pub(crate) path: PathBuf,
+    /// One request at a time, so that the others wait in order and can be cancelled.
+    turn: Arc<Semaphore>,
+}
+
+/// A row of [`sqlite::READ`] or [`sqlite::LIST`].
+struct RecordRow {
+    id: String,
+    version: String,
+    document: String,
+    age: Duration,
+}
+
+impl Database {
+    pub(crate) fn new(path: PathBuf) -> Self {
+        Self { path, turn: Arc::new(Semaphore::new(1)) }
+    }
+
+    /// Creates the file and the table, unless they exist.
+    pub(crate) async fn create(&self) -> Result<(), StoreError> {
+        let create = |connection: &Connection| connection.execute_batch(sqlite::SCHEMA);
+        self.run_with(OpenFlags::SQLITE_OPEN_CREATE, create).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        self.run_with(OpenFlags::empty(), work).await
+    }
+
+    async fn run_with<T: Send + 'static>(
+        &self,
+        flags: OpenFlags,
+        work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let turn = Arc::clone(&self.turn).acquire_owned().await.map_err(StoreError::not_sent)?;
+        let path = self.path.clone();
+        let outcome = spawn_blocking(move || {
+            let _turn = turn;
+            let flags = flags | OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+            let mut connection = Connection::open_with_flags(path, flags)?;
+            connection.busy_handler(Some(wait_while_busy))?;
+            // With less, a power failure can undo a commit, and its token would be issued again.
+            connection.execute_batch("PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON")?;
+            work(&connection)
+        });
+        outcome.await.map_err(StoreError::unknown)?.map_err(|error| store_error(self, &error))
+    }
+
+    fn stored(&self, row: &RecordRow) -> Result<Stored, StoreError> {
+        let parsed = Document::read(row.document.as_bytes());
+        let stored = parsed.and_then(|(record, writes)| {
+            Some(Stored::new(record, Version::read(&row.version)?.with_writes(writes)))
+        });
+        let malformed = || StoreError::refused(format!("{self}: {}", Trouble::NoRecord));
+        Ok(stored.ok_or_else(malformed)?.with_age(row.age).with_value_of(row.document.as_bytes()))
+    }
+}
+
+impl Backend for Database {
+    async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
+        let id = key.id().to_string();
+        let row = self.run(move |connection| {
+            let uptime = uptime();
+            connection.query_row(sqlite::READ, [id], |row| record_row(row, uptime)).optional()
+        });
+        row.await?.map(|row| self.stored(&row)).transpose()
+    }
+
+    async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
+        let (id, document) = (write.key.id().to_string(), write.document().to_string());
+        let expected = write.expected;
+        let versions = self.run(move |connection| {
+            let sql = if expected.is_some() { sqlite::REPLACE } else { sqlite::CREATE };
+            let mut statement = connection.prepare(sql)?;
+            let rows = match expected {
+                Some(version) => statement.query((id, document, uptime(), version.as_str())),
+                None => statement.query((id, document, uptime())),
+            };
+            // The commit, which can fail, comes only after the last row.
+            rows?.mapped(|row| row.get::<_, String>(0)).collect::<Result<Vec<_>, _>>()
+        });
+        Ok(versions.await?.first().and_then(|version| Version::read(version)))
+    }
+
+    async fn list(&self, _: &[u8], cursor: Option<&str>) -> Result<Listed, StoreError> {
+        let after = cursor.unwrap_or_default().to_owned();
+        let rows = self.run(move |connection| {
+            let (uptime, mut statement) = (uptime(), connection.prepare(sqlite::LIST)?);
+            statement.query_map([after], |row| record_row(row, uptime))?.collect()
+        });
+        let rows: Vec<RecordRow> = self.background(rows).await?;
+        let mut listed = Listed::default();
+        listed.next = rows.get(sqlite::PAGE - 1).map(|last| last.id.clone());
+        for row in &rows {
+            listed.push_document(&row.id, row.document.as_bytes(), self.stored(row)?);
+        }
+        Ok(listed)
+    }
+}
+
+impl fmt::Display for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.to_string_lossy().escape_debug().fmt(f)
+    }
+}
+
+fn wait_while_busy(pauses: i32) -> bool {
+    thread::sleep(BUSY_PAUSE);
+    pauses < BUSY_PAUSES
+}
+
+/// `uptime` must be from before the row was read, so that the age is never too high.
+fn record_row(row: &Row<'_>, uptime: Option<i64>) -> rusqlite::Result<RecordRow> {
+    let (elapsed, written): (Option<i64>, Option<i64>) = (row.get("elapsed")?, row.get("uptime")?);
+    let age = sqlite::age(elapsed.unwrap_or(0), written.zip(uptime).map(Into::into));
+    Ok(RecordRow {
+        id: row.get("id")?,
+        version: row.get("version")?,
+        document: row.get("document")?,
+        age,
+    })
+}
+
+/// Returns the milliseconds since the machine started, on systems that publish them.
+fn uptime() -> Option<i64> {
+    let text = fs::read_to_string("/proc/uptime").ok()?;
+    let seconds = Duration::try_from_secs_f64(text.split(' ').next()?.parse().ok()?).ok()?;
+    seconds.as_millis().try_into().ok()
+}

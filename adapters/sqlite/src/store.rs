@@ -1,0 +1,63 @@
+use std::{
+    path::{self, Path},
+    sync::Arc,
+};
+
+use tenure_dialects::record::sqlite;
+use tenure_store::{ConnectError, StoreAddress};
+use tenure_support::record::RecordStore;
+
+use crate::{database::Database, self_check::self_check};
+
+/// A store that keeps each lock as a row of an SQLite database. Clones share one queue of requests.
+#[derive(Clone, Debug)]
+pub struct SqliteStore(Arc<RecordStore<Database>>);
+
+impl SqliteStore {
+    /// Opens the database that `sqlite:///PATH` names. See [`open`](Self::open).
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] if the URL is malformed, and the errors of [`open`](Self::open).
+    pub async fn connect(url: &str) -> Result<Self, ConnectError> {
+        let path = StoreAddress::parse(url)?.sqlite_file().ok_or_else(|| {
+            ConnectError::Invalid("an SQLite address names a file: write sqlite:///PATH".into())
+        })?;
+        Self::open(path).await
+    }
+
+    /// Opens the database at `path`, and creates the file and Tenure's table if they do not exist.
+    /// This and all other methods require a tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] if the folder does not exist; [`ConnectError::Unsafe`] if it is on
+    /// a network file system; [`ConnectError::Unreachable`] if the file cannot be opened or is not a
+    /// database.
+    pub async fn open(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
+        let path = path::absolute(path)
+            .map_err(|error| ConnectError::Invalid(format!("invalid database path: {error}")))?;
+        let database = Database::new(path);
+        let guarantees = self_check(&database)?;
+        database.create().await.map_err(ConnectError::Unreachable)?;
+        let scope = format!("database {database}");
+        Ok(Self(Arc::new(RecordStore::new(database, guarantees, scope))))
+    }
+}
+
+tenure_support::delegate_record_store!(SqliteStore);
+
+/// Creates the URL's database and Tenure's table, as connecting does.
+///
+/// # Errors
+///
+/// As for [`SqliteStore::connect`].
+pub async fn init(url: &str) -> Result<(), ConnectError> {
+    SqliteStore::connect(url).await.map(drop)
+}
+
+/// Returns the SQL that creates Tenure's table, unless it exists.
+#[must_use]
+pub fn schema() -> String {
+    format!("{};\n", sqlite::SCHEMA)
+}

@@ -1,0 +1,137 @@
+//! What only SQLite has. The behaviour suite covers the rest, with several processes.
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+use std::{fs, path::PathBuf, time::Duration};
+
+use tempfile::TempDir;
+use tenure_asking::*;
+use tenure_core::{Failure, Reply, RequestKind};
+use tenure_sqlite::{SqliteStore, admit, rusqlite::Connection};
+use tenure_store::{ErrorKind, FenceError, Fencing, Store as _};
+
+async fn store() -> (TempDir, PathBuf, SqliteStore) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("app data.db");
+    let store = SqliteStore::connect(&format!("sqlite://{}", path.display())).await.unwrap();
+    (folder, path, store)
+}
+
+#[tokio::test]
+async fn a_lock_is_a_row_whose_counter_rises_with_every_write() {
+    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    ask(&store, &lock, renew(1)).await.unwrap();
+    let query = "SELECT writes, token, nonce, term FROM tenure_records WHERE id = 'nightly'";
+    let row: (i64, i64, String, i64) =
+        Connection::open(path).unwrap().query_row(query, [], |row| row.try_into()).unwrap();
+    assert_eq!(row, (2, 1, nonce(1).to_string(), 30_000_000));
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_single_attempt_follows_a_dead_holder_after_its_ttl() {
+    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+    let term = Duration::from_millis(100);
+    ask(&store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false }).await.unwrap();
+    tokio::time::sleep(2 * term).await;
+    let newcomer = SqliteStore::open(&path).await.unwrap();
+    assert_eq!(ask(&newcomer, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+
+    // As if the time of day had been set forward by a day.
+    let set_clock =
+        "UPDATE tenure_records SET written_at = written_at - 86400000, term = 3600000000";
+    Connection::open(&path).unwrap().execute(set_clock, []).unwrap();
+    let reply = ask(&SqliteStore::open(&path).await.unwrap(), &lock, acquire(3)).await.unwrap();
+    assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
+}
+
+#[tokio::test]
+async fn a_transaction_is_fenced_by_the_stores_own_fence() {
+    let (_folder, path, store) = store().await;
+    let mut connection = Connection::open(path).unwrap();
+    let mut offer = |number, commits| {
+        let transaction = connection.transaction().unwrap();
+        admit(&transaction, "orders", token(number))?;
+        if commits {
+            transaction.commit().unwrap();
+        }
+        Ok::<_, FenceError>(())
+    };
+    offer(9, false).unwrap();
+    offer(5, true).unwrap();
+    offer(5, true).unwrap();
+    let fences = store.fences().unwrap();
+    assert_eq!(fences.admit(b"orders", token(4)).await.unwrap_err().kind(), ErrorKind::StaleToken);
+    fences.install(b"orders", token(6)).await.unwrap();
+    assert_eq!(offer(5, true).unwrap_err().kind(), ErrorKind::StaleToken);
+}
+
+#[tokio::test]
+async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
+    for mode in ["delete", "wal"] {
+        let ((_folder, path, store), lock) = (store().await, name("nightly"));
+        let other = Connection::open(&path).unwrap();
+        other.execute_batch(&format!("PRAGMA journal_mode = {mode}; BEGIN IMMEDIATE")).unwrap();
+        let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
+        assert_eq!(error.kind(), ErrorKind::Overloaded);
+        other.execute_batch("COMMIT").unwrap();
+        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        let kept: String = other.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap();
+        assert_eq!(kept, mode);
+    }
+}
+
+#[tokio::test]
+async fn a_holder_notices_that_the_file_was_replaced() {
+    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    fs::remove_file(&path).unwrap();
+    ask(&store, &lock, renew(1)).await.unwrap_err();
+    let successor = SqliteStore::open(&path).await.unwrap();
+    assert_eq!(ask(&successor, &lock, acquire(2)).await.unwrap(), granted(2, 1));
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+}
+
+#[tokio::test]
+async fn a_listing_has_pages_and_only_held_locks() {
+    let (_folder, path, store) = store().await;
+    let fill = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200) \
+        INSERT INTO tenure_records (id, writes, token, nonce, term) \
+        SELECT 'job-' || i, 1, 1, iif(i % 4, hex(zeroblob(16)), NULL), 60000000 FROM n";
+    Connection::open(path).unwrap().execute(fill, []).unwrap();
+    ask(&store, &name("job/hashed"), acquire(1)).await.unwrap();
+    store.fences().unwrap().install(b"job-1", token(1)).await.unwrap();
+    let (mut names, mut cursor, mut pages) = (Vec::new(), None, 0);
+    while pages == 0 || cursor.is_some() {
+        let page = store.admin().unwrap().list(b"job", cursor.as_deref()).await.unwrap();
+        names.extend(page.locks.into_iter().map(|lock| lock.name));
+        (cursor, pages) = (page.next, pages + 1);
+    }
+    assert_eq!((pages, names.len()), (3, 901));
+    assert!(names.contains(&name("job/hashed")));
+}
+
+#[tokio::test]
+async fn a_bad_path_says_what_is_wrong() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = folder.path().join("notes.txt");
+    fs::write(&text, "not a database, and long enough for a header").unwrap();
+    for (path, cause) in [
+        (folder.path().join("missing/locks.db"), "create the folder"),
+        (folder.path().to_owned(), "is not a file"),
+        (text, "not a database"),
+    ] {
+        let error = SqliteStore::open(path).await.unwrap_err();
+        assert!(error.to_string().contains(cause), "{error}");
+        assert_eq!(error.kind(), ErrorKind::InvalidAddress);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn tokens_in_memory_are_not_durable() {
+    let folder = tempfile::tempdir_in("/dev/shm").unwrap();
+    let store = SqliteStore::open(folder.path().join("locks.db")).await.unwrap();
+    assert_eq!(store.guarantees().fencing, Fencing::LostWithData);
+}
