@@ -1,1 +1,11 @@
 #![doc = include_str!("../README.md")]
+
+mod address;
+mod bucket;
+mod context;
+mod fence;
+mod records;
+mod store;
+mod xml;
+
+pub use store::{S3Store, init};

@@ -1,0 +1,81 @@
+//! The files, processes, HTTP and hashes that the signer and its credential chain use.
+
+use std::{
+    fs,
+    process::{Command, Stdio},
+};
+
+use bytes::Bytes;
+use http::{Request, Response, Uri, uri::Scheme};
+use reqsign_core::{
+    CommandExecute, CommandOutput, Context, Error, FileRead, HttpSend, OsEnv, Result,
+    crypto::CryptoProvider,
+};
+use ring::{digest, hmac};
+use tenure_support::{http::HttpClient, tls};
+use tokio::task::spawn_blocking;
+
+pub(crate) fn context() -> Context {
+    let context = Context::new().with_env(OsEnv).with_crypto(Host);
+    context.with_file_read(Host).with_http_send(Host).with_command_execute(Host)
+}
+
+#[derive(Debug)]
+struct Host;
+
+fn failed(error: impl ToString) -> Error {
+    Error::unexpected(error.to_string())
+}
+
+impl FileRead for Host {
+    async fn file_read(&self, path: &str) -> Result<Vec<u8>> {
+        // The chain looks at the source to tell a missing file from an unreadable one.
+        fs::read(path).map_err(|error| failed(format!("cannot read {path}")).with_source(error))
+    }
+}
+
+impl HttpSend for Host {
+    async fn http_send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>> {
+        let uri = request.uri().clone();
+        let tls = (uri.scheme() != Some(&Scheme::HTTP)).then(tls::Settings::default);
+        let host = uri.authority().map_or("", |host| host.as_str());
+        let client = HttpClient::new(host, tls.as_ref()).map_err(failed)?;
+        *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        let answer = client.background_with_timeout(client.send(request)).await.map_err(failed)?;
+        let headers = answer.headers.lines().filter_map(|line| line.split_once(": "));
+        let response = Response::builder().status(answer.status);
+        let response = headers.fold(response, |response, (name, text)| response.header(name, text));
+        response.body(answer.body).map_err(failed)
+    }
+}
+
+impl CommandExecute for Host {
+    async fn command_execute(&self, program: &str, args: &[&str]) -> Result<CommandOutput> {
+        let mut command = Command::new(program);
+        command.args(args).stdin(Stdio::null());
+        let output = spawn_blocking(move || command.output()).await.map_err(failed)?;
+        let output = output.map_err(|error| failed(format!("cannot run {program}: {error}")))?;
+        let status = output.status.code().unwrap_or(-1);
+        Ok(CommandOutput { status, stdout: output.stdout, stderr: output.stderr })
+    }
+}
+
+impl CryptoProvider for Host {
+    fn sha1(&self, input: &[u8]) -> Result<[u8; 20]> {
+        digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, input).as_ref().try_into().map_err(failed)
+    }
+
+    fn sha256(&self, input: &[u8]) -> Result<[u8; 32]> {
+        digest::digest(&digest::SHA256, input).as_ref().try_into().map_err(failed)
+    }
+
+    fn hmac_sha1(&self, key: &[u8], input: &[u8]) -> Result<[u8; 20]> {
+        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, key);
+        hmac::sign(&key, input).as_ref().try_into().map_err(failed)
+    }
+
+    fn hmac_sha256(&self, key: &[u8], input: &[u8]) -> Result<[u8; 32]> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key);
+        hmac::sign(&key, input).as_ref().try_into().map_err(failed)
+    }
+}

@@ -1,0 +1,67 @@
+use std::sync::Arc;
+
+use http::Method;
+use tenure_store::{ConnectError, ErrorKind, Failover, Fairness, Fencing, Guarantees, Tenancy};
+use tenure_support::record::{Backend as _, RecordStore, probe};
+
+use crate::bucket::Bucket;
+
+/// A store that keeps each lock as an object in S3 or a compatible service. Clones share up to four
+/// connections.
+#[derive(Clone, Debug)]
+pub struct S3Store(Arc<RecordStore<Bucket>>);
+
+impl S3Store {
+    /// Connects to `s3://BUCKET/PREFIX`, and checks that the server enforces conditional writes.
+    ///
+    /// The options `endpoint` and `region` select the server. Credentials are `KEY_ID:SECRET@`
+    /// before the bucket, or else come from the AWS credential chain. This and all other methods
+    /// require a tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if there are
+    /// no credentials, or the server does not respond within 10 s, denies access or has no such
+    /// bucket (see [`init`]); [`ConnectError::Unsafe`] if it ignores conditions.
+    pub async fn connect(url: &str) -> Result<Self, ConnectError> {
+        let bucket = Bucket::new(url).await?;
+        let mut guarantees =
+            Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
+        guarantees.findings.extend(probe(&bucket).await?);
+        let scope = format!("bucket {bucket}");
+        Ok(Self(Arc::new(RecordStore::new(bucket, guarantees, scope))))
+    }
+
+    pub(crate) fn bucket(&self) -> &Bucket {
+        self.0.backend()
+    }
+}
+
+tenure_support::delegate_record_store!(S3Store);
+
+/// Creates the URL's bucket unless it exists, which needs `s3:CreateBucket`, and checks the server.
+///
+/// # Errors
+///
+/// As for [`S3Store::connect`], or if the bucket cannot be created.
+pub async fn init(url: &str) -> Result<(), ConnectError> {
+    let bucket = Bucket::new(url).await?;
+    match probe(&bucket).await {
+        Err(error) if error.kind() == ErrorKind::NotInitialised => {}
+        checked => return checked.map(drop),
+    }
+    let body = match &*bucket.address.region {
+        "us-east-1" | "auto" => String::new(),
+        region => format!(
+            "<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
+             <LocationConstraint>{region}</LocationConstraint></CreateBucketConfiguration>"
+        ),
+    };
+    let created = bucket.background(bucket.send(Method::PUT, "", None, body.into())).await;
+    let response = created.map_err(ConnectError::Unreachable)?;
+    // After 409, another client has just created it.
+    if !matches!(response.status, 200 | 409) {
+        return Err(ConnectError::Unreachable(bucket.error(&response, false)));
+    }
+    probe(&bucket).await.map(drop)
+}

@@ -1,0 +1,265 @@
+//! The store on MinIO, directly and through a proxy, and on moto.
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+use std::{
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use tenure_asking::*;
+use tenure_core::{Failure, Reply, RequestKind};
+use tenure_s3::{S3Store, init};
+use tenure_servers::{Proxy, Server, s3};
+use tenure_store::{ConnectError, ErrorKind, Store as _};
+
+/// A bucket of one test's own.
+struct Bucket {
+    server: Arc<Server>,
+    name: String,
+}
+
+impl Bucket {
+    fn missing() -> Self {
+        static MINIO: Mutex<Weak<Server>> = Mutex::new(Weak::new());
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let mut shared = MINIO.lock().unwrap();
+        let server = shared.upgrade().unwrap_or_else(|| Arc::new(s3::start_minio().unwrap()));
+        *shared = Arc::downgrade(&server);
+        Self { server, name: format!("test{}", COUNT.fetch_add(1, Ordering::Relaxed)) }
+    }
+
+    async fn new() -> Self {
+        let bucket = Self::missing();
+        init(&bucket.url()).await.unwrap();
+        bucket
+    }
+
+    fn url(&self) -> String {
+        s3::url(self.server.port(), &self.name)
+    }
+
+    async fn store(&self) -> S3Store {
+        S3Store::connect(&self.url()).await.unwrap()
+    }
+
+    async fn proxy(&self) -> (Proxy, String) {
+        let proxy = Proxy::before(self.server.port()).await.unwrap();
+        let url = s3::url(proxy.port(), &self.name);
+        (proxy, url)
+    }
+
+    async fn proxied(&self) -> (Proxy, S3Store) {
+        let (proxy, url) = self.proxy().await;
+        (proxy, S3Store::connect(&url).await.unwrap())
+    }
+}
+
+fn error_body(code: &str) -> String {
+    format!("<Error><Code>{code}</Code><Message>It&apos;s injected.</Message></Error>")
+}
+
+/// S41 on a server whose `ETag` is a hash of the content.
+async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
+    let (holder, waiter, lock) = (bucket.store().await, bucket.store().await, name("nightly"));
+    let (term, nonce) = (Duration::from_millis(200), nonce(1));
+    ask(&holder, &lock, RequestKind::Acquire { nonce, term, block: false }).await.unwrap();
+    for _ in 0..3 {
+        let reply = ask(&waiter, &lock, acquire(2)).await.unwrap();
+        assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
+        tokio::time::sleep(2 * term).await;
+        let renewed = ask(&holder, &lock, RequestKind::Renew { nonce, term }).await.unwrap();
+        assert_eq!(renewed, Reply::Renewed { term });
+    }
+    ask(&waiter, &lock, acquire(2)).await.unwrap();
+    tokio::time::sleep(2 * term).await;
+    assert_eq!(ask(&waiter, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(ask(&holder, &lock, renew(1)).await.unwrap(), Reply::Gone);
+}
+
+async fn an_object_is_fenced(bucket: &Bucket) {
+    let store = bucket.store().await;
+    let key = "state/a b+é.json";
+    store.change(key, token(1), |data| data.extend(b"one\n")).await.unwrap();
+    // The newer holder only reads, between the older one's read and its write.
+    let overtake = |data: &mut Vec<u8>| {
+        let read = store.change(key, token(2), |_| {});
+        tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(read)).unwrap();
+        data.clear();
+    };
+    let stale = store.change(key, token(1), overtake).await.unwrap_err();
+    assert_eq!(stale.kind(), ErrorKind::StaleToken);
+    store.change(key, token(2), |data| assert_eq!(data, b"one\n")).await.unwrap();
+    for key in ["nightly.lock", "tenure~probe", "../x", ""] {
+        let refused = store.change(key, token(2), |_| {}).await.unwrap_err();
+        assert_eq!(refused.kind(), ErrorKind::InvalidArgument, "{key}");
+    }
+    let large = store.change(key, token(2), |data| data.resize(4 << 20, 0)).await.unwrap_err();
+    assert!(large.to_string().contains("4 MiB"), "{large}");
+}
+
+async fn held_locks_are_listed_in_pages(bucket: &Bucket) {
+    let store = bucket.store().await;
+    for number in 0..105 {
+        ask(&store, &name(&format!("job-{number}")), acquire(1)).await.unwrap();
+    }
+    ask(&store, &name("job-0"), release(1)).await.unwrap();
+    ask(&store, &name("job/hashed"), acquire(1)).await.unwrap();
+    ask(&store, &name("other"), acquire(1)).await.unwrap();
+    let admin = store.admin().unwrap();
+    let first = admin.list(b"job", None).await.unwrap();
+    let second = admin.list(b"job", Some(&first.next.unwrap())).await.unwrap();
+    assert_eq!((first.locks.len() + second.locks.len(), second.next), (105, None));
+    assert!(second.locks.iter().any(|lock| lock.name == name("job/hashed")));
+}
+
+#[tokio::test]
+async fn a_renewal_changes_the_etag() {
+    renewals_keep_a_waiter_out(&Bucket::new().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_takes_no_older_holders_write() {
+    an_object_is_fenced(&Bucket::new().await).await;
+}
+
+#[tokio::test]
+async fn a_listing_has_pages_and_hashed_names() {
+    held_locks_are_listed_in_pages(&Bucket::new().await).await;
+}
+
+mod moto {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_second_server_agrees() {
+        let bucket = Bucket { server: Arc::new(s3::start_moto().unwrap()), name: "test".into() };
+        init(&bucket.url().replace("us-east-1", "eu-west-1")).await.unwrap();
+        renewals_keep_a_waiter_out(&bucket).await;
+        an_object_is_fenced(&bucket).await;
+        held_locks_are_listed_in_pages(&bucket).await;
+    }
+}
+
+#[tokio::test]
+async fn a_missing_bucket_and_a_wrong_key_are_named() {
+    let bucket = Bucket::missing();
+    let missing = S3Store::connect(&bucket.url()).await.unwrap_err();
+    assert_eq!((missing.kind(), missing.code()), (ErrorKind::NotInitialised, Some("NoSuchBucket")));
+    for _ in 0..2 {
+        init(&bucket.url()).await.unwrap();
+    }
+    let wrong = S3Store::connect(&bucket.url().replace("tests@", "tests/2@")).await.unwrap_err();
+    assert_eq!(wrong.kind(), ErrorKind::Authentication);
+    let shown = format!("{wrong} {wrong:?} {:?}", bucket.store().await);
+    assert!(shown.contains("SignatureDoesNotMatch") && !shown.contains("s3cr3t"), "{shown}");
+}
+
+#[tokio::test]
+async fn many_clients_probe_at_once() {
+    let bucket = Bucket::new().await;
+    let mut clients = tokio::task::JoinSet::new();
+    for _ in 0..8 {
+        let url = bucket.url().replace("/app?", "/new?");
+        clients.spawn(async move { S3Store::connect(&url).await.unwrap() });
+    }
+    assert!(clients.join_all().await.iter().all(|store| store.guarantees().findings.is_empty()));
+}
+
+#[tokio::test]
+async fn a_server_that_ignores_a_condition_is_refused() {
+    let bucket = Bucket::new().await;
+    for (header, cause) in [("if-none-match:", "overwrote"), ("\nif-match:", "outdated version")] {
+        let (proxy, url) = bucket.proxy().await;
+        proxy.intercept(move |request| {
+            let accepted = "HTTP/1.1 200 OK\r\netag: \"1\"\r\nconnection: close\r\n\r\n";
+            String::from_utf8_lossy(request).contains(header).then(|| accepted.into())
+        });
+        let Err(ConnectError::Unsafe(text)) = S3Store::connect(&url).await else { panic!() };
+        assert!(text.contains(cause), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn throttling_is_temporary_and_its_delay_is_kept() {
+    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let (proxy, url) = bucket.proxy().await;
+    proxy.respond("PUT", 2, "429 Too Many Requests\r\nretry-after: 0", "");
+    let store = S3Store::connect(&url).await.unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    let later = Failure::Refused { permanent: false, retry_after: Some(Duration::from_secs(600)) };
+
+    proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
+    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    assert_eq!((error.failure(), error.kind()), (later, ErrorKind::Overloaded));
+
+    let slow_down = ("503 Slow Down\r\nretry-after: 600", error_body("SlowDown"));
+    proxy.respond("GET", 1, slow_down.0, &slow_down.1);
+    let error = ask(&store, &name("other"), acquire(1)).await.unwrap_err();
+    assert_eq!((error.failure(), error.code()), (later, Some("SlowDown")));
+    assert!(error.to_string().ends_with("(HTTP 503 SlowDown: It's injected.)"), "{error}");
+
+    // The write may have been executed, so the delay comes with the next request.
+    proxy.respond("PUT", 1, slow_down.0, &slow_down.1);
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
+    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+#[tokio::test]
+async fn a_conflict_is_read_again_and_endless_ones_end() {
+    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let (proxy, store) = bucket.proxied().await;
+    proxy.respond("PUT", 2, "409 Conflict", &error_body("ConditionalRequestConflict"));
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    proxy.respond("PUT", 1, "404 Not Found", &error_body("NoSuchKey"));
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    proxy.respond("PUT", usize::MAX, "412 Precondition Failed", "");
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().kind(), ErrorKind::Overloaded);
+}
+
+#[tokio::test]
+async fn an_expired_token_in_the_address_is_permanent_and_never_shown() {
+    let bucket = Bucket::new().await;
+    let (proxy, url) = bucket.proxy().await;
+    let body = "<Error><Code>ExpiredToken</Code><Message>t0ken has expired</Message></Error>";
+    proxy.respond("GET", 1, "400 Bad Request", body);
+    let refused = S3Store::connect(&format!("{url}&session_token=t0ken")).await;
+    let Err(ConnectError::Unreachable(error)) = refused else { panic!("{refused:?}") };
+    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    assert_eq!(error.kind(), ErrorKind::Authentication);
+    assert!(error.to_string().contains("*** has expired"), "{error}");
+}
+
+#[tokio::test]
+async fn a_single_attempt_follows_a_holder_whose_object_is_old() {
+    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let record = format!(r#"{{"tenure":1,"token":"7","nonce":"{}","term":"30000000"}}"#, nonce(9));
+    for (date, is_free) in [("08:01:25", false), ("08:01:35", true)] {
+        let (proxy, store) = bucket.proxied().await;
+        let (record, day) = (record.clone(), "Sun, 20 Dec 2026");
+        proxy.intercept(move |request| {
+            let (etag, body) = if request.starts_with(b"GET") { (1, &*record) } else { (2, "") };
+            let times = format!("last-modified: {day} 08:00:00 GMT\r\ndate: {day} {date} GMT");
+            Some(
+                format!(
+                    "HTTP/1.1 200 OK\r\netag: {etag}\r\n{times}\r\nconnection: close\r\n\r\n{body}"
+                )
+                .into(),
+            )
+        });
+        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap() == granted(1, 8), is_free);
+    }
+}
+
+#[tokio::test]
+async fn an_object_of_another_program_is_not_replaced() {
+    let bucket = Bucket::new().await;
+    let (proxy, store) = bucket.proxied().await;
+    proxy.respond("GET", 1, "200 OK\r\netag: 1", r#"{"ID":"terraform"}"#);
+    let error = ask(&store, &name("state"), acquire(1)).await.unwrap_err();
+    assert!(error.to_string().contains("state.lock is not a valid Tenure record"), "{error}");
+}
