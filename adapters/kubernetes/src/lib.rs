@@ -1,1 +1,10 @@
 #![doc = include_str!("../README.md")]
+
+mod api;
+mod config;
+mod lease;
+mod name;
+mod namespace;
+mod store;
+
+pub use store::{KubernetesStore, init};

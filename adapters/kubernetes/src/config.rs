@@ -1,0 +1,97 @@
+//! Finds the cluster and the credentials, as `kubectl` does. These functions block.
+
+use std::{env, path::PathBuf};
+
+use kube_client::{
+    Config, Error,
+    client::AuthError,
+    config::{Kubeconfig, KubeconfigError},
+};
+use tenure_store::{ConnectError, ErrorKind, StoreAddress, StoreError, StoreUrl};
+use tenure_support::server_text;
+
+use crate::name::is_label;
+
+const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
+
+/// What an address says.
+#[derive(Clone, Debug)]
+pub(crate) struct Source {
+    /// `None` selects the context's namespace, or the pod's.
+    pub(crate) namespace: Option<String>,
+    kubeconfig: Option<PathBuf>,
+    context: Option<String>,
+}
+
+impl Source {
+    pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
+        let invalid = |cause| Err(ConnectError::Invalid(format!("{cause}: write {EXPECTED}")));
+        let url = StoreAddress::resolve("kubernetes", url)?;
+        let url = StoreUrl::parse(url.expose());
+        let mut url = url.map_err(|error| error.for_store("Kubernetes", EXPECTED))?;
+        if url.scheme() != "kubernetes" || !matches!(url.path(), "" | "/") {
+            return invalid(
+                "a Kubernetes address names only a namespace; the Lease is the lock's name",
+            );
+        }
+        if url.user().is_some() || url.password().is_some() {
+            return invalid("Kubernetes credentials come from a kubeconfig or the service account");
+        }
+        let namespace = match url.hosts() {
+            [] => None,
+            [host] if host.port().is_none() && is_label(host.name()) => Some(host.name().into()),
+            _ => return invalid("a namespace has only lower-case letters, digits and -"),
+        };
+        let [kubeconfig, context] = ["kubeconfig", "context"].map(|name| url.options().take(name));
+        url.options().refuse_rest("kubeconfig, context")?;
+        Ok(Self { namespace, kubeconfig: kubeconfig.map(Into::into), context })
+    }
+
+    /// Reads the kubeconfig, or the pod's settings if there is none. A kubeconfig that is broken is
+    /// an error, because the pod may be in another cluster.
+    pub(crate) fn load(&self) -> Result<Config, ConnectError> {
+        let has_default = env::var_os("KUBECONFIG").is_some_and(|paths| !paths.is_empty())
+            || env::home_dir().is_some_and(|home| home.join(".kube/config").exists());
+        let kubeconfig = match &self.kubeconfig {
+            Some(path) => Kubeconfig::read_from(path),
+            None if has_default || self.context.is_some() => Kubeconfig::read(),
+            None => {
+                return Config::incluster().map_err(|error| {
+                    ConnectError::Invalid(format!(
+                        "there is no kubeconfig, and this is not a pod with a service account \
+                         ({error}): set KUBECONFIG, or add kubeconfig=FILE to the address"
+                    ))
+                });
+            }
+        };
+        let config = kubeconfig.and_then(|mut kubeconfig| {
+            kubeconfig.current_context = self.context.clone().or(kubeconfig.current_context);
+            Config::try_from(kubeconfig)
+        });
+        config.map_err(|error| {
+            // The parser quotes the file, which has secrets.
+            let is_syntax = matches!(error, KubeconfigError::Parse(_));
+            let cause = if is_syntax { "it is malformed".into() } else { error.to_string() };
+            ConnectError::Invalid(format!("cannot use the kubeconfig: {}", server_text(&cause, [])))
+        })
+    }
+}
+
+/// Converts an error of loading credentials. A plugin's standard output may hold a secret, and is
+/// never quoted.
+pub(crate) fn login_error(error: &(dyn std::error::Error + 'static)) -> StoreError {
+    let auth = if let Some(Error::Auth(auth)) = error.downcast_ref() {
+        Some(auth)
+    } else {
+        error.downcast_ref()
+    };
+    let cause = match auth {
+        Some(AuthError::AuthExecRun { status, out, .. }) => {
+            format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr))
+        }
+        Some(AuthError::AuthExecParse(_)) => "the plugin's output is malformed".into(),
+        _ => error.to_string(),
+    };
+    StoreError::refused(format!("cannot get Kubernetes credentials: {}", server_text(&cause, [])))
+        .with_kind(ErrorKind::Authentication)
+}

@@ -1,0 +1,131 @@
+//! A record as a Lease of `coordination.k8s.io/v1`.
+//!
+//! A lock is in the Lease's `spec`, as client-go's leader election keeps it. Everything else, and
+//! all of any other record, is a JSON document in one annotation.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use tenure_core::{Nonce, Token};
+use tenure_dialects::record::{Document, age_between};
+use tenure_store::LockName;
+use tenure_support::record::{Holder, Key, Record, Stored, Version, Write};
+
+use crate::name::lease_name;
+
+const ANNOTATION: &str = "tenure-record";
+
+/// Stands between the host and the nonce in the `holderIdentity` of a Tenure client.
+const MARK: &str = "_tenure-";
+
+/// What client-go uses by default, for a holder that recorded no duration.
+const DEFAULT_SECONDS: u64 = 15;
+
+/// Returns the version of `lease`, with its write counter.
+pub(crate) fn version(lease: &Value) -> Option<Version> {
+    let writes = Document::read(document(lease)).map_or(0, |(_, writes)| writes);
+    Some(Version::read(lease["metadata"]["resourceVersion"].as_str()?)?.with_writes(writes))
+}
+
+/// Reads the record `key` from `lease`, which the server returned at `date`.
+pub(crate) fn decode(key: Key<'_>, lease: &Value, date: &str) -> Option<Stored> {
+    let (version, spec) = (version(lease)?, &lease["spec"]);
+    if !matches!(key, Key::Lock(_)) {
+        let (record, _) = Document::read(document(lease))?;
+        return Some(Stored::new(record, version).with_value_of(document(lease)));
+    }
+    let token = Token::new(spec["leaseTransitions"].as_u64().unwrap_or(0).checked_add(1)?);
+    let identity = spec["holderIdentity"].as_str().unwrap_or_default();
+    if identity.is_empty() {
+        return Some(Stored::new(Record { token, holder: None }, version));
+    }
+    let own = identity.rsplit_once(MARK);
+    let own = own.and_then(|(host, nonce)| Some((host, Nonce::from_hex(nonce.as_bytes())?)));
+    let (holder, nonce) = match own {
+        Some(own) => own,
+        None => (identity, Nonce::from_bytes(*Sha256::digest(identity).first_chunk()?)),
+    };
+    let seconds = spec["leaseDurationSeconds"].as_u64().unwrap_or(DEFAULT_SECONDS);
+    let record =
+        Record { token, holder: Some(Holder { nonce, term: Duration::from_secs(seconds) }) };
+    let stored = Stored::new(record, version).with_holder(holder.to_owned(), own.is_none());
+    Some(stored.with_age(age_between(last_written(lease).unwrap_or_default(), date)))
+}
+
+/// Returns the name of the lock that `lease` keeps, or `None` if it keeps another record.
+pub(crate) fn lock_name(lease: &Value) -> Option<LockName> {
+    let (own, mut buffer) = (lease["metadata"]["name"].as_str()?, vec![0; document(lease).len()]);
+    let name = Document::read_name(document(lease), &mut buffer).unwrap_or(own.as_bytes());
+    LockName::new(name).ok().filter(|_| lease_name(Key::Lock(name)) == own)
+}
+
+/// Applies `write` to the `current` Lease, whose other fields stay, or to a new one. Returns `None`
+/// if the token does not fit.
+pub(crate) fn encode(
+    write: &Write<'_>,
+    current: Option<Value>,
+    host: &str,
+    now: Timestamp,
+) -> Option<Value> {
+    let name = lease_name(write.key);
+    let mut lease = current.unwrap_or_else(|| {
+        let labels = json!({ "app.kubernetes.io/managed-by": "tenure" });
+        let metadata = json!({ "name": name, "labels": labels });
+        json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata })
+    });
+    let mut document = write.document();
+    if let Key::Lock(lock) = write.key {
+        // Other programs change only the spec, so a copy of it would go stale.
+        document.record = Record::default();
+        document.name = Some(lock).filter(|lock| *lock != name.as_bytes());
+        update_spec(
+            lease.as_object_mut()?.entry("spec").or_insert(json!({})),
+            write.record,
+            host,
+            now,
+        )?;
+    }
+    // The `uid` stays: without it, a PUT would recreate a deleted Lease.
+    let metadata = lease.get_mut("metadata")?.as_object_mut()?;
+    metadata.remove("managedFields");
+    let annotations = metadata.entry("annotations").or_insert(json!({})).as_object_mut()?;
+    annotations.insert(ANNOTATION.into(), document.to_string().into());
+    Some(lease)
+}
+
+fn update_spec(spec: &mut Value, record: Record, host: &str, now: Timestamp) -> Option<()> {
+    let spec = spec.as_object_mut()?;
+    let transitions = i32::try_from(record.token.map_or(0, |token| token.get() - 1)).ok()?;
+    spec.insert("leaseTransitions".into(), transitions.into());
+    let Some(Holder { nonce, term }) = record.holder else {
+        spec.insert("holderIdentity".into(), "".into());
+        return Some(());
+    };
+    let identity = Value::from(format!("{host}{MARK}{nonce}"));
+    let mut renewed = now;
+    if spec.insert("holderIdentity".into(), identity.clone()) == Some(identity) {
+        // client-go sees a renewal only if this time, cut to whole seconds, has changed.
+        let previous = spec.get("renewTime").and_then(|time| time.as_str()?.parse().ok());
+        let next = previous.unwrap_or(now).checked_add(SignedDuration::from_secs(1));
+        renewed = next.map_or(now, |next| next.max(now));
+    } else {
+        spec.insert("acquireTime".into(), format!("{now:.6}").into());
+    }
+    spec.insert("renewTime".into(), format!("{renewed:.6}").into());
+    let seconds = term.as_secs() + u64::from(term.subsec_nanos() > 0);
+    spec.insert("leaseDurationSeconds".into(), seconds.into());
+    Some(())
+}
+
+fn document(lease: &Value) -> &[u8] {
+    lease["metadata"]["annotations"][ANNOTATION].as_str().unwrap_or_default().as_bytes()
+}
+
+/// Returns the server's time of the last change. `renewTime` is by a client's clock, and is never used.
+fn last_written(lease: &Value) -> Option<&str> {
+    let managers = lease["metadata"]["managedFields"].as_array()?.iter();
+    // These times all have the same form, so they sort as text.
+    managers.map(|manager| manager["time"].as_str()).collect::<Option<Vec<_>>>()?.into_iter().max()
+}

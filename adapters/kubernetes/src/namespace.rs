@@ -1,0 +1,151 @@
+//! Records as the Leases of one namespace.
+
+use std::{collections::HashMap, env, fmt, fs, sync::Mutex, time::SystemTime};
+
+use http::Method;
+use k8s_openapi::jiff::Timestamp;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use tenure_store::StoreError;
+use tenure_support::{
+    http::Response,
+    locked,
+    record::{Backend, Key, Listed, Stored, Version, Write},
+};
+
+use crate::{api::Api, lease, name::lease_name};
+
+/// The Leases in one page of a listing.
+const PAGE: usize = 100;
+
+/// How many Leases are remembered. One that is not costs a read before its next write.
+const REMEMBERED: usize = 2_048;
+
+pub(crate) struct Namespace {
+    pub(crate) api: Api,
+    /// The path of its Leases.
+    path: String,
+    /// This machine's or pod's name.
+    host: String,
+    /// Each Lease as it was last seen, because a write must keep the fields of other programs.
+    seen: Mutex<HashMap<String, Value>>,
+}
+
+impl Namespace {
+    pub(crate) fn new(api: Api) -> Self {
+        let namespace = api.namespace.trim().replace(['/', '?', '#'], "-");
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
+        let host = fs::read_to_string("/proc/sys/kernel/hostname").ok();
+        let host = host.or_else(|| env::var("HOSTNAME").or_else(|_| env::var("COMPUTERNAME")).ok());
+        let host = host.as_deref().map_or("unknown", str::trim).to_owned();
+        Self { api, path, host, seen: Mutex::default() }
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<(Response, Value)>, StoreError> {
+        let answer = self.api.send(Method::GET, &format!("{}/{name}", self.path), None).await?;
+        match answer.0.status {
+            200 => {
+                self.remember(name, answer.1.clone());
+                Ok(Some(answer))
+            }
+            404 if answer.1["details"]["kind"] == "leases" => Ok(None),
+            _ => Err(self.api.error(&answer, true)),
+        }
+    }
+
+    /// Returns the Lease `name` if it may still have this version.
+    async fn at(&self, name: &str, version: Version) -> Result<Option<Value>, StoreError> {
+        let matches = |lease: &Value| lease::version(lease) == Some(version);
+        let known = locked(&self.seen).get(name).cloned().filter(matches);
+        match known {
+            Some(lease) => Ok(Some(lease)),
+            None => Ok(self.get(name).await?.map(|(_, lease)| lease).filter(matches)),
+        }
+    }
+
+    fn remember(&self, name: &str, lease: Value) {
+        let mut seen = locked(&self.seen);
+        if seen.len() >= REMEMBERED {
+            seen.clear();
+        }
+        seen.insert(name.to_owned(), lease);
+    }
+}
+
+impl Backend for Namespace {
+    async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
+        let name = lease_name(key);
+        let Some((response, lease)) = self.get(&name).await? else { return Ok(None) };
+        let stored = lease::decode(key, &lease, response.header("date").unwrap_or_default());
+        let malformed = || StoreError::refused(format!("{self}: the Lease {name} is malformed"));
+        stored.map(Some).ok_or_else(malformed)
+    }
+
+    async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
+        let name = lease_name(write.key);
+        let (method, path, current) = match write.expected {
+            Some(version) => match self.at(&name, version).await? {
+                Some(lease) => (Method::PUT, format!("{}/{name}", self.path), Some(lease)),
+                None => return Ok(None),
+            },
+            None => (Method::POST, self.path.clone(), None),
+        };
+        let now = Timestamp::try_from(SystemTime::now()).unwrap_or(Timestamp::UNIX_EPOCH);
+        let lease = lease::encode(&write, current, &self.host, now).ok_or_else(|| {
+            StoreError::refused(format!(
+                "{self}: the Lease {name} is malformed, or has used all 2^31 tokens: use another name"
+            ))
+        })?;
+        let answer = self.api.send(method, &path, Some(&lease)).await?;
+        match (answer.0.status, lease::version(&answer.1)) {
+            (200 | 201, Some(version)) => {
+                self.remember(&name, answer.1);
+                Ok(Some(version))
+            }
+            (409, _) => Ok(None),
+            (404, _) if answer.1["details"]["kind"] == "leases" => Ok(None),
+            _ => Err(self.api.error(&answer, false)),
+        }
+    }
+
+    async fn list(&self, _: &[u8], cursor: Option<&str>) -> Result<Listed, StoreError> {
+        let cursor = utf8_percent_encode(cursor.unwrap_or_default(), NON_ALPHANUMERIC);
+        let path = format!("{}?limit={PAGE}&continue={cursor}", self.path);
+        let answer = self.background(self.api.send(Method::GET, &path, None)).await?;
+        let (response, page) = &answer;
+        let mut listed = Listed::default();
+        let next = page["metadata"]["continue"].as_str().filter(|next| !next.is_empty());
+        listed.next = next.map(Into::into);
+        // With 410, the cursor's snapshot is gone, and the response has one for current data.
+        if response.status != 200 && (response.status != 410 || next.is_none()) {
+            return Err(self.api.error(&answer, true));
+        }
+        let date = response.header("date").unwrap_or_default();
+        let leases = page["items"].as_array().into_iter().flatten();
+        listed.locks.extend(leases.filter_map(|lease| {
+            let name = lease::lock_name(lease)?;
+            let stored = lease::decode(Key::Lock(name.as_bytes()), lease, date)?;
+            Some((name, stored))
+        }));
+        Ok(listed)
+    }
+
+    async fn background<T: Send>(
+        &self,
+        requests: impl Future<Output = Result<T, StoreError>> + Send,
+    ) -> Result<T, StoreError> {
+        self.api.client.background_with_timeout(requests).await
+    }
+}
+
+impl fmt::Display for Namespace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.api.fmt(f)
+    }
+}
+
+impl fmt::Debug for Namespace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Namespace({self})")
+    }
+}

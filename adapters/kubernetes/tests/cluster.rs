@@ -1,0 +1,329 @@
+//! The store on a real API server, directly and through a proxy.
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+use std::{
+    fs,
+    net::Ipv4Addr,
+    path::PathBuf,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tenure_asking::*;
+use tenure_core::{Failure, Reply, RequestKind};
+use tenure_kubernetes::{KubernetesStore, init};
+use tenure_servers::{
+    Proxy, Server,
+    kubernetes::{self as k8s, ADMIN, GUEST, LOCKER},
+};
+use tenure_store::{BreakOutcome, ConnectError, ErrorKind, Inspection, Store as _};
+use tenure_support::tls;
+use tokio::net::{TcpListener, TcpStream};
+
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/locks/leases";
+
+/// The shared cluster, and a kubeconfig of one test's own.
+struct Cluster {
+    servers: Arc<[Server; 2]>,
+    folder: TempDir,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        static SERVERS: Mutex<Weak<[Server; 2]>> = Mutex::new(Weak::new());
+        let mut shared = SERVERS.lock().unwrap();
+        let servers = shared.upgrade().unwrap_or_else(|| Arc::new(k8s::start().unwrap()));
+        *shared = Arc::downgrade(&servers);
+        Self { servers, folder: tempfile::tempdir().unwrap() }
+    }
+
+    fn port(&self) -> u16 {
+        self.servers[1].port()
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Writes the kubeconfig, and returns an address that takes its namespace from there.
+    fn url(&self, cluster: &str, user: &str) -> String {
+        k8s::write_kubeconfig(&self.file("config"), cluster, user).unwrap();
+        format!("k8s://?kubeconfig={}", self.file("config").display())
+    }
+
+    fn url_as(&self, token: &str) -> String {
+        self.url(&k8s::cluster(self.port()), &format!("token: {token}"))
+    }
+
+    async fn store(&self) -> KubernetesStore {
+        KubernetesStore::connect(&self.url_as(LOCKER)).await.unwrap()
+    }
+
+    fn lease(&self, name: &str) -> Value {
+        let body = k8s::request(self.port(), "GET", &format!("{LEASES}/{name}"), "").unwrap();
+        serde_json::from_str(&body).unwrap()
+    }
+
+    /// Returns a proxy that sees plain HTTP, and its `cluster` for a kubeconfig.
+    async fn proxy(&self) -> (Proxy, String) {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let proxy = Proxy::before(listener.local_addr().unwrap().port()).await.unwrap();
+        let config = tls::Settings::default().with_verify(tls::Verify::Nothing).client_config();
+        let (tls, port) =
+            (tokio_rustls::TlsConnector::from(Arc::new(config.unwrap())), self.port());
+        tokio::spawn(async move {
+            while let Ok((mut client, _)) = listener.accept().await {
+                let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
+                let mut server = tls.connect(Ipv4Addr::LOCALHOST.into(), server).await.unwrap();
+                tokio::spawn(async move {
+                    tokio::io::copy_bidirectional(&mut client, &mut server).await
+                });
+            }
+        });
+        let cluster = format!("server: 'http://127.0.0.1:{}'", proxy.port());
+        (proxy, cluster)
+    }
+
+    async fn proxied(&self) -> (Proxy, KubernetesStore) {
+        let (proxy, cluster) = self.proxy().await;
+        let url = self.url(&cluster, &format!("token: {LOCKER}"));
+        (proxy, KubernetesStore::connect(&url).await.unwrap())
+    }
+}
+
+/// The module's name lets CI leave these tests to the long suite.
+mod kubernetes {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_lock_is_a_lease_as_client_go_reads_it() {
+        let (cluster, lock) = (Cluster::new(), name("layout"));
+        let (store, term) = (cluster.store().await, Duration::from_millis(20_001));
+        let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
+        ask(&store, &lock, request).await.unwrap();
+        let spec = cluster.lease("layout")["spec"].take();
+        assert_eq!(
+            (&spec["leaseDurationSeconds"], &spec["leaseTransitions"]),
+            (&json!(21), &json!(0))
+        );
+        assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
+        let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
+        for _ in 0..4 {
+            ask(&store, &lock, renew(1)).await.unwrap();
+            let next =
+                cluster.lease("layout")["spec"]["renewTime"].as_str().unwrap()[..19].to_owned();
+            assert!(next > second, "{next} after {second}");
+            second = next;
+        }
+        ask(&store, &lock, release(1)).await.unwrap();
+        assert_eq!(cluster.lease("layout")["spec"]["holderIdentity"], "");
+        assert_eq!(ask(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+        assert_eq!(cluster.lease("layout")["spec"]["leaseTransitions"], 1);
+    }
+
+    #[tokio::test]
+    async fn another_programs_lease_is_respected_shown_and_kept() {
+        let (cluster, lock) = (Cluster::new(), name("foreign"));
+        let lease = "metadata: {name: foreign, labels: {team: a}, annotations: {note: b}}\n\
+            spec: {holderIdentity: pod-7, leaseDurationSeconds: 3600, leaseTransitions: 41, \
+            renewTime: '2001-01-01T00:00:00.000000Z'}";
+        k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
+        let store = cluster.store().await;
+        let busy = ask(&store, &lock, acquire(1)).await.unwrap();
+        assert!(
+            matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(42))),
+            "{busy:?}"
+        );
+        let admin = store.admin().unwrap();
+        let listed = admin.list(b"foreign", None).await.unwrap().locks;
+        assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
+        assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
+        assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
+        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
+        let metadata = cluster.lease("foreign")["metadata"].take();
+        assert_eq!(
+            (&metadata["labels"]["team"], &metadata["annotations"]["note"]),
+            (&json!("a"), &json!("b"))
+        );
+    }
+
+    #[tokio::test]
+    async fn a_renewal_does_not_recreate_a_deleted_lease() {
+        let (cluster, lock) = (Cluster::new(), name("deleted"));
+        let store = cluster.store().await;
+        ask(&store, &lock, acquire(1)).await.unwrap();
+        k8s::request(cluster.port(), "DELETE", &format!("{LEASES}/deleted"), "").unwrap();
+        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    }
+
+    #[tokio::test]
+    async fn the_last_token_is_refused_and_does_not_wrap() {
+        let cluster = Cluster::new();
+        let lease = "metadata: {name: full}\nspec: {leaseTransitions: 2147483647}";
+        k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
+        let error = ask(&cluster.store().await, &name("full"), acquire(1)).await.unwrap_err();
+        assert!(error.to_string().contains("2^31 tokens"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn the_servers_stamp_gives_the_age() {
+        let (cluster, lock) = (Cluster::new(), name("aged"));
+        ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
+        let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
+        let first = stamp(cluster.lease("aged"));
+        tokio::time::sleep(Duration::from_millis(1_100)).await;
+        ask(&cluster.store().await, &lock, renew(1)).await.unwrap();
+        assert!(stamp(cluster.lease("aged")) > first);
+
+        let (proxy, store) = cluster.proxied().await;
+        let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
+        proxy.respond("GET", 1, head, &cluster.lease("aged").to_string());
+        assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    }
+
+    #[tokio::test]
+    async fn rights_and_the_namespace_are_checked_when_connecting() {
+        let cluster = Cluster::new();
+        let refused = async |url: String| KubernetesStore::connect(&url).await.unwrap_err();
+        assert_eq!(refused(cluster.url_as(GUEST)).await.kind(), ErrorKind::Permission);
+        let error = refused(cluster.url_as("wrong-s3cr3t")).await;
+        assert_eq!(error.kind(), ErrorKind::Authentication);
+        assert!(!format!("{error:?} {:?}", cluster.store().await).contains("s3cr3t"));
+
+        let elsewhere = cluster.url_as(ADMIN).replace("//?", "//new?");
+        assert_eq!(refused(elsewhere.clone()).await.kind(), ErrorKind::NotInitialised);
+        init(&elsewhere).await.unwrap();
+        let store = KubernetesStore::connect(&elsewhere).await.unwrap();
+        assert!(store.scope().unwrap().starts_with("namespace new at 127.0.0.1:"));
+
+        let rule = "rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get]}]";
+        k8s::grant(cluster.port(), "guest", &format!("metadata: {{name: reader}}\n{rule}"))
+            .unwrap();
+        let reader = KubernetesStore::connect(&cluster.url_as(GUEST)).await.unwrap();
+        assert!(reader.guarantees().findings[0].text.contains("may not write"));
+        assert_eq!(reader.inspect(&name("rights")).await.unwrap(), Inspection::Free);
+        let denied = ask(&reader, &name("rights"), acquire(1)).await.unwrap_err();
+        assert_eq!(denied.kind(), ErrorKind::Permission);
+    }
+
+    #[tokio::test]
+    async fn the_certificate_is_verified_and_a_plugin_logs_in() {
+        let cluster = Cluster::new();
+        let ca = cluster.servers[1].folder().join("apiserver.crt");
+        let server = format!("server: 'https://127.0.0.1:{}'", cluster.port());
+        let trusted = format!("{server}, certificate-authority: '{}'", ca.display());
+        let credential = json!({
+            "apiVersion": "client.authentication.k8s.io/v1",
+            "kind": "ExecCredential",
+            "status": { "token": LOCKER },
+        });
+        fs::write(cluster.file("token"), credential.to_string()).unwrap();
+        let plugin = |script: &str| {
+            let version = "apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never";
+            let args = format!("[-c, '{script}', '{}']", cluster.file("token").display());
+            format!("exec: {{{version}, command: sh, args: {args}}}")
+        };
+        let connect = async |server: &str, user: &str| {
+            KubernetesStore::connect(&cluster.url(server, user)).await
+        };
+        connect(&trusted, &plugin("cat $0")).await.unwrap();
+        let misnamed = format!("{trusted}, tls-server-name: other.invalid");
+        assert_eq!(connect(&misnamed, &plugin("cat $0")).await.unwrap_err().kind(), ErrorKind::Tls);
+        let failed = connect(&trusted, &plugin("cat $0; echo log in first >&2; exit 1")).await;
+        let text = failed.unwrap_err().to_string();
+        assert!(text.contains("log in first") && !text.contains("s3cr3t"), "{text}");
+    }
+
+    #[tokio::test]
+    async fn expired_credentials_are_loaded_again() {
+        let (cluster, lock) = (Cluster::new(), name("expired"));
+        let (proxy, server) = cluster.proxy().await;
+        let url = cluster.url(&server, &format!("token: {LOCKER}"));
+        let store = KubernetesStore::connect(&url).await.unwrap();
+        ask(&store, &lock, acquire(1)).await.unwrap();
+        proxy.intercept(|request| {
+            let expired = "HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n";
+            String::from_utf8_lossy(request).contains(LOCKER).then(|| expired.into())
+        });
+        let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Authentication);
+        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
+        cluster.url(&server, &format!("token: {ADMIN}"));
+        soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
+        assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    }
+
+    #[tokio::test]
+    async fn throttling_and_conflicts_cost_no_lease() {
+        let (cluster, lock) = (Cluster::new(), name("throttled"));
+        let (proxy, store) = cluster.proxied().await;
+        proxy.respond("POST", 2, "409 Conflict", "{}");
+        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
+        let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+        let retry_after = Some(Duration::from_secs(600));
+        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
+        assert_eq!(error.kind(), ErrorKind::Overloaded);
+
+        proxy.respond("PUT", 1, "503 Service Unavailable\r\nretry-after: 600", "");
+        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
+        let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+        assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
+        proxy.respond("PUT", 2, "409 Conflict", "{}");
+        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    }
+
+    #[tokio::test]
+    async fn a_server_that_ignores_the_version_is_refused() {
+        let cluster = Cluster::new();
+        let (proxy, server) = cluster.proxy().await;
+        let stale = json!({ "metadata": { "resourceVersion": "1", "annotations": {
+            "tenure-record": r#"{"tenure":1,"token":"0"}"# } } });
+        proxy.intercept(move |request| {
+            let (status, body) = match request.first_chunk() {
+                Some(b"GET") => (200, stale.to_string()),
+                Some(b"PUT") => (200, stale.to_string().replace("\"1\"", "\"2\"")),
+                _ => (409, String::new()),
+            };
+            Some(format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{body}").into())
+        });
+        let refused = KubernetesStore::connect(&cluster.url(&server, "")).await;
+        assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
+    }
+
+    #[tokio::test]
+    async fn a_listing_has_pages_and_hashed_names() {
+        let cluster = Cluster::new();
+        let store = cluster.store().await;
+        for number in 0..105 {
+            ask(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
+        }
+        let (mut count, mut cursor, mut pages) = (0, None, 0);
+        while pages == 0 || cursor.is_some() {
+            let page = store.admin().unwrap().list(b"Job/", cursor.as_deref()).await.unwrap();
+            (count, cursor, pages) = (count + page.locks.len(), page.next, pages + 1);
+        }
+        assert_eq!((count, pages), (105, 2));
+    }
+}
+
+#[tokio::test]
+async fn a_bad_address_or_kubeconfig_names_the_cause_and_no_secret() {
+    let folder = tempfile::tempdir().unwrap();
+    let broken = folder.path().join("broken");
+    fs::write(&broken, "users: [{name: a, user: {token: s3cr3t}\n").unwrap();
+    let options = format!("?kubeconfig={}", broken.display());
+    for (url, cause) in [
+        (format!("kubernetes://locks{options}"), "malformed"),
+        (format!("kubernetes://locks{options}-missing"), "failed to read"),
+        (format!("kubernetes://Locks{options}"), "lower-case"),
+        (format!("kubernetes://locks/name{options}"), "only a namespace"),
+        (format!("kubernetes://a:s3cr3t@locks{options}"), "credentials come from"),
+        (format!("kubernetes://locks{options}&token=s3cr3t"), "`token` is not supported"),
+    ] {
+        let text = KubernetesStore::connect(&url).await.unwrap_err().to_string();
+        assert!(text.contains(cause) && !text.contains("s3cr3t"), "{url}: {text}");
+    }
+}
