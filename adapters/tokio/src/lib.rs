@@ -58,6 +58,8 @@ pub use tenure_cosmos as cosmos;
 pub use tenure_etcd as etcd;
 #[cfg(all(unix, feature = "file"))]
 pub use tenure_file as file;
+#[cfg(feature = "kubernetes-unpinned")]
+pub use tenure_kubernetes as kubernetes;
 #[cfg(feature = "memory")]
 pub use tenure_memory as memory;
 #[cfg(feature = "mysql")]
@@ -66,6 +68,10 @@ pub use tenure_mysql as mysql;
 pub use tenure_postgres as postgres;
 #[cfg(feature = "redis")]
 pub use tenure_redis as redis;
+#[cfg(feature = "s3")]
+pub use tenure_s3 as s3;
+#[cfg(feature = "sqlite")]
+pub use tenure_sqlite as sqlite;
 #[cfg(feature = "sqlserver")]
 pub use tenure_sqlserver as sqlserver;
 pub use tenure_store::{

@@ -4,8 +4,8 @@ use anyhow::{Context as _, Result};
 use tenure::{Failover, Fairness, Fencing, Tenancy};
 use tenure_behaviour::Traits;
 use tenure_servers::{
-    azurite, cosmos, etcd, mariadb, postgres, redis, redis_cluster, redis_sentinel, url,
-    zookeeper::ZooKeeper,
+    azurite, cosmos, etcd, kubernetes, mariadb, postgres, redis, redis_cluster, redis_sentinel, s3,
+    url, zookeeper::ZooKeeper,
 };
 
 use crate::entry::Entry;
@@ -14,10 +14,13 @@ use crate::sqlserver;
 
 /// Every configuration, the slowest first.
 pub const STORES: &[Entry] = &[
+    KUBERNETES,
     AZURE_BLOB,
     ETCD,
     COSMOS,
     AZURE_TABLE,
+    S3,
+    SQLITE,
     FILE,
     REDIS,
     REDIS_QUEUE,
@@ -89,6 +92,8 @@ const EMULATOR: Traits = Traits {
     crowded: false,
     served: false,
     outlives_restart: false,
+    holder_info: true,
+    break_lock: true,
     ..SERVER
 };
 
@@ -313,4 +318,53 @@ const AZURE_TABLE: Entry = Entry {
     start: || Ok(vec![azurite::start_tables()?]),
     url: |ports, _| url("azure-table+http", ports),
     ..COSMOS
+};
+
+/// A compare-and-swap store. Its waiters poll and each write waits for the disk, so it is not made
+/// for crowds.
+const RECORDS: Traits = Traits {
+    failover: Failover::Keeps,
+    holder_info: true,
+    list: true,
+    break_lock: true,
+    crowded: false,
+    ..SERVER
+};
+
+const KUBERNETES: Entry = Entry {
+    name: "kubernetes",
+    feature: "kubernetes",
+    enabled: cfg!(feature = "kubernetes"),
+    needs_init: false,
+    // An API server that starts for another case keeps the machine busy.
+    traits: Traits { term: Duration::from_secs(10), ..RECORDS },
+    start: || Ok(kubernetes::start()?.into()),
+    url: |ports, folder| kubernetes::url(ports[1], folder),
+};
+
+const S3: Entry = Entry {
+    name: "s3",
+    feature: "s3",
+    enabled: cfg!(feature = "s3"),
+    needs_init: true,
+    traits: RECORDS,
+    start: || Ok(vec![s3::start_minio()?]),
+    url: |ports, _| s3::url(ports[0], "locks"),
+};
+
+const SQLITE: Entry = Entry {
+    name: "sqlite",
+    feature: "sqlite",
+    enabled: cfg!(feature = "sqlite"),
+    needs_init: false,
+    traits: Traits {
+        failover: Failover::Impossible,
+        term: Duration::from_secs(8),
+        round_trips: None,
+        proxied: false,
+        served: false,
+        ..RECORDS
+    },
+    start: || Ok(Vec::new()),
+    url: |_, folder| format!("sqlite://{}/locks.db", folder.display()),
 };

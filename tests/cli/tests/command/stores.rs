@@ -9,9 +9,12 @@ use crate::{
     support::{Home, stderr},
 };
 
-/// Clusters, queues and poolers make no difference to the command. SQL Server has its own test.
+/// Clusters, queues and poolers make no difference to the command. SQL Server and Kubernetes have
+/// their own tests.
 fn is_distinct(entry: &Entry) -> bool {
-    !["cluster", "queue", "pgbouncer", "sqlserver"].iter().any(|word| entry.name.contains(word))
+    !["cluster", "queue", "pgbouncer", "sqlserver", "kubernetes"]
+        .iter()
+        .any(|word| entry.name.contains(word))
 }
 
 #[test]
