@@ -9,8 +9,7 @@ use crate::{
     args::{StoreCommand, StoreOperand},
     doctor::scope_line,
     exit::Failure,
-    manual::print,
-    run::say,
+    output::{print, say},
     store::{Address, VARIABLE, ignored_options},
 };
 

@@ -5,7 +5,12 @@ use serde_json::json;
 use tenure::{Clock, Finding, LockName, Store, SystemClock};
 use tokio::time::sleep;
 
-use crate::{args, exit::Failure, leader::visible, manual::print, store::Address};
+use crate::{
+    args,
+    exit::Failure,
+    output::{print, visible},
+    store::Address,
+};
 
 /// Looks at this name to measure the round trip. Looking creates nothing, and a Redis user with the
 /// least rights may read only keys under `__tenure:`.

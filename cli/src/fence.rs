@@ -5,7 +5,7 @@ use tenure::{FenceError, Token};
 use crate::{
     args,
     exit::{self, Failure},
-    run::say,
+    output::say,
     secrets,
     store::{self, Address},
 };

@@ -1,4 +1,4 @@
-use std::{ffi::OsStr, fmt::Write as _};
+use std::ffi::OsStr;
 
 use serde_json::json;
 use tenure::{Election, Leader, Lock};
@@ -6,8 +6,7 @@ use tenure::{Election, Leader, Lock};
 use crate::{
     args,
     exit::{self, Failure},
-    manual::write,
-    run::say,
+    output::{say, visible, write},
     store::{self, Address},
 };
 
@@ -53,40 +52,4 @@ fn object(name: &OsStr, leader: Option<&Leader>) -> String {
         "value": leader.map(|leader| String::from_utf8_lossy(&leader.value)),
     });
     format!("{object}\n")
-}
-
-/// It comes from the store, goes to a terminal, and is one line.
-pub(crate) fn visible(value: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in value.utf8_chunks() {
-        for letter in chunk.valid().chars() {
-            if letter.is_control() {
-                text.extend(letter.escape_default())
-            } else {
-                text.push(letter)
-            }
-        }
-        for byte in chunk.invalid() {
-            let _infallible = write!(text, "\\x{byte:02x}");
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_value_is_one_line_and_moves_no_cursor() {
-        for (value, shown) in [
-            (b"10.0.0.7:8080".as_slice(), "10.0.0.7:8080"),
-            ("größe 鍵 \"x\" C:\\y".as_bytes(), "größe 鍵 \"x\" C:\\y"),
-            (b"a\nb\t\x1b[2J", "a\\nb\\t\\u{1b}[2J"),
-            (b"\xffa\xc2\x9b", "\\xffa\\u{9b}"),
-            (b"", ""),
-        ] {
-            assert_eq!(visible(value), shown);
-        }
-    }
 }

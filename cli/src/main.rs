@@ -11,6 +11,7 @@ mod fence;
 mod leader;
 mod manual;
 mod notes;
+mod output;
 mod run;
 mod secrets;
 mod state;
@@ -45,7 +46,7 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
     match A::try_parse().map(work) {
         Ok(Ok(code)) => code,
         Ok(Err(Failure { code, text, .. })) => {
-            run::say(&text);
+            output::say(&text);
             code
         }
         Err(error) => {

@@ -1,5 +1,3 @@
-use std::io::{self, Write, stdout};
-
 use clap::CommandFactory;
 use clap_complete::Shell;
 use clap_mangen::{
@@ -11,6 +9,7 @@ use crate::{
     args::Cli,
     exit::Failure,
     notes::{self, Section},
+    output::print,
     secrets,
 };
 
@@ -54,17 +53,4 @@ pub(crate) fn completions(shell: Shell) -> Result<u8, Failure> {
     let mut text = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tenure", &mut text);
     print(&text)
-}
-
-/// A reader that has seen enough (`tenure man | head`) is no error.
-pub(crate) fn print(text: &[u8]) -> Result<u8, Failure> {
-    write(text).map(|_| 0)
-}
-
-/// Writes to standard output. Whether anybody reads there.
-pub(crate) fn write(text: &[u8]) -> Result<bool, Failure> {
-    match stdout().write_all(text).and_then(|()| stdout().flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::system(error)),
-        outcome => Ok(outcome.is_ok()),
-    }
 }

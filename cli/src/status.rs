@@ -3,8 +3,8 @@ use tenure::Inspection;
 use crate::{
     args,
     exit::{self, Failure},
-    manual::print,
-    run::{held_by, holder_fields, say},
+    output::{print, say},
+    run::{held_by, holder_fields},
     store::{self, Address},
 };
 

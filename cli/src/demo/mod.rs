@@ -9,7 +9,7 @@ use std::{io::stdout, time::Duration};
 use anstream::{AutoStream, ColorChoice, adapter::strip_str};
 use tenure::{ConfigError, Fence};
 
-use crate::{exit::Failure, manual};
+use crate::{exit::Failure, output};
 use client::Who::{A, B};
 use play::Play;
 
@@ -29,9 +29,9 @@ So: let the resource refuse lower tokens than it has seen, and show it yours bef
 pub(crate) fn main() -> Result<u8, Failure> {
     let text = text().map_err(Failure::system)?;
     if AutoStream::choice(&stdout()) == ColorChoice::Never {
-        manual::print(strip_str(&text).to_string().as_bytes())
+        output::print(strip_str(&text).to_string().as_bytes())
     } else {
-        manual::print(text.as_bytes())
+        output::print(text.as_bytes())
     }
 }
 

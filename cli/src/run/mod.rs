@@ -13,7 +13,7 @@ pub(crate) mod watchdog;
 mod wire;
 
 pub(crate) use holder::{Holder, Outcome};
-pub(crate) use report::{held_by, holder_fields, say};
+pub(crate) use report::{held_by, holder_fields};
 pub(crate) use supervision::Ending;
 pub(crate) use wire::Leftovers;
 

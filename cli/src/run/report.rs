@@ -1,21 +1,14 @@
-use std::{
-    ffi::OsString,
-    io::{Write, stderr},
-    os::fd::AsFd,
-    path::Path,
-    time::Duration,
-};
+use std::{ffi::OsString, path::Path, time::Duration};
 
-use nix::{
-    libc::PIPE_BUF,
-    poll::{PollFd, PollFlags, PollTimeout, poll},
-    sys::signal::{SigSet, SigmaskHow, Signal},
-};
 use serde_json::{Value, json};
 use tenure::{ErrorKind, Inspection, LossReason, Token, TokenWentBack};
 
 use super::wire::Leftovers;
-use crate::{duration::spoken, exit::Failure};
+use crate::{
+    duration::spoken,
+    exit::Failure,
+    output::{say, write_line},
+};
 
 /// Tells on standard error what happens to the lease.
 #[derive(Debug)]
@@ -192,33 +185,6 @@ pub(crate) fn held_by(seen: &Inspection) -> String {
         text += &format!(" for at most {} more", spoken(*remaining));
     }
     text
-}
-
-/// A line on standard error.
-pub(crate) fn say(text: &str) {
-    write_line(&format!("tenure: {text}"));
-}
-
-fn write_line(text: &str) {
-    write_error(&format!("{text}\n"));
-}
-
-/// Writes to standard error, which may be gone, with the terminal that it was on. Leaves out what nobody
-/// reads: nothing renews the lease while we wait for that.
-pub(super) fn write_error(text: &str) {
-    let patience = PollTimeout::from(100_u8);
-    let stderr = stderr();
-    // While the command has the terminal, a word to it could stop us: see `stty tostop`.
-    let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);
-    // A pipe that takes anything takes as much as this.
-    for part in text.as_bytes().chunks(PIPE_BUF) {
-        let ready = poll(&mut [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)], patience);
-        if ready != Ok(1) || (&stderr).write_all(part).is_err() {
-            break;
-        }
-    }
-    // The command inherits it.
-    let _as_before = mask.and_then(|mask| mask.thread_set_mask());
 }
 
 fn reason_word(reason: LossReason) -> &'static str {

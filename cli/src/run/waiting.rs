@@ -17,11 +17,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{
-    report::{Report, write_error},
-    signals::Signals,
-    terminal::suspend,
-};
+use super::{report::Report, signals::Signals, terminal::suspend};
+use crate::output::write_error;
 
 /// Says who has the lock, once somebody else has. `contended` is told whenever the store answers so.
 pub(super) async fn narrate(lock: &Lock, contended: &Notify, report: &Report) -> Infallible {

@@ -1,0 +1,91 @@
+//! Writing to standard output and standard error.
+
+use std::{
+    fmt::Write as _,
+    io::{self, Write as _, stderr, stdout},
+    os::fd::AsFd,
+};
+
+use nix::{
+    libc::PIPE_BUF,
+    poll::{PollFd, PollFlags, PollTimeout, poll},
+    sys::signal::{SigSet, SigmaskHow, Signal},
+};
+
+use crate::exit::Failure;
+
+/// A reader that has seen enough (`tenure man | head`) is no error.
+pub(crate) fn print(text: &[u8]) -> Result<u8, Failure> {
+    write(text).map(|_| 0)
+}
+
+/// Writes to standard output. Whether anybody reads there.
+pub(crate) fn write(text: &[u8]) -> Result<bool, Failure> {
+    match stdout().write_all(text).and_then(|()| stdout().flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::system(error)),
+        outcome => Ok(outcome.is_ok()),
+    }
+}
+
+/// A line on standard error.
+pub(crate) fn say(text: &str) {
+    write_line(&format!("tenure: {text}"));
+}
+
+pub(crate) fn write_line(text: &str) {
+    write_error(&format!("{text}\n"));
+}
+
+/// Writes to standard error, which may be gone, with the terminal that it was on. Leaves out what nobody
+/// reads: nothing renews the lease while we wait for that.
+pub(crate) fn write_error(text: &str) {
+    let patience = PollTimeout::from(100_u8);
+    let stderr = stderr();
+    // While the command has the terminal, a word to it could stop us: see `stty tostop`.
+    let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);
+    // A pipe that takes anything takes as much as this.
+    for part in text.as_bytes().chunks(PIPE_BUF) {
+        let ready = poll(&mut [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)], patience);
+        if ready != Ok(1) || (&stderr).write_all(part).is_err() {
+            break;
+        }
+    }
+    // The command inherits it.
+    let _as_before = mask.and_then(|mask| mask.thread_set_mask());
+}
+
+/// It comes from the store, goes to a terminal, and is one line.
+pub(crate) fn visible(value: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in value.utf8_chunks() {
+        for letter in chunk.valid().chars() {
+            if letter.is_control() {
+                text.extend(letter.escape_default())
+            } else {
+                text.push(letter)
+            }
+        }
+        for byte in chunk.invalid() {
+            let _infallible = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_one_line_and_moves_no_cursor() {
+        for (value, shown) in [
+            (b"10.0.0.7:8080".as_slice(), "10.0.0.7:8080"),
+            ("größe 鍵 \"x\" C:\\y".as_bytes(), "größe 鍵 \"x\" C:\\y"),
+            (b"a\nb\t\x1b[2J", "a\\nb\\t\\u{1b}[2J"),
+            (b"\xffa\xc2\x9b", "\\xffa\\u{9b}"),
+            (b"", ""),
+        ] {
+            assert_eq!(visible(value), shown);
+        }
+    }
+}
