@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::{
     args,
     exit::Failure,
-    output::{print, visible},
+    output::{json_line, print, visible},
     store::Address,
 };
 
@@ -35,6 +35,7 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
             "tenancy": guarantees.tenancy.to_string(),
             "failover": guarantees.failover.to_string(),
             "fairness": guarantees.fairness.to_string(),
+            "sharing": guarantees.sharing.to_string(),
             "findings": findings,
             "round_trip_us": micros(round_trip),
             "clock": {
@@ -43,11 +44,12 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
                 "wall_ppm": clock.wall_ppm,
             },
         });
-        format!("{object}\n")
+        json_line(&object)
     } else {
+        let sharing = guarantees.sharing;
         let (round_trip, scope) = (micros(round_trip), scope_line(&*store));
         format!(
-            "store:    {address}\n{scope}{guarantees}\n\
+            "store:    {address}\n{scope}sharing:  {sharing}\n{guarantees}\n\
              look:     {round_trip} µs (median of {ROUND_TRIPS})\nclock:    {clock}\n"
         )
     };

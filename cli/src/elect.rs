@@ -1,3 +1,5 @@
+//! `tenure elect`.
+
 use std::os::unix::ffi::OsStrExt as _;
 
 use nix::unistd::gethostname;
@@ -6,28 +8,32 @@ use tenure::Election;
 use crate::{
     args,
     exit::{self, Failure},
-    run::{Ending, Holder, Leftovers, Outcome},
+    run::{Ending, Holder, Invocation, Leftovers, Outcome, Request},
     secrets,
 };
 
-/// Runs the command whenever, and for as long as, this candidate leads. The exit code.
+/// Runs the command whenever this candidate leads. Returns the exit code.
 pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
     let args::Elect { value, lease, name, command } = args;
-    let screened = secrets::check_command(&command)
-        .and_then(|()| value.as_deref().map_or(Ok(()), secrets::check_value));
-    Holder::attend(lease, name, screened, async |holder| {
+    let command = Invocation::of(&name, command, None).and_then(|command| {
+        value.as_deref().map_or(Ok(()), secrets::check_value)?;
+        Ok(command)
+    });
+    Holder::attend(Request::exclusive(lease, name), command, async |holder, command| {
         let value = value.map_or_else(gethostname, Ok).map_err(Failure::system)?;
         let election = Election::new(holder.lock().clone()).map_err(Failure::usage)?;
         loop {
             let leadership = match holder.wait(election.campaign(value.as_bytes())).await {
                 Outcome::Granted(leadership) => leadership,
                 Outcome::Denied(error) => return Err(error.into()),
+                Outcome::Hopeless => return Ok(exit::BUSY),
                 Outcome::Interrupted(code) => return Ok(code),
             };
             holder.report().leading(leadership.token());
+            holder.announce(&*leadership);
             // It keeps the command's streams, which the next command needs.
-            let ending = holder.hold(&leadership, &command, Leftovers::Stop, || ()).await;
-            holder.let_go(leadership.resign()).await;
+            let ending = holder.hold(&*leadership, command, Leftovers::Stop, || ()).await;
+            holder.release(leadership.resign()).await;
             match (ending?, holder.dismissed()) {
                 (Ending::Lost, None) => {}
                 (Ending::Lost, Some(signal)) => return Ok(exit::heard(signal)),

@@ -8,7 +8,7 @@ use nix::{
     sys::signal::{SigHandler, Signal, kill, signal},
     unistd::{Pid, getpid},
 };
-use tenure::{AcquireError, ConnectError, ErrorKind};
+use tenure::{AcquireError, ConnectError, ErrorKind, StoreError, TurnError};
 
 /// Nobody leads: as `grep` says that it found nothing.
 pub(crate) const NOBODY: u8 = 1;
@@ -24,6 +24,8 @@ pub(crate) const SYSTEM: u8 = 71;
 pub(crate) const BUSY: u8 = 75;
 /// A newer holder was here (EX_NOPERM).
 pub(crate) const STALE: u8 = 77;
+/// The command was stopped at the limit of `--at-most`, as by timeout(1).
+pub(crate) const TIMED_OUT: u8 = 124;
 /// The command was found and cannot be executed, as in a shell.
 pub(crate) const NOT_EXECUTABLE: u8 = 126;
 /// The command was not found, as in a shell.
@@ -65,19 +67,18 @@ pub(crate) fn leave(code: u8) -> ExitCode {
 }
 
 /// Why `tenure` ends without success, in words and as an exit code.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
     pub(crate) text: String,
-    /// The cause, if the store or its address is at fault.
-    pub(crate) kind: Option<ErrorKind>,
+    pub(crate) kind: ErrorKind,
     /// The server's own error code.
     pub(crate) server_code: Option<String>,
 }
 
 impl Failure {
     pub(crate) fn new(code: u8, text: impl fmt::Display) -> Self {
-        Self { code, text: text.to_string(), kind: None, server_code: None }
+        Self { code, text: text.to_string(), kind: ErrorKind::Other, server_code: None }
     }
 
     /// For an address that the command itself refuses.
@@ -86,7 +87,12 @@ impl Failure {
     }
 
     pub(crate) fn usage(text: impl fmt::Display) -> Self {
-        Self::new(USAGE, text)
+        Self::new(USAGE, text).caused_by(ErrorKind::InvalidArgument, None)
+    }
+
+    /// For something that the store does not offer.
+    pub(crate) fn unsupported(text: impl fmt::Display) -> Self {
+        Self::usage(text).caused_by(ErrorKind::Unsupported, None)
     }
 
     pub(crate) fn unavailable(text: impl fmt::Display) -> Self {
@@ -98,7 +104,7 @@ impl Failure {
     }
 
     fn caused_by(self, kind: ErrorKind, server_code: Option<&str>) -> Self {
-        Self { kind: Some(kind), server_code: server_code.map(str::to_owned), ..self }
+        Self { kind, server_code: server_code.map(str::to_owned), ..self }
     }
 }
 
@@ -112,6 +118,27 @@ impl From<ConnectError> for Failure {
     }
 }
 
+impl From<&StoreError> for Failure {
+    fn from(error: &StoreError) -> Self {
+        let code = if error.kind() == ErrorKind::Unsupported { USAGE } else { UNAVAILABLE };
+        Self::new(code, error).caused_by(error.kind(), error.code())
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self::from(&error)
+    }
+}
+
+impl From<TurnError> for Failure {
+    fn from(error: TurnError) -> Self {
+        let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);
+        Self::new(if is_usage { USAGE } else { UNAVAILABLE }, &error)
+            .caused_by(error.kind(), error.code())
+    }
+}
+
 impl From<AcquireError> for Failure {
     fn from(error: AcquireError) -> Self {
         match &error {
@@ -120,7 +147,7 @@ impl From<AcquireError> for Failure {
             }
             AcquireError::ClockWentBack | AcquireError::Entropy(_) => Self::system(error),
             AcquireError::Busy(_) | AcquireError::TooLate | AcquireError::SessionLost | _ => {
-                Self::unavailable(error)
+                Self::unavailable(&error).caused_by(error.kind(), None)
             }
         }
     }

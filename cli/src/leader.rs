@@ -6,7 +6,7 @@ use tenure::{Election, Leader, Lock};
 use crate::{
     args,
     exit::{self, Failure},
-    output::{say, visible, write},
+    output::{json_line, say, visible, write},
     store::{self, Address},
 };
 
@@ -51,5 +51,5 @@ fn object(name: &OsStr, leader: Option<&Leader>) -> String {
         "token": leader.map(|leader| leader.token.get()),
         "value": leader.map(|leader| String::from_utf8_lossy(&leader.value)),
     });
-    format!("{object}\n")
+    json_line(&object)
 }

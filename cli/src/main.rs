@@ -2,13 +2,17 @@
 
 mod admin;
 mod args;
+mod break_lock;
 mod demo;
 mod doctor;
 mod duration;
 mod elect;
 mod exit;
 mod fence;
+mod holders;
+mod init;
 mod leader;
+mod list;
 mod manual;
 mod notes;
 mod output;
@@ -17,14 +21,14 @@ mod secrets;
 mod state;
 mod status;
 mod store;
+mod timestamp;
+mod usage;
+mod variables;
+mod verbose;
 
 use std::{env, io::Write as _, process::ExitCode};
 
-use clap::{
-    Parser,
-    builder::StyledStr,
-    error::{ContextKind, ContextValue},
-};
+use clap::Parser;
 use nix::sys::signal::{SigHandler, Signal, signal};
 
 use args::{Cli, Command};
@@ -34,10 +38,17 @@ fn main() -> ExitCode {
     // Whoever starts us may ignore it, and then the system would not tell how the command ended.
     // SAFETY: the default action runs no code of ours.
     let _as_ever = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
-    let code = if env::args_os().next().is_some_and(|name| name == args::WATCHDOG) {
-        perform(run::watchdog::main)
-    } else {
-        perform(obey)
+    // SAFETY: no thread has been started yet.
+    let code = match unsafe { init::serve() } {
+        Ok(Some(code)) => code,
+        Ok(None) if env::args_os().next().is_some_and(|name| name == args::WATCHDOG) => {
+            perform(run::watchdog::main)
+        }
+        Ok(None) => perform(obey),
+        Err(error) => {
+            output::say(&format!("cannot act as process 1: {error}"));
+            exit::SYSTEM
+        }
     };
     exit::leave(code)
 }
@@ -50,7 +61,7 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
             code
         }
         Err(error) => {
-            let text = redacted::<A>(&error).ansi().to_string();
+            let text = usage::message::<A>(&error).ansi().to_string();
             // Help that was asked for goes to standard output, and is no error.
             if error.use_stderr() {
                 let _nobody_reads = write!(anstream::stderr(), "{text}");
@@ -63,30 +74,17 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
     }
 }
 
-/// Returns clap's message for `error` without any argument that may contain a secret.
-///
-/// The message quotes arguments in whole, in part, and through the errors of value parsers. So the
-/// arguments are parsed again, with placeholders.
-fn redacted<A: Parser>(error: &clap::Error) -> StyledStr {
-    let arguments = env::args_os().map(|argument| secrets::redact_argument(&argument));
-    let mut error = match A::try_parse_from(arguments) {
-        Err(again) if again.use_stderr() == error.use_stderr() => again,
-        Ok(_) | Err(_) => clap::Error::new(error.kind()),
-    };
-    // The value may come from the environment.
-    if let Some(ContextValue::String(value)) = error.get(ContextKind::InvalidValue) {
-        let value = secrets::redact(value.as_ref()).to_string_lossy().into_owned();
-        error.insert(ContextKind::InvalidValue, ContextValue::String(value));
-    }
-    error.render()
-}
-
 fn obey(cli: Cli) -> Result<u8, Failure> {
+    if cli.verbose {
+        verbose::enable();
+    }
     match cli.command {
-        Command::Run(args) => block_on(run::main(args)),
+        Command::Run(args) => block_on(run::main(*args)),
         Command::Elect(args) => block_on(elect::main(args)),
         Command::Leader(args) => block_on(leader::main(args)),
         Command::Status(args) => block_on(status::main(args)),
+        Command::List(args) => block_on(list::main(args)),
+        Command::Break(args) => block_on(break_lock::main(args)),
         Command::Doctor(args) => block_on(doctor::main(args)),
         Command::Fence(command) => block_on(fence::main(command)),
         Command::Store(command) => block_on(admin::main(command)),

@@ -25,8 +25,10 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
         })?,
     };
     let sections = match command {
-        Some("run") => notes::RUN.as_slice(),
-        Some("elect") => &notes::ELECT,
+        Some("run") => notes::RUN,
+        Some("elect") => notes::ELECT,
+        Some("list") => notes::LIST,
+        Some("break") => notes::BREAK,
         Some(_) | None => &[],
     };
     let mut text = Vec::new();

@@ -13,140 +13,217 @@ pub(crate) fn text(sections: &[Section]) -> String {
     sections.join("\n\n")
 }
 
-/// Of `tenure run`.
-pub(crate) const RUN: [Section; 7] = [
+pub(crate) const RUN: &[Section] = &[
+    (
+        "Examples",
+        "\
+tenure run backup ./backup.sh
+tenure run -n -E 0 sync -c 'rsync -a src/ dst/ && touch done'
+tenure run --once-per 1d --at-most 2h nightly -- ./backup.sh
+tenure run --shared orders -- ./report
+tenure run --limit 4 exports -- ./export
+tenure run --also account-7 account-3 -- ./transfer",
+    ),
     (
         "The command",
         "\
-It finds the lock's name in TENURE_NAME and the fencing token in
-TENURE_TOKEN, a number that is higher for every holder than for the one
-before. Pass the token along with every write, and let the resource
-refuse a lower one than it has seen. Standard input and outputs are the
-command's own, and so is the terminal. The store's address is not passed
-on, since it may hold a password: a tenure in the command is to name it.
+TENURE_NAME        the lock's name
+TENURE_TOKEN       the fencing token, which is higher for each holder;
+                   not set with --shared
+TENURE_READ_TOKEN  a reader's token, with --shared or --limit
+TENURE_SLOT        with --limit N, the permit's slot, from 0 to N - 1
 
-As with flock(1), the lock is kept as long as anything that the command
-has started still runs, in the background or not. tenure ends after the
-last of it, with the command's exit code.",
+For the locks of --also, the names end in _2, _3 and so on. Send the
+token with every write, and have the resource reject a token lower than
+one that it has seen. The store's address is not passed on, because it
+may contain a password.
+
+As with flock(1), the lock is held until every process that the command
+started has ended, unless you give --close. Locks are not re-entrant: a
+nested run that needs the same lock fails at once.",
     ),
     (
-        "Once a night",
+        "Durations",
         "\
-The lock keeps two from running at once. Whoever comes after the end
-runs the command again: a machine whose clock is late, for example, if
-cron starts a short job on several. Let the job note what it has done,
-and look there first, or have it outlast what the clocks differ by:
-
-tenure run --no-wait --store redis://redis.example nightly -- \\
-    sh -c './backup.sh; code=$?; sleep 60; exit $code'",
+A number of seconds (30, 0.5), or with units: 500ms, 90s, 1m30s, 2h, 1d,
+1w, PT30S, 00:01:30. 1M is refused, because it could mean a month.",
     ),
     (
-        "When the lease cannot be kept",
+        "Once per period",
         "\
-The command's process group gets TERM when the grace begins. A quarter
-of the grace before the deadline, but at most 200 ms, everything that
-the command has started is killed. If the store says that the lease is
-gone, TERM comes at once, and the end after the grace.
+A lock prevents overlapping runs, not repeated ones. With --once-per,
+a successful run is recorded in the store, and later runs in the same
+period are skipped on every machine. If a run fails or its machine dies,
+a waiting machine runs the command instead. The command runs twice only
+if its machine dies between its success and the record.
 
-A watchdog process does this, even if tenure itself is stopped; if
-tenure is killed, the watchdog kills the command at once. If the
-watchdog is killed, tenure kills the command and exits 71. What runs as
-another user cannot be killed; the lock of a file store is kept until it
-ends.
+Periods count from 1970-01-01T00:00:00Z, so days start at midnight UTC
+and weeks on Thursday. If a job starts within an hour of a boundary, and
+its schedule follows daylight saving time, use --offset to move the
+boundary away. Older releases ignore the record.
 
-A lock that rests on a session has no deadline: that of a file store, of
-postgres+advisory, mysql+getlock and sqlserver+applock. So if tenure is
-stopped, the command runs on. The lock is kept meanwhile, but not by
-mysql+getlock: there somebody else can have it after 30 s.",
+--at-least suits schedules without a fixed period. It counts from the
+start of each run, including one that fails.",
+    ),
+    (
+        "Readers, limits and several locks",
+        "\
+A waiting exclusive run keeps new readers out, so it cannot be starved.
+Runs with different limits may share a name; the highest limit applies.
+Each slot has its own tokens. --shared applies to the locks of --also
+too, and --limit only to NAME. If one lock is lost, the command stops.",
+    ),
+    (
+        "If the lock is lost",
+        "\
+If the lock cannot be renewed, the command's process group gets TERM one
+grace period before the lock expires. Just before it expires, every
+process that the command started is killed. If the store reports that
+the lock is gone, TERM comes at once, and KILL after the grace period.
+
+A watchdog process does this, even if tenure is suspended. If tenure is
+killed, the watchdog kills the command at once. If the watchdog is
+killed, tenure kills the command and exits 71. Another user's processes
+cannot be killed; a file store's lock is held until they end.
+
+Session locks have no TTL: those of a file store, postgres+advisory,
+mysql+getlock and sqlserver+applock. If tenure is suspended, the command
+keeps running and the lock stays held, except that MySQL frees it after
+30 s.",
     ),
     (
         "Signals",
         "\
 HUP, INT, QUIT, TERM, USR1, USR2, WINCH, TSTP and CONT are passed on to
-the command's process group. A run that is suspended does not renew its
-lease, so its command is killed when the term ends, if the lock has one.",
+the command's process group. A suspended run does not renew its lock, so
+its command is killed when the TTL ends. As process 1 of a container,
+tenure also reaps orphaned processes.",
+    ),
+    (
+        "Differences from flock(1)",
+        "\
+NAME is not a file, and descriptors cannot be locked, so there is no -u
+and no -F. The exit code for a held lock is 75; -E 1 gives flock's.",
     ),
     (
         "Exit status",
         "\
-The command's own, or 128 + n if signal n ended it, or
- 64  the command line makes no sense
- 69  the store cannot be reached, or refuses
- 70  the lease was lost, and the command stopped
- 71  the system refuses what is needed to stop the command in time
- 75  somebody else has the lock (see -E)
+The command's own, or 128 + n if signal n ended it, or:
+  0  the run was skipped because of --once-per or --at-least
+ 64  invalid arguments, or the store does not support an option
+ 69  the store is unreachable, or refused the request
+ 70  the lock was lost, and the command was stopped
+ 71  the system refused something needed to supervise the command
+ 75  the lock is held (see -E)
+124  the command was stopped because of --at-most
 126  the command cannot be executed
 127  the command was not found",
     ),
     ENVIRONMENT,
-    (
-        "Examples",
-        "\
-tenure run nightly-backup -- ./backup.sh
-tenure run --no-wait --store redis://cache.example deploy -- make",
-    ),
 ];
 
-/// Of `tenure elect`.
-pub(crate) const ELECT: [Section; 7] = [
-    (
-        "The command",
-        "\
-It runs on whoever leads, and finds the election's name in TENURE_NAME
-and the fencing token in TENURE_TOKEN: the number of the time in office,
-which is higher than any before. Pass the token along with every write,
-and let the resource refuse a lower one than it has seen. The store's
-address is not passed on, as tenure-run(1) says.",
-    ),
-    (
-        "When the command ends",
-        "\
-Any process that it left behind gets TERM, and KILL after the grace.
-Then the candidate resigns, so that another takes over, and tenure exits
-with the command's code. Let a service manager start it again, and it is
-a candidate again: restartPolicy: Always for Kubernetes, and for
-systemd, under [Service]:
-
-Restart=always
-RestartSec=5
-KillMode=mixed
-SuccessExitStatus=143
-
-Without the second, systemd gives up after a few quick ends; without the
-third, the command gets TERM twice; and 143 is how it ends by TERM.",
-    ),
-    (
-        "When the office is lost",
-        "\
-The command is stopped as tenure-run(1) says: TERM when the grace
-begins, KILL by the deadline. Then tenure is a candidate again, and
-starts the command anew when it is elected.",
-    ),
-    (
-        "Signals",
-        "\
-While the command runs, signals are passed on to it as in tenure-run(1).
-To end a leader, send it TERM or INT: when the command has ended, the
-candidate resigns and tenure exits. A candidate that does not lead ends
-at once, at HUP and QUIT, too.",
-    ),
-    (
-        "Exit status",
-        "\
-The command's own, or 128 + n if signal n ended it or the waiting, or
- 64  the command line makes no sense, or the store holds no elections
- 69  the store cannot be reached at the start, or refuses
- 71  the system refuses what is needed to stop the command in time
-126  the command cannot be executed
-127  the command was not found",
-    ),
-    ENVIRONMENT,
+pub(crate) const ELECT: &[Section] = &[
     (
         "Examples",
         "\
 tenure elect --store redis://redis.example --value $POD_IP:8080 \\
     scheduler -- ./scheduler
 tenure leader --store redis://redis.example scheduler",
+    ),
+    (
+        "The command",
+        "\
+It runs on the leader, with the election's name in TENURE_NAME and the
+fencing token in TENURE_TOKEN. The token is higher for each new leader.
+Send it with every write, and have the resource reject a token lower
+than one that it has seen. The store's address is not passed on.",
+    ),
+    (
+        "When the command ends",
+        "\
+Any process that it left behind gets TERM, and KILL after the grace
+period. Then tenure resigns, so that another candidate takes over, and
+exits with the command's code. Have a service manager restart it:
+restartPolicy: Always for Kubernetes, or for systemd, under [Service]:
+
+Restart=always
+RestartSec=5
+KillMode=mixed
+SuccessExitStatus=143
+
+Without RestartSec, systemd gives up after a few quick exits. Without
+KillMode, the command gets TERM twice. 143 is the exit code after TERM.",
+    ),
+    (
+        "If the leadership is lost",
+        "\
+The command is stopped as in tenure-run(1): TERM when the grace period
+begins, and KILL before the lock expires. Then tenure campaigns again,
+and restarts the command when it is elected.",
+    ),
+    (
+        "Signals",
+        "\
+While the command runs, signals are passed on to it as in tenure-run(1).
+To stop a leader, send TERM or INT: when the command has ended, tenure
+resigns and exits. Any other candidate exits at once, also on HUP and
+QUIT.",
+    ),
+    (
+        "Exit status",
+        "\
+The command's own, or 128 + n if signal n ended it or the wait, or:
+ 64  invalid arguments, or the store does not support elections
+ 69  the store is unreachable at the start, or refused the request
+ 71  the system refused something needed to supervise the command
+ 75  the tenure that started this one holds the same name
+126  the command cannot be executed
+127  the command was not found",
+    ),
+    ENVIRONMENT,
+];
+
+pub(crate) const LIST: &[Section] = &[(
+    "Columns",
+    "\
+NAME     the lock; NAME~slot~K is a slot of a --limit lock
+MODE     exclusive, shared, permit, or waiting for the first in line
+TOKEN    the holder's token, for `tenure break`
+HOST     the holder's machine and process, if it has identified itself,
+PID      as `tenure run` does
+HELD     the time since it got the lock, by the two machines' clocks
+EXPIRES  the time until the lock expires, unless it is renewed
+LABEL    its --label, or else what the store knows about it
+
+A permit also appears as a shared holder of its lock.",
+)];
+
+pub(crate) const BREAK: &[Section] = &[
+    (
+        "Examples",
+        "\
+tenure status nightly
+tenure break nightly --token 41",
+    ),
+    (
+        "Risk",
+        "\
+This is an exception to the guarantee that holders never overlap. The
+old holder notices only at its next renewal, and may keep working for
+the rest of its TTL, which this command prints. Meanwhile only a fence
+rejects its writes. If you can, stop the holder's process instead. The
+lock of a dead holder expires by itself.
+
+File stores, session locks and RedLock cannot compare the token and free
+the lock in one step. They refuse, and say what to do instead.",
+    ),
+    (
+        "Exit status",
+        "\
+\x20 0  the grant was freed
+ 64  invalid arguments, or the store cannot break locks
+ 69  the store is unreachable, or refused the request
+ 77  no holder has this token, and nothing was freed",
     ),
 ];
 

@@ -12,6 +12,8 @@ use nix::{
     sys::signal::{SigSet, SigmaskHow, Signal},
 };
 
+use serde_json::Value;
+
 use crate::exit::Failure;
 
 /// A reader that has seen enough (`tenure man | head`) is no error.
@@ -27,13 +29,22 @@ pub(crate) fn write(text: &[u8]) -> Result<bool, Failure> {
     }
 }
 
-/// A line on standard error.
+/// Writes one line to standard error, with control characters escaped.
 pub(crate) fn say(text: &str) {
-    write_line(&format!("tenure: {text}"));
+    write_error(&format!("tenure: {}\n", visible(text.as_bytes())));
 }
 
-pub(crate) fn write_line(text: &str) {
-    write_error(&format!("{text}\n"));
+/// Formats `value` as one line. It also escapes the control characters that JSON allows.
+pub(crate) fn json_line(value: &Value) -> String {
+    let mut line = String::new();
+    for letter in value.to_string().chars() {
+        if is_control(letter) {
+            let _infallible = write!(line, "\\u{:04x}", u32::from(letter));
+        } else {
+            line.push(letter);
+        }
+    }
+    line + "\n"
 }
 
 /// Writes to standard error, which may be gone, with the terminal that it was on. Leaves out what nobody
@@ -54,12 +65,12 @@ pub(crate) fn write_error(text: &str) {
     let _as_before = mask.and_then(|mask| mask.thread_set_mask());
 }
 
-/// It comes from the store, goes to a terminal, and is one line.
+/// Escapes control characters and invalid UTF-8, so that text from outside cannot affect a terminal.
 pub(crate) fn visible(value: &[u8]) -> String {
     let mut text = String::new();
     for chunk in value.utf8_chunks() {
         for letter in chunk.valid().chars() {
-            if letter.is_control() {
+            if is_control(letter) {
                 text.extend(letter.escape_default())
             } else {
                 text.push(letter)
@@ -70,6 +81,11 @@ pub(crate) fn visible(value: &[u8]) -> String {
         }
     }
     text
+}
+
+/// Includes the characters that separate lines or reverse the direction of text.
+fn is_control(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

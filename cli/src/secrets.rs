@@ -17,11 +17,20 @@ pub(crate) fn check_name(name: &OsStr) -> Result<(), Failure> {
 
 /// The same for the program to run. Its arguments are never printed, and may be anything.
 pub(crate) fn check_command(command: &[OsString]) -> Result<(), Failure> {
-    let instead = "put a program after `--`, with its arguments as separate words";
+    let instead = "put a program after the name, with its arguments as separate words";
     command.first().map_or(Ok(()), |program| check(program, "the command", instead))
 }
 
-/// The same for a fence's resource. It may be named by a store's URL if `store_is_named`, because
+/// Refuses a shell command line that is a store's URL. Like arguments, it may contain anything else.
+pub(crate) fn check_script(script: &OsStr) -> Result<(), Failure> {
+    if is_store_url(&script.to_string_lossy()) {
+        check_command(&[script.to_owned()])
+    } else {
+        Ok(())
+    }
+}
+
+/// The same as [`check_name`] for a fence's resource. It may be named by a store's URL if `store_is_named`, because
 /// then the URL was not meant to select the store.
 pub(crate) fn check_resource(resource: &OsStr, store_is_named: bool) -> Result<(), Failure> {
     if store_is_named && !has_credentials(&resource.to_string_lossy()) {
@@ -32,10 +41,19 @@ pub(crate) fn check_resource(resource: &OsStr, store_is_named: bool) -> Result<(
 
 /// Refuses a leader's value that contains credentials. An address without them is ordinary.
 pub(crate) fn check_value(value: &OsStr) -> Result<(), Failure> {
-    if has_credentials(&value.to_string_lossy()) {
+    check_published("--value", &value.to_string_lossy())
+}
+
+/// The same for a holder's label.
+pub(crate) fn check_label(label: &str) -> Result<(), Failure> {
+    check_published("--label", label)
+}
+
+fn check_published(option: &str, text: &str) -> Result<(), Failure> {
+    if has_credentials(text) {
         return Err(Failure::usage(format_args!(
-            "--value contains credentials, which every observer could read: leave them out, and \
-             {ADVICE}"
+            "{option} contains credentials, which every client of the store could read: leave them \
+             out, and {ADVICE}"
         )));
     }
     Ok(())

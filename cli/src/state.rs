@@ -22,6 +22,12 @@ pub(crate) fn folder() -> Option<PathBuf> {
     Some(state.join("tenure"))
 }
 
+/// Returns the SHA-256 of two texts, in hexadecimal. State files are named by it.
+pub(crate) fn digest(first: &[u8], second: &[u8]) -> String {
+    let hash = Sha256::new().chain_update(first).chain_update([0]).chain_update(second);
+    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 /// The highest token seen of one lock, kept from run to run: how a store that lost its memory is
 /// noticed. Best effort; what cannot be read or written is left out.
 #[derive(Debug)]
@@ -32,11 +38,7 @@ pub(crate) struct SeenToken {
 impl SeenToken {
     /// Of the lock `name` in the store `identity`, which must hold no secret.
     pub(crate) fn of(identity: &str, name: &LockName) -> Option<Self> {
-        let mut hash = Sha256::new();
-        hash.update(identity.as_bytes());
-        hash.update([0]);
-        hash.update(name.as_bytes());
-        let file: String = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let file = digest(identity.as_bytes(), name.as_bytes());
         Some(Self { path: folder()?.join("seen").join(file) })
     }
 

@@ -82,7 +82,7 @@ fn a_command_whose_office_is_lost_is_stopped_and_started_again_in_the_next() {
         let command = leader.line();
         assert!(exists(&command));
         depose(&home);
-        leader.tells("was lost: the store does not know it any more");
+        leader.tells("was lost: the store no longer has it");
         leader.tells("leading");
         assert!(!exists(&command), "the one before is gone first");
     }

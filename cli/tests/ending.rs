@@ -162,7 +162,7 @@ fn a_signal_ends_the_waiting() {
 fn a_lost_lock_stops_the_command() {
     let home = Home::new();
     let script = "trap 'echo TERM; exit 0' TERM; echo held; while :; do sleep 0.01; done";
-    let mut holder = home.start(["run", "--ttl", "900ms", "--json", "n", "--", "sh", "-c", script]);
+    let mut holder = home.start(["run", "--ttl", "15s", "--json", "n", "--", "sh", "-c", script]);
     assert_eq!(holder.line(), "held");
     std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
     assert_eq!(holder.line(), "TERM");
@@ -174,7 +174,7 @@ fn a_lost_lock_stops_the_command() {
 fn a_command_that_does_not_listen_is_killed() {
     let home = Home::new();
     let script = format!("trap '' TERM; {FAMILY}");
-    let mut holder = home.start(["run", "--ttl", "900ms", "n", "--", "sh", "-c", &script]);
+    let mut holder = home.start(["run", "--ttl", "15s", "n", "--", "sh", "-c", &script]);
     let pids = family(&mut holder);
     std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
     assert_eq!(holder.code(), 70);

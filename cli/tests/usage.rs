@@ -9,14 +9,12 @@ use support::{Home, stderr, stdout};
 #[test]
 fn usage_errors_exit_64_and_say_what_to_write() {
     let home = Home::new();
-    let cases: [(&[&str], &str); 20] = [
+    let cases: [(&[&str], &str); 18] = [
         (&[], "Usage"),
         (&["fly"], "unrecognized subcommand"),
         (&["run"], "Usage"),
         (&["run", "n"], "<CMD>"),
-        (&["run", "n", "true"], "unexpected argument"),
         (&["run", "", "--", "true"], "a name of at least one byte"),
-        (&["run", "--ttl", "30", "n", "--", "true"], "30s"),
         (&["run", "--ttl", "-1s", "n", "--", "true"], "cannot be negative"),
         (&["run", "--ttl", "0s", "n", "--", "true"], "zero"),
         (&["run", "--ttl", "99999999999999999999s", "n", "--", "true"], "too long"),
@@ -120,15 +118,20 @@ fn man_pages_and_completions_are_printed() {
     assert!(page.contains(".TH tenure 1"), "{page}");
     let page = stdout(&home.output(["man", "run"]));
     assert!(page.contains(".TH tenure-run 1"), "{page}");
-    for word in ["TENURE_TOKEN", "\\-\\-grace", "SYNOPSIS", ".SH \"EXIT STATUS\""] {
+    for word in
+        ["TENURE_TOKEN", "\\-\\-grace", "\\-\\-once\\-per", "SYNOPSIS", ".SH \"EXIT STATUS\""]
+    {
         assert!(page.contains(word), "{word} is not in {page}");
     }
     let page = stdout(&home.output(["man", "elect"]));
     assert!(page.contains("resigns") && page.contains(".SH SIGNALS"), "{page}");
+    assert!(stdout(&home.output(["man", "break"])).contains(".SH RISK"));
     assert_eq!(home.output(["man", "watchdog"]).status.code(), Some(64));
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = stdout(&home.output(["completions", shell]));
-        assert!(script.contains("no-wait"), "{shell}");
+        for word in ["no-wait", "once-per", "at-most", "limit", "also", "label", "list", "break"] {
+            assert!(script.contains(word), "{shell} does not offer {word}");
+        }
         assert!(!script.contains("watchdog"), "{shell} offers what is hidden");
     }
 }

@@ -1,57 +1,88 @@
 //! The command line. These types have no `Debug`: any argument may contain a password.
 
-use std::{ffi::OsString, os::fd::RawFd, path::PathBuf, time::Duration};
+mod run;
+mod store;
 
-use clap::{Args, Parser, Subcommand, ValueHint};
+use std::{ffi::OsString, os::fd::RawFd};
+
+use clap::{Args, Parser, Subcommand, ValueHint, value_parser};
 use clap_complete::Shell;
 
-use crate::{duration, exit, notes};
+pub(crate) use self::{
+    run::{Elect, Lease, MAX_LIMIT, Mode, Run, Schedule},
+    store::{StoreArgs, StoreOperand},
+};
+use crate::notes;
 
-/// Run a command under a lock that ends on time, on one machine or on many.
+/// Run a command under a lock, on one machine or on many.
 ///
-/// A lock here is a lease: it is held for a term, and renewed while the command runs. When it cannot
-/// be renewed, the command is stopped before the term ends, so that it never runs beside the next
-/// holder's.
+/// The lock is kept in a folder, or in a server that you already run, such as Redis, PostgreSQL or
+/// etcd. tenure renews it while the command runs. If that fails, tenure stops the command before the
+/// lock expires, so that it never overlaps with the next holder's.
 #[derive(Parser)]
 #[command(name = "tenure", version, propagate_version = true, max_term_width = 100)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
+
+    /// Show each request to the store, each error, and how long things took
+    #[arg(short, long, global = true, overrides_with = "verbose", display_order = 100)]
+    pub(crate) verbose: bool,
 }
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run a command while holding a lock
-    #[command(after_long_help = notes::text(&notes::RUN))]
-    Run(Run),
+    ///
+    /// Waits for the lock NAME, runs the command, releases the lock, and exits with the command's exit
+    /// code. The options of flock(1) have the same meaning here.
+    #[command(after_long_help = notes::text(notes::RUN), override_usage = "\
+        tenure run [OPTIONS] <NAME> [--] <CMD>...\n       tenure run [OPTIONS] <NAME> -c <STRING>")]
+    Run(Box<Run>),
     /// Keep a command running on one machine of several
     ///
-    /// Start it on all of them: each is a candidate, and the command runs on the one that is elected.
-    /// When it ends there, the next one takes over at once; when that machine dies or is cut off, after
-    /// its term.
-    #[command(after_long_help = notes::text(&notes::ELECT))]
+    /// Start it on every machine. The command runs only on the one that is elected. If the command
+    /// ends, another machine takes over at once. If the leader dies or loses its connection, another
+    /// takes over after the TTL.
+    #[command(after_long_help = notes::text(notes::ELECT),
+              override_usage = "tenure elect [OPTIONS] <NAME> [--] <CMD>...")]
     Elect(Elect),
-    /// Say who leads
+    /// Show the leader of an election
     ///
-    /// Prints a line with the token of the time in office, a space, and the leader's value, in which
-    /// control characters are escaped. Exits 1 if nobody leads. Send the token with whatever is sent
-    /// to the leader: who was deposed meanwhile has another.
+    /// Prints the leader's token, a space, and the leader's value, with control characters escaped.
+    /// Exits 1 if there is no leader. Send the token with each request to the leader, so that it can
+    /// tell whether the request was meant for an earlier one.
     Leader(Leader),
-    /// Say who holds a lock
+    /// Show who holds a lock
     ///
-    /// Exits 0 if the lock is free and 75 if it is held. The answer is out of date when it arrives:
-    /// use it to look, and `tenure run --no-wait` to decide.
+    /// Prints `free`, or a line for each holder with its host, process ID, label, token and start time.
+    /// The store that was asked is shown on standard error. Exits 0 if the lock is free and 75 if it is
+    /// held. The answer may be out of date when it arrives: to act on a free lock, use `tenure run
+    /// --no-wait`.
     Status(Status),
-    /// Say what a lock in a store is worth
+    /// List the locks that are held
     ///
-    /// Prints the scope, the guarantees and findings of the store's self-check, the round-trip time,
-    /// and how this machine's clock behaves. Exits 69 if the store cannot be reached.
+    /// Prints a row for each holder. The store is read page by page, so a large server is never blocked,
+    /// and a lock that changes hands meanwhile may be missing or appear twice. Exits 64 if the store
+    /// cannot list its locks.
+    #[command(after_long_help = notes::text(notes::LIST))]
+    List(List),
+    /// Take a lock away from its holder
+    ///
+    /// Frees the grant with the given token, and nothing else: if the lock has changed hands since you
+    /// ran `tenure status`, it stays held. The next holder gets a higher token.
+    #[command(after_long_help = notes::text(notes::BREAK))]
+    Break(Break),
+    /// Check a store and show its guarantees
+    ///
+    /// Prints the store's scope, its guarantees, warnings about its settings, the round-trip time, and
+    /// how this machine's clock behaves. Exits 69 if the store cannot be reached.
     Doctor(Doctor),
-    /// Keep out what an older holder still sends, for data that live in the store
+    /// Reject a former holder's token, for data kept in the store
     ///
-    /// A new holder installs its token before it first reads; each write asks whether its token is
-    /// still welcome. Exits 77 if a newer holder was here. Between the answer and the write there is a
-    /// gap that only a check within the write's own transaction closes: see the store's crate.
+    /// A new holder installs its token before it reads anything, and checks it before each write. Exits
+    /// 77 if a newer holder has installed its own. Another holder can still get in between the check and
+    /// the write; only a check in the write's own transaction prevents that.
     #[command(subcommand)]
     Fence(FenceCommand),
     /// Prepare or maintain a store
@@ -59,90 +90,19 @@ pub(crate) enum Command {
     Store(StoreCommand),
     /// Show what a fencing token is for
     ///
-    /// A holder that pauses for longer than its term, played with the real lock machines on a
-    /// virtual clock: without a fence, with one, and with one that nobody raised in time.
+    /// Simulates a holder that pauses for longer than its TTL: without a fence, with one, and with one
+    /// that was installed too late.
     Demo,
     /// Print the man page of tenure, or of one of its commands
     Man {
         /// The command, such as `run`
         command: Option<String>,
     },
-    /// Print a completion script
+    /// Print a shell completion script
     Completions {
-        /// The shell to print it for
+        /// The shell
         shell: Shell,
     },
-}
-
-#[derive(Args)]
-pub(crate) struct Run {
-    #[command(flatten)]
-    pub(crate) lease: Lease,
-
-    /// Wait for the lock at most this long [default: for ever]
-    #[arg(short = 'w', long, value_name = "DUR", value_parser = duration::parse,
-          allow_hyphen_values = true, conflicts_with = "no_wait")]
-    pub(crate) wait: Option<Duration>,
-
-    /// Do not wait for the lock
-    #[arg(short = 'n', long)]
-    pub(crate) no_wait: bool,
-
-    /// The exit code if somebody else has the lock
-    #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY)]
-    pub(crate) conflict_exit_code: u8,
-
-    /// The lock's name
-    #[arg(value_name = "NAME")]
-    pub(crate) name: OsString,
-
-    /// The command and its arguments
-    #[arg(value_name = "CMD", last = true, required = true, value_hint = ValueHint::CommandWithArguments)]
-    pub(crate) command: Vec<OsString>,
-}
-
-#[derive(Args)]
-pub(crate) struct Elect {
-    /// What `tenure leader` tells while this one leads: an address, a version [default: this host's
-    /// name]
-    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
-    pub(crate) value: Option<OsString>,
-
-    #[command(flatten)]
-    pub(crate) lease: Lease,
-
-    /// The election's name
-    #[arg(value_name = "NAME")]
-    pub(crate) name: OsString,
-
-    /// The command and its arguments
-    #[arg(value_name = "CMD", last = true, required = true, value_hint = ValueHint::CommandWithArguments)]
-    pub(crate) command: Vec<OsString>,
-}
-
-/// How a command's lease is kept, and what is told of it.
-#[derive(Args)]
-pub(crate) struct Lease {
-    #[command(flatten)]
-    pub(crate) store: StoreArgs,
-
-    /// The term: how soon after this machine's sudden death somebody else can follow
-    #[arg(long, value_name = "DUR", default_value = "30s", value_parser = duration::parse,
-          allow_hyphen_values = true)]
-    pub(crate) ttl: Duration,
-
-    /// How long the command gets between TERM and the end of the lease [default: a tenth of the
-    /// term, 100ms to 5s]
-    #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
-    pub(crate) grace: Option<Duration>,
-
-    /// Tell what happens to the lease on standard error, as one JSON object a line
-    #[arg(long)]
-    pub(crate) json: bool,
-
-    /// Say only what goes wrong
-    #[arg(short, long)]
-    pub(crate) quiet: bool,
 }
 
 #[derive(Args)]
@@ -150,11 +110,11 @@ pub(crate) struct Leader {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
 
-    /// Go on, with a line for each new leader, each new value, and `-` when nobody leads
+    /// Keep running, and print a line for each new leader or value, or `-` if there is no leader
     #[arg(long)]
     pub(crate) watch: bool,
 
-    /// Answer with a JSON object a line; token and value are null if nobody leads
+    /// Print one JSON object per line; token and value are null if there is no leader
     #[arg(long)]
     pub(crate) json: bool,
 
@@ -168,7 +128,43 @@ pub(crate) struct Status {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
 
-    /// Answer with a JSON object
+    /// Print a JSON object
+    #[arg(long)]
+    pub(crate) json: bool,
+
+    /// The lock's name
+    #[arg(value_name = "NAME")]
+    pub(crate) name: OsString,
+}
+
+#[derive(Args)]
+pub(crate) struct List {
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
+
+    /// Print one JSON object per line for each lock, with the fields of `tenure status --json`
+    #[arg(long)]
+    pub(crate) json: bool,
+
+    /// List only the names that start with this text
+    #[arg(value_name = "PREFIX")]
+    pub(crate) prefix: Option<OsString>,
+}
+
+#[derive(Args)]
+pub(crate) struct Break {
+    /// The holder's token, as `tenure status` shows it
+    #[arg(long, value_name = "N")]
+    pub(crate) token: u64,
+
+    /// The permit's slot, if several holders of a --limit lock have that token
+    #[arg(long, value_name = "K", value_parser = value_parser!(u8).range(..i64::from(MAX_LIMIT)))]
+    pub(crate) slot: Option<u8>,
+
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
+
+    /// Print a JSON object
     #[arg(long)]
     pub(crate) json: bool,
 
@@ -179,7 +175,7 @@ pub(crate) struct Status {
 
 #[derive(Args)]
 pub(crate) struct Doctor {
-    /// Answer with a JSON object
+    /// Print a JSON object
     #[arg(long)]
     pub(crate) json: bool,
 
@@ -189,9 +185,9 @@ pub(crate) struct Doctor {
 
 #[derive(Subcommand)]
 pub(crate) enum FenceCommand {
-    /// Raise the fence of a resource, so that no lower token is admitted from now on
+    /// Install a token at a resource's fence, so that earlier holders are rejected from now on
     Install(Fence),
-    /// Ask whether a write under a token is still welcome
+    /// Check that no later holder has installed its token
     Admit(Fence),
 }
 
@@ -200,13 +196,24 @@ pub(crate) struct Fence {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
 
+    /// The token is a reader's, from `tenure run --shared` or --limit
+    ///
+    /// A reader is rejected only after a later writer. Installing its token rejects earlier writers.
+    #[arg(long, visible_alias = "shared", short = 's', conflicts_with = "slot")]
+    pub(crate) read: bool,
+
+    /// Use the fence of this slot, for a token from `tenure run --limit` [default: TENURE_SLOT, if the
+    /// token is TENURE_TOKEN]
+    #[arg(long, value_name = "K", value_parser = value_parser!(u8).range(..i64::from(MAX_LIMIT)))]
+    pub(crate) slot: Option<u8>,
+
     /// The resource's name
     #[arg(value_name = "RESOURCE")]
     pub(crate) resource: OsString,
 
-    /// The token of the lease
-    #[arg(value_name = "TOKEN", env = "TENURE_TOKEN", hide_env_values = true)]
-    pub(crate) token: u64,
+    /// The holder's token [default: TENURE_TOKEN, or with --read, TENURE_READ_TOKEN]
+    #[arg(value_name = "TOKEN")]
+    pub(crate) token: Option<u64>,
 }
 
 #[derive(Subcommand)]
@@ -243,55 +250,7 @@ pub(crate) enum StoreCommand {
     },
 }
 
-/// The long help of an argument that names a store.
-const STORE: &str = "\
-The store's address [default: TENURE_STORE, or this machine's file store]
-
-redis://[USER[:PASSWORD]@]HOST[:PORT][/DB], redis+sentinel://HOST[,HOST]/NAME[/DB], unix:///SOCKET, \
-redlock://HOST,HOST,HOST, postgres://HOST/DB, mysql://HOST/DB, sqlserver://HOST/DB (where it was built \
-in), etcd://HOST[,HOST], zookeeper://HOST[,HOST][/CHROOT], azure-blob://ACCOUNT/CONTAINER?SIGNATURE, \
-cosmos://:KEY@ACCOUNT/DB/CONTAINER, azure-table://ACCOUNT/TABLE?SIGNATURE, or a folder as /PATH, ./PATH \
-or file:///PATH. Other clients' spellings work too: JDBC and SQLAlchemy URLs, and the connection strings \
-of libpq, ADO.NET, Go's MySQL driver, StackExchange.Redis and Azure.
-
-TLS: rediss, redlocks, etcds, zookeepers, and for databases the options of their URLs. Session locks in \
-place of leases: postgres+advisory, mysql+getlock, sqlserver+applock. redis://HOST?queue=fair serves \
-waiters in order.
-
-Every user of this machine can read a command line. Put an address with a password in TENURE_STORE, add \
-?password_file=FILE, or leave the password where the database's own client reads it, such as PGPASSWORD \
-or ~/.pgpass.";
-
-/// A store that may be named by an operand as well as by the usual options.
-#[derive(Args)]
-pub(crate) struct StoreOperand {
-    /// The store's address, as for --store
-    #[arg(value_name = "URL", value_hint = ValueHint::Url, conflicts_with_all = ["store", "store_file"])]
-    url: Option<OsString>,
-
-    #[command(flatten)]
-    options: StoreArgs,
-}
-
-impl From<StoreOperand> for StoreArgs {
-    fn from(StoreOperand { url, options }: StoreOperand) -> Self {
-        Self { store: url.or(options.store), ..options }
-    }
-}
-
-#[derive(Clone, Args)]
-pub(crate) struct StoreArgs {
-    /// The store's address [default: TENURE_STORE, or this machine's file store]
-    #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "store_file",
-          long_help = STORE)]
-    pub(crate) store: Option<OsString>,
-
-    /// A file store in this folder
-    #[arg(long, value_name = "PATH", value_hint = ValueHint::DirPath)]
-    pub(crate) store_file: Option<PathBuf>,
-}
-
-/// The name by which `tenure run` starts its watchdog, which is no command for people.
+/// The program name under which `tenure run` starts its watchdog.
 pub(crate) const WATCHDOG: &str = "tenure-watchdog";
 
 #[derive(Parser)]
@@ -303,11 +262,19 @@ pub(crate) struct Watchdog {
 
     /// A descriptor to keep open until the command is gone
     #[arg(long)]
-    pub(crate) lock: Option<RawFd>,
+    pub(crate) lock: Vec<RawFd>,
 
-    /// Stop what the command leaves behind, with a grace of this many microseconds
+    /// Stop what the command leaves behind, with a grace period of this many microseconds
     #[arg(long)]
     pub(crate) stop_leftovers: Option<u64>,
+
+    /// Exit with the command, whatever it leaves behind
+    #[arg(long)]
+    pub(crate) close: bool,
+
+    /// A lock that the parent holds. Descendants read it from /proc
+    #[arg(long = "holds")]
+    _holds: Vec<String>,
 
     #[arg(last = true, required = true)]
     pub(crate) command: Vec<OsString>,

@@ -48,13 +48,17 @@ pub(super) fn spawn(
     // (getpid, tcgetpgrp, tcsetpgrp, prctl, pthread_sigmask), and neither allocates nor locks.
     unsafe { command.pre_exec(prepare) };
     command.spawn().map_err(|error| {
+        let missing = error.kind() == io::ErrorKind::NotFound;
+        let text = program.to_string_lossy();
+        let needs_shell = missing && text.contains([' ', '=', '|', ';', '&', '>', '<', '$', '*']);
+        let hint = "; for a shell command line, use sh -c '…' or `tenure run NAME -c '…'`";
         Failure::new(
-            if error.kind() == io::ErrorKind::NotFound {
-                exit::NOT_FOUND
-            } else {
-                exit::NOT_EXECUTABLE
-            },
-            format!("cannot run {:?}: {error}", secrets::redact(program)),
+            if missing { exit::NOT_FOUND } else { exit::NOT_EXECUTABLE },
+            format!(
+                "cannot run {:?}: {error}{}",
+                secrets::redact(program),
+                if needs_shell { hint } else { "" }
+            ),
         )
     })
 }

@@ -80,7 +80,7 @@ pub(super) fn kill_all(spared: &BTreeSet<Pid>) -> io::Result<()> {
     }
 }
 
-fn parent_of(pid: Pid) -> Option<Pid> {
+pub(super) fn parent_of(pid: Pid) -> Option<Pid> {
     let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
     // "pid (name) state ppid …", where the name may hold anything.
     let after_name = stat.iter().rposition(|&byte| byte == b')')? + 1;

@@ -1,70 +1,82 @@
+//! The life of a run: connecting, waiting, holding and releasing.
+
 use std::{ffi::OsString, sync::Arc, time::Duration};
 
-use tenure::{AcquireError, Fencing, Guard, Lock, Released};
-use tokio::{
-    sync::{Notify, watch},
-    time::timeout,
+use tenure::{
+    AcquireError, Clock as _, Instant, Lock, LockBuilder, LossReason, MultiLock, ReadToken,
+    Released, SystemClock,
 };
+use tokio::{sync::watch, time::timeout};
 
 use super::{
-    keeper::{Grant, Keeper},
+    ancestors::Place,
+    grant::Grant,
+    invocation::Invocation,
+    keeper::{Briefing, Keeper},
     report::Report,
+    request::{Access, Request},
     signals::Signals,
-    supervision::{self, Ending, Plan},
+    supervision::{self, Ending, Plan, TimeLimit},
+    target::{self, Target},
     waiting,
     wire::Leftovers,
 };
 use crate::{
-    args,
     exit::{self, Failure},
     secrets,
     state::SeenToken,
     store::{self, Address},
+    variables,
 };
 
-/// Somebody who wants a lock, so that a command can run under it.
+/// A client that wants locks, so that a command can run under them.
 pub(crate) struct Holder<'a> {
-    on_file_store: bool,
-    /// The store is the one of whoever names none.
-    by_default: bool,
-    lock: Lock,
-    /// Told whenever the store answers that somebody else has the lock.
-    contended: Arc<Notify>,
-    /// What the store says in place of an answer.
-    trouble: watch::Receiver<String>,
-    seen: Option<SeenToken>,
+    address: Address,
+    place: Place,
+    /// The main lock comes first.
+    targets: Vec<Target>,
+    /// What is left of `--wait` after connecting.
+    wait: Option<Duration>,
+    /// The limit of `--at-most`, and the grace period before it.
+    at_most: Option<(Duration, Duration)>,
+    granted_at: Instant,
+    /// The index of the target that the store has last refused.
+    contended: watch::Receiver<usize>,
+    /// The last failure of a request.
+    trouble: watch::Receiver<Failure>,
     signals: Signals,
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
     owes: bool,
 }
 
-/// How the waiting for a lock ended.
+/// How a wait ended.
 pub(crate) enum Outcome<G> {
     Granted(G),
     Denied(AcquireError),
-    /// With the exit code that says so.
+    /// The caller's own process tree holds the lock. That has been reported.
+    Hopeless,
+    /// By a signal, with the exit code for it.
     Interrupted(u8),
 }
 
 impl<'a> Holder<'a> {
-    /// Opens the store, and lets whoever wants its lock `name` do their work. The exit code.
-    ///
-    /// `screened` is the result of checking the other arguments for secrets.
+    /// Opens the store, calls `work`, and reports its failure. Returns the exit code.
     pub(crate) async fn attend(
-        args: args::Lease,
-        name: OsString,
-        screened: Result<(), Failure>,
-        work: impl AsyncFnOnce(&mut Holder<'_>) -> Result<u8, Failure>,
+        request: Request,
+        command: Result<Invocation, Failure>,
+        work: impl AsyncFnOnce(&mut Holder<'_>, &Invocation) -> Result<u8, Failure>,
     ) -> Result<u8, Failure> {
-        let (json, quiet) = (args.json, args.quiet);
-        if let Err(failure) = secrets::check_name(&name).and(screened) {
-            return Report { name: secrets::redact(&name), json, quiet }.failed(failure);
-        }
-        let report = Report { name, json, quiet };
-        let result = match Holder::open(args, &report).await {
+        let also: Vec<_> = request.locks.iter().skip(1).map(|(name, _)| &**name).collect();
+        let report = |name, also| Report::new(name, also, request.lease.json, request.lease.quiet);
+        let command = match request.check().and(command) {
+            Ok(command) => command,
+            Err(failure) => return report(secrets::redact(request.name()), &[]).failed(failure),
+        };
+        let report = report(request.name().clone(), &also);
+        let result = match Holder::open(&request, &report).await {
             Ok(Ok(mut holder)) => {
-                let result = work(&mut holder).await;
+                let result = work(&mut holder, &command).await;
                 holder.leave().await;
                 result
             }
@@ -74,133 +86,199 @@ impl<'a> Holder<'a> {
         result.or_else(|failure| report.failed(failure))
     }
 
-    /// The exit code, if a signal came first.
-    async fn open(args: args::Lease, report: &'a Report) -> Result<Result<Self, u8>, Failure> {
-        let name = store::lock_name(&report.name)?;
-        let address = Address::of(args.store)?;
+    /// Returns the exit code instead if a signal comes first.
+    async fn open(request: &Request, report: &'a Report) -> Result<Result<Self, u8>, Failure> {
+        request.locks.iter().try_for_each(|(name, _)| store::lock_name(name).map(drop))?;
+        let address = Address::of(request.lease.store.clone())?;
+        report.set_store(address.to_string());
+        let warnings = request.locks.iter().filter_map(|(name, _)| store::name_warning(name));
+        warnings.for_each(|text| report.advice(&text));
         let mut signals = Signals::catch().map_err(Failure::system)?;
-        let store = tokio::select! {
-            store = address.open() => store?,
+        let (store, wait) = tokio::select! {
+            connected = waiting::connect(&address, request.wait, report) => connected?,
             signal = waiting::fatal(&mut signals) => return Ok(Err(exit::heard(signal))),
         };
-
-        let on_file_store = address.is_folder();
         store::ignored_options(&*store).for_each(|text| report.ignored_option(text));
 
-        let contended = Arc::new(Notify::new());
-        let notify = Arc::clone(&contended);
-        let (said, trouble) = watch::channel(String::new());
-        let mut lock = Lock::builder(store, name.as_bytes())
-            .term(args.ttl)
-            .on_contended(move |_| notify.notify_one())
-            .on_failure(move |error| drop(said.send_replace(error.to_string())));
-        if on_file_store {
-            // A look at a file costs little, and nothing else tells that it was let go of.
-            lock = lock.poll_pause(Duration::from_millis(20), Duration::from_millis(100));
-        }
-        if let Some(grace) = args.grace {
-            lock = lock.grace(grace);
-        }
-        let lock = lock.build().map_err(Failure::usage)?;
-        // The counters of a folder in memory start again at every boot, which is no news.
-        let volatile = on_file_store && lock.store().guarantees().fencing != Fencing::Durable;
-        let identity = address.identity().filter(|_| !volatile);
-        let seen = identity.and_then(|identity| SeenToken::of(&identity, &name));
-        if let Some(token) = seen.as_ref().and_then(SeenToken::recall) {
-            lock.remember(token);
-        }
-        let by_default = address.is_default();
-        let owes = false;
+        let (refused, contended) = watch::channel(0);
+        let (failed, trouble) = watch::channel(Failure::unavailable("the store did not answer"));
+        let (refused, failed) = (Arc::new(refused), Arc::new(failed));
+        let targets = request.locks.iter().cloned().enumerate().map(|(index, lock)| {
+            let (refused, failed) = (Arc::clone(&refused), Arc::clone(&failed));
+            Target::new(lock, request, &address, &store, |builder: LockBuilder| {
+                builder
+                    .on_contended(move |_| refused.send_modify(|last| *last = index))
+                    .on_failure(move |error| drop(failed.send_replace(error.into())))
+            })
+        });
+        let targets = targets.collect::<Result<Vec<_>, _>>()?;
+        let with_grace = |limit| {
+            target::grace_before(limit, request, &targets[0].lock).map(|grace| (limit, grace))
+        };
         Ok(Ok(Self {
-            on_file_store,
-            by_default,
-            lock,
+            place: Place::of(&address, &*store),
+            at_most: request.at_most.map(with_grace).transpose()?,
+            granted_at: Instant::NEVER,
+            address,
+            targets,
+            wait,
             contended,
             trouble,
-            seen,
             signals,
             report,
-            owes,
+            owes: false,
         }))
     }
 
-    pub(crate) const fn lock(&self) -> &Lock {
-        &self.lock
+    /// Returns the main lock.
+    pub(crate) fn lock(&self) -> &Lock {
+        &self.targets[0].lock
+    }
+
+    /// Returns all locks, each in its mode.
+    pub(super) fn multi_lock(&self) -> Result<MultiLock, Failure> {
+        let members = self.targets.iter().map(Target::member).collect::<Result<Vec<_>, _>>()?;
+        MultiLock::new(members).map_err(Failure::usage)
+    }
+
+    pub(super) const fn time_to_wait(&self) -> Option<Duration> {
+        self.wait
     }
 
     pub(crate) const fn report(&self) -> &'a Report {
         self.report
     }
 
-    /// Waits for what `acquire` gives, and meanwhile says who has the lock.
+    /// Awaits `acquire`, and meanwhile reports who holds the lock.
     pub(crate) async fn wait<G>(
         &mut self,
         acquire: impl Future<Output = Result<G, AcquireError>>,
     ) -> Outcome<G> {
-        // What the renewals of the last lease failed with has been told.
+        // What happened during an earlier lease has been reported.
         self.trouble.mark_unchanged();
+        self.contended.mark_unchanged();
+        self.report.start_waiting();
+        let Self { targets, place, report, .. } = self;
+        let patient = self.wait != Some(Duration::ZERO);
         let outcome = tokio::select! {
             biased;
             result = acquire => result.map_or_else(Outcome::Denied, Outcome::Granted),
             signal = waiting::fatal(&mut self.signals) => {
                 Outcome::Interrupted(exit::heard(signal))
             }
-            never = waiting::narrate(&self.lock, &self.contended, self.report) => match never {},
-            never = waiting::complain(&mut self.trouble, self.report) => match never {},
+            () = waiting::narrate(targets, &mut self.contended, place, report), if patient => {
+                Outcome::Hopeless
+            }
+            never = waiting::complain(&mut self.trouble, report) => match never {},
         };
+        self.granted_at = SystemClock::default().now();
         self.owes = !matches!(outcome, Outcome::Granted(_));
         outcome
     }
 
-    /// Runs `command` until it ends, or has to. Calls `started` when the command has its streams.
+    /// Reports who holds the lock that was refused.
+    pub(super) async fn report_busy(&self) {
+        let target = &self.targets[*self.contended.borrow()];
+        let holders = target.holders().await;
+        let behind_writer = target.access == Access::Shared && holders.has_readers();
+        self.report.busy(&target.name, &holders, behind_writer);
+    }
+
+    /// Awaits `work`. Returns the exit code instead if a signal comes first.
+    pub(super) async fn unless_interrupted<T>(
+        &mut self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, u8> {
+        tokio::select! {
+            biased;
+            output = work => Ok(output),
+            signal = waiting::fatal(&mut self.signals) => Err(exit::heard(signal)),
+        }
+    }
+
+    /// Reports a grant, and remembers its tokens for the next run.
+    pub(crate) fn announce(&self, grant: &dyn Grant) {
+        let locks: Vec<_> = self.targets.iter().map(|it| &*it.name).zip(grant.tokens()).collect();
+        self.report.acquired(&locks, grant.remaining());
+        for (Target { seen, .. }, (name, tokens)) in self.targets.iter().zip(locks) {
+            if let Some((seen, token)) = seen.as_ref().zip(tokens.shown()) {
+                seen.keep(token);
+            }
+            if let Some(went_back) = tokens.went_back {
+                self.report.token_went_back(name, went_back, seen.as_ref().map(SeenToken::path));
+            }
+        }
+    }
+
+    /// Runs `command` until it ends or must be stopped. Calls `started` once it has its streams.
     pub(crate) async fn hold(
         &mut self,
-        guard: &Guard,
-        command: &[OsString],
+        grant: &dyn Grant,
+        command: &Invocation,
         leftovers: Leftovers,
         started: impl FnOnce(),
     ) -> Result<Ending, Failure> {
-        let report = self.report;
-        report.acquired(guard.token(), guard.remaining());
-        if let Some(seen) = &self.seen {
-            seen.keep(guard.token());
-        }
-        if let Some(went_back) = guard.token_went_back() {
-            report.token_went_back(went_back, self.seen.as_ref().map(SeenToken::path));
-        }
-        let grace = self.lock.config().grace();
-        let plan = Plan { grace, leftovers, on_file_store: self.on_file_store };
-        let Some(held) = guard.held() else {
-            report.lost(plan.reported(guard.lost().await));
+        let grace = self.lock().config().grace();
+        let time_limit =
+            self.at_most.map(|(limit, grace)| TimeLimit::new(self.granted_at, limit, grace));
+        let plan = Plan { grace, leftovers, time_limit, on_file_store: self.address.is_folder() };
+        let Some(basis) = grant.basis() else {
+            self.report.lost(plan.reported(grant.loss().unwrap_or(LossReason::Expired)));
             return Ok(Ending::Lost);
         };
-        let lock = self.lock.store().lock_descriptor(self.lock.name()).map_err(Failure::system)?;
-        let (token, by_default) = (guard.token(), self.by_default);
-        let grant = Grant { name: &report.name, token, lock, by_default };
-        let keeper = Keeper::start(command, grant, (leftovers == Leftovers::Stop).then_some(grace))
+        let briefing = self.briefing(grant)?;
+        if let Some(program) = command.words().first() {
+            tracing::debug!("executing {:?}", secrets::redact(program));
+        }
+        let keeper = Keeper::start(command.words(), briefing, leftovers, grace)
             .map_err(|error| Failure::system(format_args!("cannot start the watchdog: {error}")))?;
         started();
         let (signals, trouble) = (&mut self.signals, &self.trouble);
-        supervision::supervise(guard, held.basis, plan, keeper, signals, trouble, report).await
+        supervision::supervise(grant, basis, plan, keeper, signals, trouble, self.report).await
     }
 
-    /// Sees a release through, when nothing of the command runs any more. A store that does not answer
-    /// is not waited for: the lease ends by its term.
-    pub(crate) async fn let_go(&self, release: impl Future<Output = Released>) {
-        let released = timeout(self.lock.config().attempt_timeout(), release).await;
-        self.report.released(released.is_ok_and(|released| released.confirmed));
+    fn briefing(&self, grant: &dyn Grant) -> Result<Briefing, Failure> {
+        let descriptors = grant.descriptors(self.lock()).map_err(Failure::system)?;
+        let mut briefing = Briefing { descriptors, variables: Vec::new(), marks: Vec::new() };
+        for (index, (target, tokens)) in self.targets.iter().zip(grant.tokens()).enumerate() {
+            let number = |number: u64| OsString::from(number.to_string());
+            for (variable, value) in [
+                (variables::NAME, Some(target.name.clone())),
+                (variables::TOKEN, tokens.token.map(|token| number(token.get()))),
+                (variables::READ_TOKEN, tokens.read_token.map(ReadToken::get).map(number)),
+                (variables::SLOT, tokens.slot.map(u64::from).map(number)),
+            ] {
+                briefing
+                    .variables
+                    .extend(value.map(|it| (variables::numbered(variable, index), it)));
+            }
+            briefing.marks.push(self.place.mark(target, &tokens));
+        }
+        if !self.address.is_default() {
+            briefing.variables.push((store::VARIABLE.to_owned(), store::WITHHELD.into()));
+        }
+        Ok(briefing)
     }
 
-    /// Waits until nothing is owed to the store, if that answers: who waited in vain has a place in its queue, and
-    /// those behind would wait for a term. Another signal ends it.
+    /// Awaits a release for one attempt. If the store does not answer, the lease expires by itself.
+    pub(crate) async fn release(&self, release: impl Future<Output = Released>) {
+        let config = self.lock().config();
+        let released = timeout(config.attempt_timeout(), release).await;
+        let ttl = config.worst_case().map(|_| config.term());
+        self.report.released(released.is_ok_and(|released| released.confirmed), ttl);
+    }
+
+    /// Waits until a failed wait has left the store's queue, where it would block others for a TTL.
+    /// Another signal ends this.
     async fn leave(self) {
-        let Self { owes: true, lock, mut trouble, mut signals, .. } = self else { return };
-        // Of several servers a dead one is owed a release for as long.
+        let Self { owes: true, targets, mut trouble, mut signals, .. } = self else { return };
+        let lock = &targets[0].lock;
+        // Of several servers, a dead one would be retried for the whole timeout.
         let several = lock.store().nodes().is_some();
         let patience =
             if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
-        drop(lock);
-        // The other end belongs to the lock, and is there until the last answer.
+        drop(targets);
+        // The sender belongs to the locks, which live until their last request is answered.
         let answered = async { while trouble.changed().await.is_ok() {} };
         tokio::select! {
             _silent = timeout(patience, answered) => {}
@@ -208,22 +286,23 @@ impl<'a> Holder<'a> {
         }
     }
 
-    /// INT or TERM, if one came while a command ran: no other is wanted.
+    /// Returns INT or TERM, if one came while a command ran. No other command should start then.
     pub(crate) const fn dismissed(&self) -> Option<i32> {
         self.signals.farewell()
     }
 
-    /// What to exit with after a command that has ended so.
+    /// Returns the exit code for `ending`.
     pub(crate) fn code_after(&self, ending: Ending) -> u8 {
         match (ending, self.dismissed()) {
             (Ending::Interrupted, None) => exit::overheard(),
             (Ending::Interrupted, Some(signal)) => exit::heard(signal),
-            // It has ended by what we had, too.
+            // The command ended by the signal that was passed on to it.
             (Ending::Exited(code), Some(signal)) if code == exit::by_signal(signal) => {
                 exit::heard(signal)
             }
             (Ending::Exited(code), _) => code,
             (Ending::Lost, _) => exit::LOST,
+            (Ending::TimedOut, _) => exit::TIMED_OUT,
         }
     }
 }

@@ -1,6 +1,7 @@
 use std::{
     collections::BTreeSet,
-    ffi::{OsStr, OsString},
+    env,
+    ffi::OsString,
     io,
     os::{
         fd::{AsFd, AsRawFd, OwnedFd},
@@ -16,25 +17,24 @@ use nix::{
     sys::prctl,
     unistd::{Pid, getpgrp, write},
 };
-use tenure::Token;
 use tokio::{io::AsyncReadExt, net::UnixStream, task::spawn_blocking};
 
 use super::{
     descendants,
     terminal::Terminal,
-    wire::{Note, Order},
+    wire::{Leftovers, Note, Order},
 };
-use crate::{args::WATCHDOG, store};
+use crate::{args::WATCHDOG, store, variables};
 
-/// What was granted: what the command is told of it, and what keeps it.
+/// What the watchdog and the command are given.
 #[derive(Debug)]
-pub(super) struct Grant<'a> {
-    pub(super) name: &'a OsStr,
-    pub(super) token: Token,
-    /// Keeps the lock while it is open, where the lock is a file's.
-    pub(super) lock: Option<OwnedFd>,
-    /// The store is the one that the command gets without naming any.
-    pub(super) by_default: bool,
+pub(super) struct Briefing {
+    /// The descriptors that hold the locks of a file store while they are open.
+    pub(super) descriptors: Vec<OwnedFd>,
+    /// The command's additional environment.
+    pub(super) variables: Vec<(String, OsString)>,
+    /// A description of each lock, by which a nested run recognises it.
+    pub(super) marks: Vec<String>,
 }
 
 /// The watchdog process, as `tenure run` has it.
@@ -56,12 +56,12 @@ pub(super) enum End {
 }
 
 impl Keeper {
-    /// Starts the watchdog, which starts the command after its first order. With `stop_leftovers`,
-    /// it stops what the command leaves behind, with that grace.
+    /// Starts the watchdog, which starts the command after its first order.
     pub(super) fn start(
         command: &[OsString],
-        grant: Grant<'_>,
-        stop_leftovers: Option<Duration>,
+        briefing: Briefing,
+        leftovers: Leftovers,
+        grace: Duration,
     ) -> io::Result<Self> {
         let spared = descendants::children()?;
         // If the watchdog dies, what it had started becomes ours to kill.
@@ -69,21 +69,20 @@ impl Keeper {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         let mut watchdog = Command::new("/proc/self/exe");
         watchdog.arg0(WATCHDOG).arg("--control").arg(inherited(&theirs)?);
-        if let Some(lock) = &grant.lock {
-            watchdog.arg("--lock").arg(inherited(lock)?);
+        for descriptor in &briefing.descriptors {
+            watchdog.arg("--lock").arg(inherited(descriptor)?);
         }
-        if let Some(grace) = stop_leftovers {
-            watchdog.arg("--stop-leftovers").arg(grace.as_micros().to_string());
+        watchdog.args(match leftovers {
+            Leftovers::Await => None,
+            Leftovers::Stop => Some(format!("--stop-leftovers={}", grace.as_micros())),
+            Leftovers::Detach => Some("--close".to_owned()),
+        });
+        watchdog.args(briefing.marks.iter().map(|mark| format!("--holds={mark}")));
+        // An enclosing run's token must not pass for this one's.
+        for (variable, _) in env::vars_os().filter(|(it, _)| variables::describes_a_grant(it)) {
+            watchdog.env_remove(variable);
         }
-        watchdog
-            .arg("--")
-            .args(command)
-            .env_remove(store::VARIABLE)
-            .env("TENURE_NAME", grant.name)
-            .env("TENURE_TOKEN", grant.token.to_string());
-        if !grant.by_default {
-            watchdog.env(store::VARIABLE, store::WITHHELD);
-        }
+        watchdog.arg("--").args(command).env_remove(store::VARIABLE).envs(briefing.variables);
         let watchdog = watchdog.spawn()?;
         ours.set_nonblocking(true)?;
         let control = UnixStream::from_std(ours)?;

@@ -1,56 +1,102 @@
-//! `tenure run`, and what else runs a command under a lock.
+//! `tenure run`, and the supervision that it shares with `tenure elect`.
 
+mod ancestors;
 mod command;
 mod descendants;
+mod grant;
 mod holder;
+mod invocation;
 mod keeper;
 mod report;
+mod request;
+mod schedule;
 mod signals;
 mod supervision;
+mod target;
 mod terminal;
 mod waiting;
 pub(crate) mod watchdog;
 mod wire;
 
 pub(crate) use holder::{Holder, Outcome};
-pub(crate) use report::{held_by, holder_fields};
+pub(crate) use invocation::Invocation;
+pub(crate) use request::Request;
 pub(crate) use supervision::Ending;
 pub(crate) use wire::Leftovers;
 
-use std::fs::OpenOptions;
+use std::{fs::OpenOptions, time::Duration};
 
 use nix::unistd::{dup2_stdin, dup2_stdout};
-use tenure::AcquireError;
+use tenure::{AcquireError, Begin, Due, MultiGuard};
 
-use crate::{args, exit::Failure, secrets};
+use crate::{args, exit::Failure, timestamp};
 
-/// Runs the command under the lock. The exit code.
+/// Runs the command under the lock. Returns the exit code.
 pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
-    let args::Run { lease, wait, no_wait, conflict_exit_code, name, command } = args;
-    let screened = secrets::check_command(&command);
-    Holder::attend(lease, name, screened, async |holder| {
-        let lock = holder.lock().clone();
+    let started = timestamp::now();
+    let args::Run { name, command, script, lease, mode, schedule, .. } = args;
+    let command = Invocation::of(&name, command, script);
+    let wait = if args.no_wait { Some(Duration::ZERO) } else { args.wait };
+    let request = Request::new(lease, name, mode, wait, args.at_most);
+    let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
+    Holder::attend(request, command, async |holder, command| {
+        let due = schedule::due(&schedule, started, holder.lock(), holder.report())?;
+        let (locks, wait) = (holder.multi_lock()?, holder.time_to_wait());
         let acquire = async {
             match wait {
-                Some(limit) => lock.acquire_timeout(limit).await,
-                None if no_wait => lock.try_acquire().await,
-                None => lock.acquire().await,
+                Some(Duration::ZERO) => locks.try_acquire().await,
+                Some(limit) => locks.acquire_timeout(limit).await,
+                None => locks.acquire().await,
             }
         };
         let guard = match holder.wait(acquire).await {
             Outcome::Granted(guard) => guard,
             Outcome::Denied(AcquireError::Busy(_)) => {
-                holder.report().busy(&waiting::look(&lock).await);
-                return Ok(conflict_exit_code);
+                holder.report_busy().await;
+                return Ok(args.conflict_exit_code);
             }
             Outcome::Denied(error) => return Err(error.into()),
+            Outcome::Hopeless => return Ok(args.conflict_exit_code),
             Outcome::Interrupted(code) => return Ok(code),
         };
-        let ending = holder.hold(&guard, &command, Leftovers::Await, quiet_standard_streams).await;
-        holder.let_go(guard.release()).await;
-        Ok(holder.code_after(ending?))
+        holder.announce(&guard);
+        let code = run_if_due(holder, &guard, command, leftovers, due).await;
+        holder.release(guard.release()).await;
+        code
     })
     .await
+}
+
+/// Runs the command unless its period is done, and records a success before the lock is released.
+async fn run_if_due(
+    holder: &mut Holder<'_>,
+    guard: &MultiGuard,
+    command: &Invocation,
+    leftovers: Leftovers,
+    due: Option<Due>,
+) -> Result<u8, Failure> {
+    if let Some(due) = &due {
+        match holder.unless_interrupted(due.begin()).await {
+            Ok(Ok(Begin::Run)) => {}
+            Ok(Ok(Begin::Done { until })) => {
+                holder.report().skipped(until);
+                return Ok(0);
+            }
+            Ok(Err(error)) => return Err(error.into()),
+            Err(code) => return Ok(code),
+        }
+    }
+    let ending = holder.hold(guard, command, leftovers, quiet_standard_streams).await?;
+    if let (Some(due), Ending::Exited(0)) = (due, ending) {
+        match holder.unless_interrupted(due.finish()).await {
+            Ok(Ok(())) => holder.report().recorded(due.end()),
+            Ok(Err(error)) => holder.report().not_recorded(&error.into()),
+            Err(code) => {
+                holder.report().not_recorded(&Failure::new(code, "tenure was interrupted"))
+            }
+        }
+    }
+    Ok(holder.code_after(ending))
 }
 
 /// Lets go of standard input and output, which are the command's: whoever reads or writes at the

@@ -1,50 +1,124 @@
-use std::{ffi::OsString, path::Path, time::Duration};
+//! Tells on standard error what happens to a run, in text or as JSON events.
 
-use serde_json::{Value, json};
-use tenure::{ErrorKind, Inspection, LossReason, Token, TokenWentBack};
-
-use super::wire::Leftovers;
-use crate::{
-    duration::spoken,
-    exit::Failure,
-    output::{say, write_line},
+use std::{
+    ffi::{OsStr, OsString},
+    path::Path,
+    process,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, SystemTime},
 };
 
-/// Tells on standard error what happens to the lease.
-#[derive(Debug)]
+use serde_json::{Value, json};
+use tenure::{
+    Clock as _, ErrorKind, Instant, LossReason, ReadToken, SystemClock, Token, TokenWentBack,
+};
+
+use super::{ancestors::Obstacle, grant::Tokens, wire::Leftovers};
+use crate::{
+    duration::{millis, spoken, typed},
+    exit::Failure,
+    holders::Holders,
+    output::{json_line, say, write_error},
+    store, timestamp, verbose,
+};
+
+#[derive(Clone, Debug)]
 pub(crate) struct Report {
-    pub(super) name: OsString,
-    pub(super) json: bool,
-    pub(super) quiet: bool,
+    /// The main lock's name.
+    name: OsString,
+    /// The quoted names of all locks, for what concerns any one of them.
+    any_lock: String,
+    json: bool,
+    quiet: bool,
+    progress: Arc<Mutex<Progress>>,
+}
+
+#[derive(Debug)]
+struct Progress {
+    store: Option<String>,
+    waiting_since: Instant,
+    granted_at: Option<Instant>,
+    /// The user has been told that the lease has ended, or is about to.
+    lost: bool,
 }
 
 impl Report {
-    pub(super) fn waiting(&self, seen: &Inspection) {
-        self.notice("waiting", holder_fields(seen), || self.waiting_line(seen));
+    pub(super) fn new(name: OsString, also: &[&OsStr], json: bool, quiet: bool) -> Self {
+        let any_lock = also.iter().fold(format!("{name:?}"), |all, it| format!("{all} or {it:?}"));
+        let progress =
+            Progress { store: None, waiting_since: now(), granted_at: None, lost: false };
+        let report = Self { name, any_lock, json, quiet, progress: Arc::new(Mutex::new(progress)) };
+        if json {
+            let report = report.clone();
+            verbose::use_json(move |fields| report.object("log", fields.into()));
+        }
+        report
     }
 
-    pub(super) fn busy(&self, seen: &Inspection) {
-        self.notice("busy", holder_fields(seen), || {
-            // It may have become free since it was refused.
-            let held = matches!(seen, Inspection::Held { .. });
-            let holder = if held { held_by(seen) } else { "held by somebody else".to_owned() };
-            format!("{:?} is {holder}", self.name)
-        });
+    /// Whether messages are for a person who may be watching.
+    pub(super) const fn is_conversational(&self) -> bool {
+        !self.json && !self.quiet
     }
 
-    /// "waiting for NAME: held by …"
-    pub(super) fn waiting_line(&self, seen: &Inspection) -> String {
-        let name = &self.name;
-        match seen {
-            Inspection::Held { .. } => format!("waiting for {name:?}: {}", held_by(seen)),
-            Inspection::Free | _ => format!("waiting for {name:?}"),
+    pub(super) fn set_store(&self, store: String) {
+        self.progress().store = Some(store);
+    }
+
+    /// Restarts the timers, if there has been a grant.
+    pub(super) fn start_waiting(&self) {
+        let mut progress = self.progress();
+        if progress.granted_at.take().is_some() {
+            (progress.waiting_since, progress.lost) = (now(), false);
         }
     }
 
-    /// Of a store that is asked again. What keeps a job from ever starting is to be known.
-    pub(super) fn no_answer(&self, error: &str) {
-        self.warning("no_answer", json!({ "text": error }), || {
-            format!("waiting for {:?}: {error}", self.name)
+    pub(super) fn waiting(&self, lock: &OsStr, holders: &Holders) {
+        self.notice("waiting", about(lock, holders), || waiting_line(lock, holders));
+    }
+
+    /// `behind_writer` says that the holders alone would not have kept the caller out.
+    pub(super) fn busy(&self, lock: &OsStr, holders: &Holders, behind_writer: bool) {
+        let mut fields = about(lock, holders);
+        fields["kind"] = ErrorKind::Busy.as_str().into();
+        self.notice("busy", fields, || {
+            if holders.is_empty() {
+                // It has become free since it was refused, or the store did not say.
+                format!("{lock:?} is held by another client")
+            } else if behind_writer {
+                format!("{lock:?} has a writer waiting for it, and is {}", holders.summary())
+            } else {
+                format!("{lock:?} is {}", holders.summary())
+            }
+        });
+    }
+
+    pub(super) fn obstacle(&self, lock: &OsStr, holders: &Holders, obstacle: Obstacle) {
+        let text = match obstacle {
+            Obstacle::EnclosingRun(pid) => format!(
+                "{lock:?} is held by the tenure that started this one (pid {pid}), which keeps it \
+                 until this process ends, so the wait would never end: locks are not re-entrant; \
+                 remove the inner lock, or give it another name"
+            ),
+            Obstacle::Descriptor(descriptor) => format!(
+                "{lock:?} is held through descriptor {descriptor}, which this process inherited from \
+                 its parent, so the wait would never end: remove either flock or tenure"
+            ),
+            Obstacle::Possible(pid) => {
+                return self.advice(&format!(
+                    "warning: the tenure that started this one (pid {pid}) holds {lock:?} too: if its \
+                     command waits for this process, the wait may never end"
+                ));
+            }
+        };
+        let mut fields = about(lock, holders);
+        (fields["kind"], fields["text"]) = (ErrorKind::Busy.as_str().into(), text.as_str().into());
+        self.warning("busy", fields, || text);
+    }
+
+    /// Reports a failure of the store that will be retried.
+    pub(super) fn no_answer(&self, error: &Failure) {
+        self.warning("no_answer", cause(Some(error)), || {
+            format!("{}; still waiting for {:?}", error.text, self.name)
         });
     }
 
@@ -52,25 +126,62 @@ impl Report {
         self.notice("ignored_option", json!({ "text": text }), || text.to_owned());
     }
 
-    pub(super) fn acquired(&self, token: Token, remaining: Option<Duration>) {
-        let fields = json!({ "token": token.get(), "remaining_ms": remaining.map(millis) });
+    /// Warns about a command line that probably does not do what its author expects.
+    pub(super) fn advice(&self, text: &str) {
+        self.notice("warning", json!({ "text": text }), || text.to_owned());
+    }
+
+    /// Starts the timer for the time held. The main lock comes first in `locks`.
+    pub(super) fn acquired(&self, locks: &[(&OsStr, Tokens)], remaining: Option<Duration>) {
+        self.progress().granted_at = Some(now());
+        let describe = |(name, tokens): &(&OsStr, Tokens)| {
+            json!({
+                "name": name.to_string_lossy(),
+                "token": tokens.shown().map(Token::get),
+                "read_token": tokens.read_token.map(ReadToken::get),
+                "slot": tokens.slot,
+            })
+        };
+        let mut fields = locks.first().map_or_else(|| json!({}), describe);
+        fields["also"] = locks.iter().skip(1).map(describe).collect();
+        fields["remaining_ms"] = remaining.map(millis).into();
+        let waited = self.times().0;
+        tracing::debug!("getting the lock took {}", spoken(waited));
         self.event("acquired", fields);
     }
 
-    /// For people: in JSON, whoever has `acquired` leads.
+    /// In JSON, `acquired` says the same.
     pub(crate) fn leading(&self, token: Token) {
-        if !self.json && !self.quiet {
+        if self.is_conversational() {
             say(&format!("leading {:?} (token {token})", self.name));
         }
     }
 
-    pub(super) fn at_risk(&self, remaining: Option<Duration>, error: &str) {
-        let fields = json!({ "remaining_ms": remaining.map(millis), "text": error });
+    pub(super) fn skipped(&self, until: SystemTime) {
+        let until = timestamp::in_seconds(until);
+        self.notice("skipped", json!({ "until": until }), || {
+            format!("{:?} has already run, and is not due again before {until}: skipped", self.name)
+        });
+    }
+
+    pub(super) fn recorded(&self, until: SystemTime) {
+        self.event("recorded", json!({ "until": timestamp::in_seconds(until) }));
+    }
+
+    pub(super) fn not_recorded(&self, error: &Failure) {
+        self.warning("not_recorded", cause(Some(error)), || {
+            format!("{}; the command succeeded, but may run again in this period", error.text)
+        });
+    }
+
+    pub(super) fn at_risk(&self, remaining: Option<Duration>, error: &Failure) {
+        let mut fields = cause(Some(error));
+        fields["remaining_ms"] = remaining.map(millis).into();
         self.notice("at_risk", fields, || {
             let left = remaining.map_or_else(String::new, |left| {
                 format!("; the lease lasts another {}", spoken(left))
             });
-            format!("a renewal failed: {error}{left}")
+            format!("a renewal failed: {}{left}", error.text)
         });
     }
 
@@ -80,39 +191,64 @@ impl Report {
         });
     }
 
-    /// With what the last renewal failed with, if it did.
-    pub(super) fn stopping(&self, remaining: Duration, error: Option<&str>) {
-        let fields = json!({ "remaining_ms": millis(remaining), "text": error });
+    /// `error` is that of the last renewal, if it failed.
+    pub(super) fn stopping(&self, remaining: Duration, error: Option<&Failure>) {
+        self.progress().lost = true;
+        let mut fields = cause(error);
+        fields["remaining_ms"] = millis(remaining).into();
         self.warning("stopping", fields, || {
-            let (name, left) = (&self.name, spoken(remaining));
-            let why = error.map_or_else(String::new, |error| format!("; no renewal: {error}"));
-            format!("the lease of {name:?} ends in {left}: stopping the command{why}")
+            let why = error.map_or_else(String::new, |error| format!(" ({})", error.text));
+            format!(
+                "the lease of {} was not renewed{why} and ends in {}: stopping the command",
+                self.any_lock,
+                spoken(remaining)
+            )
+        });
+    }
+
+    pub(super) fn timed_out(&self, limit: Duration) {
+        self.warning("timed_out", json!({ "at_most_ms": millis(limit) }), || {
+            format!("the command has not finished within --at-most {}: stopping it", typed(limit))
         });
     }
 
     pub(super) fn lost(&self, reason: LossReason) {
-        let fields = json!({ "reason": reason_word(reason) });
-        self.warning("lost", fields, || {
-            format!("the lease of {:?} was lost: {}", self.name, reason_text(reason))
-        });
+        self.progress().lost = true;
+        let (word, text) = describe(reason);
+        let fields = json!({ "reason": word, "kind": ErrorKind::LeaseLost.as_str() });
+        self.warning("lost", fields, || format!("the lease of {} was lost: {text}", self.any_lock));
     }
 
-    pub(super) fn released(&self, confirmed: bool) {
-        self.event("released", json!({ "confirmed": confirmed }));
+    /// `ttl` is `None` for a lock that lasts as long as its session.
+    pub(super) fn released(&self, confirmed: bool, ttl: Option<Duration>) {
+        if confirmed || self.progress().lost {
+            return self.event("released", json!({ "confirmed": confirmed }));
+        }
+        let until = ttl.map_or_else(
+            || "until the store notices that the connection has closed".to_owned(),
+            |ttl| format!("for up to {}, until it expires", spoken(ttl)),
+        );
+        let text = format!(
+            "the store did not confirm the release of {}: either it stays locked {until}, or it had \
+             been taken away while the command ran",
+            self.any_lock
+        );
+        self.warning("released", json!({ "confirmed": false, "text": text }), || text.clone());
     }
 
-    /// `file` remembers what was seen, from run to run.
-    pub(super) fn token_went_back(&self, went_back: TokenWentBack, file: Option<&Path>) {
+    /// `file` keeps the highest token from run to run.
+    pub(super) fn token_went_back(&self, lock: &OsStr, tokens: TokenWentBack, file: Option<&Path>) {
         let fields = json!({
-            "seen": went_back.seen.get(),
-            "got": went_back.got.get(),
+            "lock": lock.to_string_lossy(),
+            "seen": tokens.seen.get(),
+            "got": tokens.got.get(),
             "file": file.map(Path::to_string_lossy),
         });
         self.warning("token_went_back", fields, || {
             let remedy = file.map_or_else(String::new, |file| {
                 format!("; if it was replaced on purpose, remove {}", file.display())
             });
-            format!("warning: {:?}: {went_back}{remedy}", self.name)
+            format!("warning: {lock:?}: {tokens}{remedy}")
         });
     }
 
@@ -120,23 +256,25 @@ impl Report {
     pub(super) fn leftovers(&self, leftovers: Leftovers) {
         let stopping = leftovers == Leftovers::Stop;
         self.warning("still_running", json!({ "stopping": stopping }), || {
-            let next = if stopping { "is being stopped" } else { "keeps the lock" };
+            let next = if stopping {
+                "is being stopped"
+            } else {
+                "keeps the lock (--close would release it now)"
+            };
             format!("the command has ended; something that it started still runs, and {next}")
         });
     }
 
-    /// The failure's exit code, if it could be told here.
+    /// Reports the failure as an event and returns its exit code, or else passes it on.
     pub(super) fn failed(&self, failure: Failure) -> Result<u8, Failure> {
         if !self.json {
             return Err(failure);
         }
-        let Failure { code, text, kind, server_code } = failure;
-        let kind = kind.map(ErrorKind::as_str);
-        self.event("failed", json!({ "text": text, "kind": kind, "server_code": server_code }));
-        Ok(code)
+        self.event("failed", cause(Some(&failure)));
+        Ok(failure.code)
     }
 
-    /// What a person should know even under `--quiet`.
+    /// Reports something even with `--quiet`.
     fn warning(&self, event: &str, fields: Value, text: impl FnOnce() -> String) {
         if self.json { self.event(event, fields) } else { say(&text()) }
     }
@@ -147,68 +285,75 @@ impl Report {
         }
     }
 
-    fn event(&self, event: &str, mut fields: Value) {
+    fn event(&self, event: &str, fields: Value) {
         if self.json {
-            fields["event"] = event.into();
-            fields["name"] = self.name.to_string_lossy().into();
-            write_line(&fields.to_string());
+            write_error(&json_line(&self.object(event, fields)));
         }
     }
-}
 
-/// What is known of a holder, as `status --json` tells it, too.
-pub(crate) fn holder_fields(seen: &Inspection) -> Value {
-    match seen {
-        Inspection::Held { token, remaining, holder } => json!({
-            "held": true,
-            "token": token.map(Token::get),
-            "holder": holder,
-            "remaining_ms": remaining.map(millis),
-        }),
-        Inspection::Free | _ => json!({ "held": false }),
+    /// Adds the fields that every event has.
+    fn object(&self, event: &str, mut fields: Value) -> Value {
+        let (waited, held) = self.times();
+        fields["event"] = event.into();
+        fields["name"] = self.name.to_string_lossy().into();
+        fields["time"] = timestamp::in_millis(timestamp::now()).into();
+        fields["store"] = self.progress().store.as_deref().into();
+        fields["host"] = store::host_name().into();
+        fields["pid"] = process::id().into();
+        fields["waited_ms"] = millis(waited).into();
+        fields["held_ms"] = held.map(millis).into();
+        fields
+    }
+
+    /// Returns the time waited, and the time held if there has been a grant.
+    fn times(&self) -> (Duration, Option<Duration>) {
+        let Progress { waiting_since, granted_at, .. } = *self.progress();
+        let waited = granted_at.unwrap_or_else(now).saturating_since(waiting_since);
+        (waited, granted_at.map(|granted_at| now().saturating_since(granted_at)))
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// "held by pid 123 on host (token 41) for at most 12 s more", or "free".
-pub(crate) fn held_by(seen: &Inspection) -> String {
-    let Inspection::Held { token, remaining, holder } = seen else { return "free".to_owned() };
-    let mut text = match holder {
-        // It comes from the store, and goes to a terminal.
-        Some(holder) => format!("held by {}", holder.escape_debug()),
-        None if token.is_none() => "held by a client that shows no token".to_owned(),
-        None => "held".to_owned(),
-    };
-    if let Some(token) = token {
-        text += &format!(" (token {token})");
+/// Returns `waiting for NAME: held by …`.
+pub(super) fn waiting_line(lock: &OsStr, holders: &Holders) -> String {
+    if holders.is_empty() {
+        format!("waiting for {lock:?}")
+    } else {
+        format!("waiting for {lock:?}: {}", holders.summary())
     }
-    if let Some(remaining) = remaining {
-        text += &format!(" for at most {} more", spoken(*remaining));
-    }
-    text
 }
 
-fn reason_word(reason: LossReason) -> &'static str {
+fn about(lock: &OsStr, holders: &Holders) -> Value {
+    let mut fields = holders.event_fields();
+    fields["lock"] = lock.to_string_lossy().into();
+    fields
+}
+
+fn cause(error: Option<&Failure>) -> Value {
+    json!({
+        "text": error.map(|error| &error.text),
+        "kind": error.map(|error| error.kind.as_str()),
+        "server_code": error.and_then(|error| error.server_code.as_ref()),
+    })
+}
+
+/// Returns the word for JSON, and the text for people.
+const fn describe(reason: LossReason) -> (&'static str, &'static str) {
     match reason {
-        LossReason::Expired => "expired",
-        LossReason::Gone => "gone",
-        LossReason::SessionLost => "session_lost",
-        LossReason::SessionUnknown => "session_unknown",
-        LossReason::ClockWentBack => "clock_went_back",
-        LossReason::TimeLimit | LossReason::Forked | _ => "other",
+        LossReason::Expired => ("expired", "its TTL passed without a renewal"),
+        LossReason::Gone => ("gone", "the store no longer has it"),
+        LossReason::SessionLost => ("session_lost", "the session with the store ended"),
+        LossReason::SessionUnknown => {
+            ("session_unknown", "the session with the store may have ended")
+        }
+        LossReason::ClockWentBack => ("clock_went_back", "this machine's clock went backwards"),
+        LossReason::TimeLimit | LossReason::Forked | _ => ("other", "the reason is unknown"),
     }
 }
 
-fn reason_text(reason: LossReason) -> &'static str {
-    match reason {
-        LossReason::Expired => "its term has passed without a renewal",
-        LossReason::Gone => "the store does not know it any more",
-        LossReason::SessionLost => "the session with the store has ended",
-        LossReason::SessionUnknown => "the session with the store may have ended",
-        LossReason::ClockWentBack => "this machine's clock went back",
-        LossReason::TimeLimit | LossReason::Forked | _ => "for an unknown reason",
-    }
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+fn now() -> Instant {
+    SystemClock::default().now()
 }

@@ -5,10 +5,11 @@ use nix::{
     sys::signal::{Signal, raise},
     unistd::{Pid, getpid},
 };
-use tenure::{Basis, Clock, Guard, Instant, LossReason, Status, SystemClock};
+use tenure::{Basis, Clock, Instant, LossReason, Status, SystemClock};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
+    grant::Grant,
     keeper::{End, Keeper},
     report::Report,
     signals::Signals,
@@ -26,23 +27,32 @@ pub(crate) enum Ending {
     Interrupted,
     /// It was stopped, because its lease could not be kept.
     Lost,
+    /// It was stopped at the limit of `--at-most`.
+    TimedOut,
 }
 
 /// Feeds the watchdog until the command is gone. `trouble` is what the store says in place of a renewal.
 pub(super) async fn supervise(
-    guard: &Guard,
+    guard: &dyn Grant,
     basis: Basis,
     plan: Plan,
     mut keeper: Keeper,
     signals: &mut Signals,
-    trouble: &watch::Receiver<String>,
+    trouble: &watch::Receiver<Failure>,
     report: &Report,
 ) -> Result<Ending, Failure> {
-    let tell_stopping = |standing, remaining| {
-        let error = (standing == Standing::AtRisk).then(|| trouble.borrow().clone());
-        if standing != Standing::Ending {
-            report.stopping(remaining, error.as_deref());
+    // Reports why the command is being stopped, unless that is known, and returns the new standing.
+    let stopping = |standing: Standing, limits: Limits, remaining| {
+        if standing.is_final() {
+            return standing;
         }
+        if let Some(time_limit) = plan.time_limit.filter(|it| it.stop.term_at == limits.term_at) {
+            report.timed_out(time_limit.length);
+            return Standing::TimedOut;
+        }
+        let error = (standing == Standing::AtRisk).then(|| trouble.borrow().clone());
+        report.stopping(remaining, error.as_ref());
+        Standing::Ending
     };
     let mut status = guard.status();
     let mut limits = plan.limits(basis);
@@ -56,8 +66,7 @@ pub(super) async fn supervise(
             biased;
             note = keeper.note() => match note {
                 Some(Note::Stopping) => {
-                    tell_stopping(standing, guard.remaining().unwrap_or_default());
-                    standing = Standing::Ending;
+                    standing = stopping(standing, limits, guard.remaining().unwrap_or_default());
                 }
                 // Only now the shell can see that its job was suspended. Where there is none, the command goes on.
                 Some(note @ (Note::Suspended | Note::SuspendedItself)) => {
@@ -68,8 +77,7 @@ pub(super) async fn supervise(
                     let _goes_on = raise(Signal::SIGSTOP);
                 }
                 Some(Note::Leftovers) => {
-                    exited_by_itself =
-                        plan.leftovers == Leftovers::Stop && standing != Standing::Ending;
+                    exited_by_itself = plan.leftovers == Leftovers::Stop && !standing.is_final();
                     report.leftovers(plan.leftovers);
                 }
                 Some(Note::Interrupted) => interrupted = true,
@@ -87,15 +95,23 @@ pub(super) async fn supervise(
                     }
                 }
                 Status::AtRisk => {
-                    standing = Standing::AtRisk;
-                    report.at_risk(guard.remaining(), &trouble.borrow());
+                    // Another of several leases may have been renewed meanwhile.
+                    if let Some(basis) = guard.basis() {
+                        limits = plan.limits(basis);
+                        keeper.order(Order::Stop(limits));
+                    }
+                    if standing == Standing::Held {
+                        standing = Standing::AtRisk;
+                        let error = trouble.borrow().clone();
+                        report.at_risk(guard.remaining(), &error);
+                    }
                 }
                 Status::Stopping { until } => {
                     // Only now a session has a deadline.
                     limits = plan.limits(Basis::Term { until });
                     keeper.order(Order::Stop(limits));
-                    tell_stopping(standing, until.saturating_since(SystemClock::default().now()));
-                    standing = Standing::Ending;
+                    let remaining = until.saturating_since(SystemClock::default().now());
+                    standing = stopping(standing, limits, remaining);
                 }
                 Status::Lost { reason } => {
                     let mut at_once = plan.at_once(SystemClock::default().now());
@@ -107,17 +123,25 @@ pub(super) async fn supervise(
                     limits.term_at = at_once.term_at;
                     limits.kill_at = limits.kill_at.min(at_once.kill_at);
                     keeper.order(Order::Stop(limits));
-                    standing = Standing::Ending;
+                    if standing != Standing::TimedOut {
+                        standing = Standing::Ending;
+                    }
                     report.lost(plan.reported(reason));
                 }
                 Status::Released | _ => {}
             },
             signal = signals.next() => keeper.order(Order::Signal(signal)),
-            () = plan.overdue(limits) => keeper.kill(),
+            () = plan.overdue(limits) => {
+                keeper.kill();
+                if plan.time_limit.is_some_and(|it| it.stop == limits) {
+                    standing = stopping(standing, limits, Duration::ZERO);
+                }
+            }
         }
     }
     let end = keeper.finish(done).await.map_err(Failure::system)?;
     match (standing, end) {
+        (Standing::TimedOut, _) => Ok(Ending::TimedOut),
         (Standing::Ending, _) if !exited_by_itself => Ok(Ending::Lost),
         (_, End::Exited(_)) if interrupted => Ok(Ending::Interrupted),
         (_, End::Exited(code)) => Ok(Ending::Exited(code)),
@@ -133,6 +157,29 @@ enum Standing {
     AtRisk,
     /// Lost, or about to be: the command is being stopped.
     Ending,
+    /// The command is being stopped because of `--at-most`.
+    TimedOut,
+}
+
+impl Standing {
+    const fn is_final(self) -> bool {
+        matches!(self, Self::Ending | Self::TimedOut)
+    }
+}
+
+/// The limit of `--at-most`. The watchdog enforces it like the end of the lease, and the lock is
+/// released only when the command is gone.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TimeLimit {
+    length: Duration,
+    stop: Limits,
+}
+
+impl TimeLimit {
+    pub(super) fn new(granted_at: Instant, length: Duration, grace: Duration) -> Self {
+        let end = granted_at.checked_add(length);
+        Self { length, stop: end.map_or(Limits::NONE, |end| ending_by(end, grace)) }
+    }
 }
 
 /// When a command is to be stopped, as its lease stands.
@@ -140,6 +187,7 @@ enum Standing {
 pub(super) struct Plan {
     pub(super) grace: Duration,
     pub(super) leftovers: Leftovers,
+    pub(super) time_limit: Option<TimeLimit>,
     pub(super) on_file_store: bool,
 }
 
@@ -153,14 +201,17 @@ impl Plan {
         }
     }
 
-    /// TERM when the grace begins; KILL early enough to be over by the deadline.
+    /// Returns when to stop the command, for the lease or the time limit, whichever ends first.
     fn limits(self, basis: Basis) -> Limits {
-        match basis {
-            Basis::Term { until } => {
-                Limits { term_at: before(until, self.grace), kill_at: before(until, self.margin()) }
-            }
+        let lease = match basis {
+            Basis::Term { until } => ending_by(until, self.grace),
             // A session ends without notice.
             Basis::Session { .. } | _ => Limits::NONE,
+        };
+        let limit = self.time_limit.map_or(Limits::NONE, |limit| limit.stop);
+        Limits {
+            term_at: lease.term_at.min(limit.term_at),
+            kill_at: lease.kill_at.min(limit.kill_at),
         }
     }
 
@@ -169,19 +220,24 @@ impl Plan {
         Limits { term_at: now, kill_at: now.checked_add(self.grace).unwrap_or(Instant::NEVER) }
     }
 
-    /// How long before the deadline everything is killed.
-    fn margin(self) -> Duration {
-        (self.grace / 4).min(Duration::from_millis(200))
-    }
-
     /// Resolves when the watchdog should have killed the command, and was late by half the margin.
     async fn overdue(self, limits: Limits) {
         if limits.kill_at == Instant::NEVER {
             return pending().await;
         }
         let left = limits.kill_at.saturating_since(SystemClock::default().now());
-        sleep(left.saturating_add(self.margin() / 2)).await;
+        sleep(left.saturating_add(margin(self.grace) / 2)).await;
     }
+}
+
+/// TERM when the grace period begins, and KILL early enough to be over by `deadline`.
+fn ending_by(deadline: Instant, grace: Duration) -> Limits {
+    Limits { term_at: before(deadline, grace), kill_at: before(deadline, margin(grace)) }
+}
+
+/// How long before the deadline everything is killed.
+fn margin(grace: Duration) -> Duration {
+    (grace / 4).min(Duration::from_millis(200))
 }
 
 fn before(instant: Instant, span: Duration) -> Instant {

@@ -1,8 +1,11 @@
+//! What a run does while it waits for the store and for its locks.
+
 use std::{
     collections::BTreeSet,
     convert::Infallible,
     future::pending,
     io::{IsTerminal, stderr},
+    sync::Arc,
     time::Duration,
 };
 
@@ -10,30 +13,100 @@ use nix::{
     libc,
     unistd::{getpgrp, getpid, tcgetpgrp},
 };
-use tenure::{Inspection, Lock};
+use tenure::{Clock as _, Store, SystemClock};
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
-    sync::{Notify, watch},
+    sync::watch,
     time::{sleep, timeout},
 };
 
-use super::{report::Report, signals::Signals, terminal::suspend};
-use crate::output::write_error;
+use super::{
+    ancestors::{Obstacle, Place},
+    report::{Report, waiting_line},
+    signals::Signals,
+    target::Target,
+    terminal::suspend,
+};
+use crate::{
+    duration::typed,
+    exit::Failure,
+    output::{visible, write_error},
+    store::{self, Address},
+};
 
-/// Says who has the lock, once somebody else has. `contended` is told whenever the store answers so.
-pub(super) async fn narrate(lock: &Lock, contended: &Notify, report: &Report) -> Infallible {
-    contended.notified().await;
-    if report.json || report.quiet || !stderr().is_terminal() || in_background() {
-        report.waiting(&look(lock).await);
-        return pending().await;
-    }
-    let mut line = StatusLine::default();
-    loop {
-        let text = report.waiting_line(&look(lock).await);
-        if !in_background() {
-            line.show(&text);
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Connects, and retries for up to `wait` while the store may only be starting. Returns the store and
+/// how long is left to wait for the lock.
+pub(super) async fn connect(
+    address: &Address,
+    wait: Option<Duration>,
+    report: &Report,
+) -> Result<(Arc<dyn Store>, Option<Duration>), Failure> {
+    let started = SystemClock::default().now();
+    let (mut error, limit) = match (address.connect().await, wait) {
+        (Ok(store), _) => return Ok((store, wait)),
+        (Err(error), Some(limit)) if !limit.is_zero() => (error, limit),
+        (Err(error), _) => return Err(error.into()),
+    };
+    let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
+    let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
+    while store::may_be_starting(&error) {
+        let mut failure = Failure::from(error);
+        if !left().is_zero() && reported.insert(failure.text.clone()) {
+            report.no_answer(&failure);
         }
-        sleep(Duration::from_secs(1)).await;
+        let retry = async {
+            sleep(pause).await;
+            address.connect().await
+        };
+        error = match timeout(left(), retry).await {
+            Ok(Ok(store)) => return Ok((store, Some(left()))),
+            Ok(Err(error)) => error,
+            Err(_) => {
+                failure.text = format!("{}; gave up after --wait {}", failure.text, typed(limit));
+                return Err(failure);
+            }
+        };
+        pause = LONGEST_PAUSE.min(pause * 2);
+    }
+    Err(error.into())
+}
+
+/// Reports who holds each lock that the store refuses. Returns only if the wait can never end.
+pub(super) async fn narrate(
+    targets: &[Target],
+    contended: &mut watch::Receiver<usize>,
+    place: &Place,
+    report: &Report,
+) {
+    let live = report.is_conversational() && stderr().is_terminal() && !in_background();
+    let (mut line, mut checked) = (StatusLine::default(), BTreeSet::new());
+    loop {
+        if live && !checked.is_empty() {
+            sleep(Duration::from_secs(1)).await;
+        } else if contended.changed().await.is_err() {
+            return pending().await;
+        }
+        let index = *contended.borrow_and_update();
+        let (target, is_new) = (&targets[index], checked.insert(index));
+        if !is_new && !live {
+            continue;
+        }
+        let holders = target.holders().await;
+        if let Some(obstacle) = is_new.then(|| place.obstacle(target, &holders)).flatten() {
+            line = StatusLine::default();
+            report.obstacle(&target.name, &holders, obstacle);
+            if !matches!(obstacle, Obstacle::Possible(_)) {
+                return;
+            }
+        }
+        if !live {
+            report.waiting(&target.name, &holders);
+        } else if !in_background() {
+            line.show(&visible(waiting_line(&target.name, &holders).as_bytes()));
+        }
     }
 }
 
@@ -42,28 +115,22 @@ fn in_background() -> bool {
     tcgetpgrp(stderr()).is_ok_and(|group| group != getpgrp())
 }
 
-/// Says why there is no answer, once for each reason.
-pub(super) async fn complain(trouble: &mut watch::Receiver<String>, report: &Report) -> Infallible {
-    let mut said = BTreeSet::new();
+/// Reports each distinct failure of the store once.
+pub(super) async fn complain(
+    trouble: &mut watch::Receiver<Failure>,
+    report: &Report,
+) -> Infallible {
+    let mut reported = BTreeSet::new();
     while trouble.changed().await.is_ok() {
-        let text = trouble.borrow_and_update().clone();
-        if said.insert(text.clone()) {
+        let failure = trouble.borrow_and_update().clone();
+        if reported.insert(failure.text.clone()) {
             if stderr().is_terminal() {
                 erase_line();
             }
-            report.no_answer(&text);
+            report.no_answer(&failure);
         }
     }
     pending().await
-}
-
-/// What the store shows of the lock; as good as free if it does not answer.
-pub(super) async fn look(lock: &Lock) -> Inspection {
-    let look = lock.store().inspect(lock.name());
-    match timeout(lock.config().attempt_timeout(), look).await {
-        Ok(Ok(seen)) => seen,
-        Ok(Err(_)) | Err(_) => Inspection::Free,
-    }
 }
 
 /// The next signal that ends the waiting.

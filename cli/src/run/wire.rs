@@ -21,6 +21,8 @@ pub(crate) enum Leftovers {
     Await,
     /// They get TERM at once, and KILL after the grace.
     Stop,
+    /// They run on without the lock.
+    Detach,
 }
 
 /// From `tenure run` to the watchdog.

@@ -2,11 +2,11 @@ use std::{
     env,
     ffi::OsStr,
     fmt,
-    path::{self, PathBuf},
+    path::{self, Path, PathBuf},
     sync::Arc,
 };
 
-use tenure::{Store, StoreAddress};
+use tenure::{ConnectError, Store, StoreAddress};
 
 use crate::{args::StoreArgs, exit::Failure, secrets, state};
 
@@ -36,7 +36,7 @@ impl Address {
     pub(crate) fn of(args: StoreArgs) -> Result<Self, Failure> {
         if let Some(folder) = args.store_file {
             secrets::check_folder(folder.as_os_str())?;
-            return Self::of_folder(folder);
+            return Self::of_folder(expand_home(folder)?);
         }
         match (args.store, env::var_os(VARIABLE)) {
             (None, Some(text)) if text.to_string_lossy().trim().is_empty() => {
@@ -88,7 +88,31 @@ impl Address {
 
     /// Connects, and runs the store's self-check.
     pub(crate) async fn open(&self) -> Result<Arc<dyn Store>, Failure> {
-        Ok(Arc::new(tenure::connect(self.expose()).await?))
+        Ok(self.connect().await?)
+    }
+
+    /// Like [`open`](Self::open), for a caller that may retry.
+    pub(crate) async fn connect(&self) -> Result<Arc<dyn Store>, ConnectError> {
+        tracing::debug!("connecting to {self}");
+        let store = tenure::connect(self.expose()).await;
+        let store = store.inspect_err(|error| tracing::debug!(%error, "cannot connect"))?;
+        tracing::debug!(scope = store.scope(), "connected");
+        Ok(Arc::new(store))
+    }
+
+    /// Names the store in a sentence, and points out that it is the default one.
+    pub(crate) fn described(&self) -> String {
+        if self.is_default() {
+            format!("the default {self} (use --store or {VARIABLE} for another)")
+        } else if self.is_folder() {
+            format!("the {self}")
+        } else {
+            self.to_string()
+        }
+    }
+
+    pub(crate) fn folder(&self) -> Option<&Path> {
+        self.folder.as_deref()
     }
 
     /// Returns the URL, which may contain a password.
@@ -148,6 +172,15 @@ fn choice(option: &str) -> Option<String> {
         _ => return None,
     };
     (!value.is_empty()).then(|| format!("{name}={value}"))
+}
+
+/// Expands a leading `~`, which the shell leaves alone in quotes and in `--store-file=~/locks`.
+fn expand_home(folder: PathBuf) -> Result<PathBuf, Failure> {
+    let Ok(within_home) = folder.strip_prefix("~") else { return Ok(folder) };
+    let home = env::home_dir().filter(|home| home.is_absolute()).ok_or_else(|| {
+        Failure::address("--store-file starts with ~, but HOME is not set: write the full path")
+    })?;
+    Ok(home.join(within_home))
 }
 
 fn default_folder() -> Option<PathBuf> {

@@ -18,12 +18,14 @@ pub fn passwords() -> Vec<String> {
 }
 
 /// Every subcommand that takes a store, with `url` as the store.
-pub fn with_store(url: &str) -> [Vec<&str>; 10] {
+pub fn with_store(url: &str) -> [Vec<&str>; 12] {
     [
-        vec!["run", "--store", url, "-n", "n", "--", "env"],
+        vec!["run", "-v", "--store", url, "-n", "n", "--", "env"],
         vec!["elect", "--json", "--store", url, "n", "--", "env"],
         vec!["leader", "--store", url, "n"],
         vec!["status", "--json", "--store", url, "n"],
+        vec!["list", "-v", "--store", url],
+        vec!["break", "--json", "--store", url, "n", "--token", "1"],
         vec!["fence", "install", "--store", url, "r", "1"],
         vec!["fence", "admit", "--store", url, "r", "1"],
         vec!["doctor", url],

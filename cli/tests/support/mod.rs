@@ -66,6 +66,42 @@ impl Home {
         command
     }
 
+    /// A shell command line, with this folder as its home and working folder and `tenure` on its path.
+    pub fn shell(&self, line: &str) -> Command {
+        let folder = self.folder.path();
+        if std::fs::create_dir(folder.join("bin")).is_ok() {
+            std::os::unix::fs::symlink(program(), folder.join("bin/tenure")).unwrap();
+        }
+        let mut command = Command::new("sh");
+        command
+            .args(["-c", line])
+            .current_dir(folder)
+            .env_clear()
+            .env("PATH", format!("{}/bin:{}", folder.display(), env::var("PATH").unwrap()))
+            .env("HOME", folder)
+            .env("XDG_STATE_HOME", folder)
+            .stdin(Stdio::null());
+        command
+    }
+
+    /// Starts `tenure run` with these options and name, and returns once its command runs.
+    pub fn hold(&self, arguments: &[&str]) -> Running {
+        let mut run = self.start_holder(arguments);
+        run.line();
+        run
+    }
+
+    /// Like [`hold`](Self::hold), but does not wait. The command prints its slot and tokens.
+    pub fn start_holder(&self, arguments: &[&str]) -> Running {
+        let script = "echo $TENURE_SLOT:$TENURE_TOKEN:$TENURE_READ_TOKEN; exec sleep 1000";
+        self.start([&["run"], arguments, &["--", "sh", "-c", script]].concat())
+    }
+
+    /// Runs it to its end, and parses each line of its standard output.
+    pub fn objects(&self, arguments: &[&str]) -> Vec<serde_json::Value> {
+        objects(&stdout(&self.output(arguments)))
+    }
+
     /// Runs it to its end.
     pub fn output<S: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = S>) -> Output {
         self.tenure(arguments).output().unwrap()
@@ -165,6 +201,12 @@ impl Running {
         kill(self.pid(), signal).unwrap();
     }
 
+    /// Ends the command with TERM, and waits until the lock is released.
+    pub fn stop(&mut self) {
+        self.signal(Signal::SIGTERM);
+        assert_eq!(self.code(), 143);
+    }
+
     pub fn pid(&self) -> Pid {
         Pid::from_raw(self.child.id().cast_signed())
     }
@@ -220,6 +262,11 @@ pub fn stdout(output: &Output) -> String {
 
 pub fn stderr(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
+}
+
+/// Parses each line as JSON.
+pub fn objects(lines: &str) -> Vec<serde_json::Value> {
+    lines.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
 }
 
 /// Whether a process of that number is there, dead or alive.

@@ -3,7 +3,7 @@
 //! It is small and has one thread, so that it does its work whatever happens to `tenure run`: that
 //! feeds it the time to stop at, and may itself be killed, be stopped or hang. It is a process group
 //! of its own, with every signal blocked. It keeps the file store's lock open, and ends only after the
-//! command and everything that the command has started.
+//! command and, without `--close`, everything that the command has started.
 //!
 //! What remains: if it is stopped or killed at the same moment as `tenure run`, nobody is left to stop
 //! the command in time. Of a killed watchdog's command, the first process dies with it (the kernel
@@ -50,10 +50,10 @@ use wakeup::Wakeup;
 
 /// Runs the watchdog until the command and all its descendants are gone. The command's exit code.
 pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
-    // SAFETY: `tenure run` made both descriptors for this process, which has opened nothing yet.
+    // SAFETY: `tenure run` made these descriptors for this process, which has opened nothing yet.
     let adopt = |fd| unsafe { adopt(fd) };
     let control = UnixStream::from(adopt(args.control)?);
-    let _held_until_exit = args.lock.map(adopt).transpose()?;
+    let _held_until_exit = args.lock.into_iter().map(adopt).collect::<Result<Vec<_>, _>>()?;
 
     let mask = SigSet::thread_get_mask().map_err(Failure::system)?;
     SigSet::all().thread_block().map_err(Failure::system)?;
@@ -81,6 +81,7 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         terminal,
         limits,
         stop_leftovers: args.stop_leftovers.map(Duration::from_micros),
+        close: args.close,
         state: State::Running,
         interrupted: false,
     };
@@ -119,6 +120,8 @@ struct Watched {
     limits: Limits,
     /// The grace for what the command leaves behind; `None` if that may run on.
     stop_leftovers: Option<Duration>,
+    /// What the command leaves behind is left alone, unless it is already being stopped.
+    close: bool,
     state: State,
     /// The command ended by an INT from its terminal.
     interrupted: bool,
@@ -231,6 +234,9 @@ impl Watched {
             self.notice_suspension(parent);
         }
         let left = descendants::reap_except(self.leader)?;
+        if ended && self.close && self.state == State::Running {
+            return Ok(true);
+        }
         if ended && left && self.state == State::Running {
             self.state = State::Ended;
             self.take_terminal_back();

@@ -40,7 +40,7 @@ fn an_accepted_password_is_never_shown() {
         let url = format!("postgres://postgres:{password}@127.0.0.1:{}/postgres", server.port());
         for arguments in leaks::with_store(&url).iter().rev() {
             let output = leaks::run(&home, arguments, None);
-            assert!(matches!(output.status.code(), Some(0 | 1)), "{}", stderr(&output));
+            assert!(matches!(output.status.code(), Some(0 | 1 | 77)), "{}", stderr(&output));
         }
     }
 }

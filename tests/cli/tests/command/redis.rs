@@ -144,7 +144,7 @@ fn a_killed_holders_lease_ends_with_its_term() {
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
     let pids = [holder.line(), holder.line()];
     let mut next = home.start(run(&server, &options, &["sh", "-c", "echo $TENURE_TOKEN"]));
-    next.tells("waiting for \"job\": held (token 1) for at most");
+    assert!(next.tells("waiting for \"job\": held by pid").contains("(token 1)"));
     holder.signal(Signal::SIGKILL);
     assert_eq!(holder.rest(), [""; 0], "the command ends with tenure, not with the term");
     pids.iter().for_each(|pid| until_gone(pid));

@@ -1,0 +1,260 @@
+//! Who holds a lock: reading it from the store, and describing it in text and JSON.
+
+use std::{fmt::Write as _, sync::Arc};
+
+use serde_json::{Value, json};
+use tenure::{Grant, HolderInfo, LockName, LockStatus, Store, StoreError, Token, admin};
+use tokio::task::JoinSet;
+
+use crate::{
+    duration::{millis, spoken},
+    timestamp,
+};
+
+/// What separates a semaphore's name from the number of one of its slots.
+const SLOT: &str = "~slot~";
+const CONCURRENT_READS: usize = 8;
+/// How many holders a one-line summary names.
+const NAMED: usize = 3;
+
+/// The holders of one lock. The text that describes them comes from the store, and is not escaped.
+#[derive(Debug, Default)]
+pub(crate) struct Holders(pub(crate) Vec<Holder>);
+
+#[derive(Debug)]
+pub(crate) struct Holder {
+    pub(crate) mode: Mode,
+    /// For a permit, the grant of its slot.
+    pub(crate) grant: Grant,
+    /// The token of a permit's shared hold on the lock itself.
+    pub(crate) read_token: Option<Token>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Exclusive,
+    Shared,
+    Permit(u8),
+    /// It holds a turnstile or the head of a semaphore's queue.
+    Waiting,
+}
+
+impl Holders {
+    /// Reads the holders of `name` itself, among which a permit appears as a reader.
+    pub(crate) async fn read(store: &dyn Store, name: &LockName) -> Result<Self, StoreError> {
+        tracing::debug!(lock = %name, "reading the lock's status");
+        let status = admin::status(store, name).await?;
+        Ok(Self::of(status, Mode::Exclusive))
+    }
+
+    /// Describes a lock of a listing, whose name may be derived from another lock's.
+    pub(crate) fn listed(status: LockStatus) -> Self {
+        let name = String::from_utf8_lossy(status.name.as_bytes());
+        let numbered = |mark| name.rsplit_once(mark)?.1.parse::<u8>().ok();
+        let waits = name.ends_with("~turnstile") || numbered("~queue~").is_some();
+        let other = if waits { Mode::Waiting } else { Mode::Exclusive };
+        let mode = numbered(SLOT).map_or(other, Mode::Permit);
+        Self::of(status, mode)
+    }
+
+    fn of(status: LockStatus, unless_shared: Mode) -> Self {
+        let mode = if status.shared { Mode::Shared } else { unless_shared };
+        let holder = |grant| Holder { mode, grant, read_token: None };
+        let mut holders: Vec<_> = status.grants.into_iter().map(holder).collect();
+        holders.sort_by_key(|holder| holder.grant.token);
+        Self(holders)
+    }
+
+    /// Adds the holders of the first `limit` slots of `name`.
+    pub(crate) async fn add_permits(
+        &mut self,
+        store: &Arc<dyn Store>,
+        name: &LockName,
+        limit: u8,
+    ) -> Result<(), StoreError> {
+        tracing::debug!(lock = %name, limit, "reading the lock's slots");
+        let mut permits = Vec::new();
+        let (mut slots, mut reads) = (0..limit, JoinSet::new());
+        loop {
+            for slot in slots.by_ref().take(CONCURRENT_READS - reads.len()) {
+                let (store, name) = (Arc::clone(store), slot_name(name.as_bytes(), slot));
+                let name = LockName::new(name).map_err(StoreError::refused)?;
+                reads.spawn(async move { (slot, admin::status(&*store, &name).await) });
+            }
+            let Some(read) = reads.join_next().await else { break };
+            let (slot, status) = read.map_err(StoreError::unknown)?;
+            permits.extend(Self::of(status?, Mode::Permit(slot)).0);
+        }
+        permits.sort_by_key(Holder::slot);
+        self.merge(permits);
+        Ok(())
+    }
+
+    /// A permit is a slot and a shared hold. They are joined if only one process can own both.
+    fn merge(&mut self, mut permits: Vec<Holder>) {
+        let only = |holders: &[Holder], process: &(String, u32)| {
+            let mut found = (0..).zip(holders).filter(|(_, it)| it.is(&process.0, process.1));
+            found.next().filter(|_| found.next().is_none()).map(|(index, _): (usize, _)| index)
+        };
+        let processes = permits.iter().filter_map(|it| it.grant.info.as_ref());
+        for process in processes.map(|info| (info.host.clone(), info.pid)).collect::<Vec<_>>() {
+            if let Some((permit, reader)) = only(&permits, &process).zip(only(&self.0, &process))
+                && self.0[reader].mode == Mode::Shared
+            {
+                permits[permit].read_token = self.0.remove(reader).grant.token;
+            }
+        }
+        self.0.append(&mut permits);
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn has_readers(&self) -> bool {
+        self.0.iter().any(|holder| holder.mode == Mode::Shared)
+    }
+
+    /// Returns `free`, or `held by …` with a line for each of several holders.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        match self.headline() {
+            Some(headline) => {
+                let holders = self.0.iter().map(|holder| format!("  {}", holder.details()));
+                [format!("{headline}:")].into_iter().chain(holders).collect()
+            }
+            None => vec![self.summary()],
+        }
+    }
+
+    /// Returns `free`, or `held by …` in one line.
+    pub(crate) fn summary(&self) -> String {
+        let Some(first) = self.0.first() else { return "free".to_owned() };
+        let Some(headline) = self.headline() else {
+            let by = if first.who().is_some() { "by " } else { "" };
+            return format!("held {by}{}", first.details());
+        };
+        let named: Vec<String> = self.0.iter().take(NAMED).map(Holder::identity).collect();
+        let more = if self.0.len() > NAMED { "; …" } else { "" };
+        format!("{headline}: {}{more}", named.join("; "))
+    }
+
+    /// Returns `held by 2 readers`, unless the lock is free or has an exclusive holder.
+    fn headline(&self) -> Option<String> {
+        let count = |noun: &str, count: usize| {
+            (count > 0).then(|| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }))
+        };
+        let readers = self.0.iter().filter(|holder| holder.mode == Mode::Shared).count();
+        let permits = self.0.iter().filter_map(Holder::slot).count();
+        let kinds: Vec<_> =
+            count("reader", readers).into_iter().chain(count("permit", permits)).collect();
+        (!kinds.is_empty()).then(|| format!("held by {}", kinds.join(" and ")))
+    }
+
+    /// Returns the fields of an event: `held`, `holders`, and a summary of the first holder.
+    pub(crate) fn event_fields(&self) -> Value {
+        let holders: Vec<Value> = self.0.iter().map(Holder::fields).collect();
+        let mut object = json!({ "held": !self.is_empty() });
+        if let Some(first) = holders.first() {
+            for field in ["token", "holder", "remaining_ms"] {
+                object[field] = first[field].clone();
+            }
+        }
+        object["holders"] = holders.into();
+        object
+    }
+
+    /// Returns the object of `status` and `list`, which has all fields of the first holder.
+    pub(crate) fn object(&self, name: &LockName, store: &str) -> Value {
+        let mut object = self.0.first().map_or_else(|| json!({}), Holder::fields);
+        object["held"] = (!self.is_empty()).into();
+        object["holders"] = self.0.iter().map(Holder::fields).collect();
+        object["name"] = String::from_utf8_lossy(name.as_bytes()).into();
+        object["store"] = store.into();
+        object
+    }
+}
+
+impl Holder {
+    pub(crate) const fn slot(&self) -> Option<u8> {
+        if let Mode::Permit(slot) = self.mode { Some(slot) } else { None }
+    }
+
+    /// Returns whether the holder has said that it is this process.
+    pub(crate) fn is(&self, host: &str, pid: u32) -> bool {
+        self.grant.info.as_ref().is_some_and(|info| info.host == host && info.pid == pid)
+    }
+
+    /// Returns `pid 7 on web-1, label "backup" (token 41)`.
+    pub(crate) fn identity(&self) -> String {
+        let slot = self.slot().map(|slot| format!("slot {slot}"));
+        let token = self.grant.token.map(|token| format!("token {token}"));
+        let numbers: Vec<String> = slot.into_iter().chain(token).collect();
+        let numbers = (!numbers.is_empty()).then(|| format!("({})", numbers.join(", ")));
+        self.who().into_iter().chain(numbers).collect::<Vec<_>>().join(" ")
+    }
+
+    pub(crate) fn fields(&self) -> Value {
+        let Grant { token, remaining, holder, info, .. } = &self.grant;
+        let info = info.as_ref();
+        json!({
+            "mode": self.mode.as_str(),
+            "token": token.map(Token::get),
+            "slot": self.slot(),
+            "read_token": self.read_token.or_else(|| token.filter(|_| self.mode == Mode::Shared)).map(Token::get),
+            "remaining_ms": remaining.map(millis),
+            "holder": holder.clone().or_else(|| info.map(process)),
+            "host": info.map(|info| &info.host),
+            "pid": info.map(|info| info.pid),
+            "label": info.and_then(|info| info.label.as_ref()),
+            "since": info.map(|info| timestamp::in_millis(info.since)),
+        })
+    }
+
+    /// Returns the identity, the start time and the remaining TTL.
+    fn details(&self) -> String {
+        let mut text = self.identity();
+        if let Some(HolderInfo { since, .. }) = self.grant.info {
+            let age = timestamp::now().duration_since(since).unwrap_or_default();
+            let _infallible =
+                write!(text, " since {} ({} ago)", timestamp::in_seconds(since), spoken(age));
+        }
+        if let Some(remaining) = self.grant.remaining {
+            let comma = if self.grant.info.is_some() { "," } else { "" };
+            let _infallible =
+                write!(text, "{comma} for at most {} more unless renewed", spoken(remaining));
+        }
+        text
+    }
+
+    fn who(&self) -> Option<String> {
+        let Grant { token, holder, info, .. } = &self.grant;
+        let Some(info) = info else {
+            let foreign = || token.is_none().then(|| "a client that shows no token".to_owned());
+            return holder.clone().or_else(foreign);
+        };
+        let label = info.label.as_ref().map(|label| format!("label {label:?}"));
+        // A database also names the session, which is what an operator can end.
+        let session = holder.clone().filter(|it| !it.starts_with(&format!("pid {} ", info.pid)));
+        Some([process(info)].into_iter().chain(label).chain(session).collect::<Vec<_>>().join(", "))
+    }
+}
+
+impl Mode {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Exclusive => "exclusive",
+            Self::Shared => "shared",
+            Self::Permit(_) => "permit",
+            Self::Waiting => "waiting",
+        }
+    }
+}
+
+/// Returns the name of a semaphore's slot, or of the fence for that slot.
+pub(crate) fn slot_name(name: &[u8], slot: u8) -> Vec<u8> {
+    [name, format!("{SLOT}{slot}").as_bytes()].concat()
+}
+
+fn process(info: &HolderInfo) -> String {
+    format!("pid {} on {}", info.pid, info.host)
+}

@@ -1,0 +1,164 @@
+//! One of the locks that a run wants, configured from the command line.
+
+use std::{ffi::OsString, sync::Arc, time::Duration};
+
+use tenure::{
+    ConfigError, Fencing, LeaseConfig, Lock, LockBuilder, LockError, Member, Semaphore, Store,
+};
+use tokio::time::timeout;
+
+use super::request::{Access, Request};
+use crate::{
+    duration::{millis, typed},
+    exit::Failure,
+    holders::Holders,
+    state::SeenToken,
+    store::{self, Address},
+};
+
+/// The shortest default grace period.
+const MIN_GRACE: Duration = Duration::from_millis(100);
+
+pub(super) struct Target {
+    pub(super) name: OsString,
+    pub(super) access: Access,
+    pub(super) lock: Lock,
+    pub(super) seen: Option<SeenToken>,
+}
+
+impl Target {
+    /// `observe` adds the callbacks.
+    pub(super) fn new(
+        (name, access): (OsString, Access),
+        request: &Request,
+        address: &Address,
+        store: &Arc<dyn Store>,
+        observe: impl FnOnce(LockBuilder) -> LockBuilder,
+    ) -> Result<Self, Failure> {
+        let lock_name = store::lock_name(&name)?;
+        let lease = &request.lease;
+        let builder = |ttl| {
+            let builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).term(ttl);
+            match lease.grace {
+                Some(grace) => builder.grace(grace),
+                None => builder,
+            }
+        };
+        let mut lock = observe(builder(lease.ttl)).identify(lease.label.as_deref());
+        if address.is_folder() {
+            // Polling a file is cheap, and nothing else reports its release.
+            lock = lock.poll_pause(Duration::from_millis(20), Duration::from_millis(100));
+        }
+        let lock = lock.build().map_err(|error| {
+            in_terms_of_options(&error, lease.ttl, lease.grace, |ttl| builder(ttl).build().is_ok())
+        })?;
+
+        // The counters of a folder in memory restart at every boot, and each slot has its own.
+        let volatile = address.is_folder() && store.guarantees().fencing != Fencing::Durable;
+        let tracked = !volatile && !matches!(access, Access::Permit { .. });
+        let identity = address.identity().filter(|_| tracked);
+        let seen = identity.and_then(|identity| SeenToken::of(&identity, &lock_name));
+        if let Some(token) = seen.as_ref().and_then(SeenToken::recall) {
+            lock.remember(token);
+        }
+        Ok(Self { name, access, lock, seen })
+    }
+
+    /// An exclusive run is a writer, so that a stream of readers cannot starve it.
+    pub(super) fn member(&self) -> Result<Member, Failure> {
+        let lock = || self.lock.clone();
+        let refusal = |consequence: &str| {
+            Failure::unsupported(format_args!(
+                "this store has no shared locks, {consequence} (`tenure doctor` shows what a store \
+                 offers; a database may need `tenure store init` after an upgrade)"
+            ))
+        };
+        match self.access {
+            Access::Exclusive => Ok(Member::writer(lock())),
+            Access::Shared => Member::reader(lock())
+                .map_err(|_| refusal("so --shared cannot be used: leave it out to run exclusively")),
+            Access::Permit { limit, allow_slots_only } => {
+                match Semaphore::from_lock(lock(), limit.into()) {
+                    Err(LockError::NeedsSlotsOnly) if allow_slots_only => {
+                        Semaphore::slots_only(lock(), limit.into()).map_err(Failure::usage)
+                    }
+                    Err(LockError::NeedsSlotsOnly) => Err(refusal(
+                        "so --limit would not exclude a run without it: add --slots-only to accept that",
+                    )),
+                    other => other.map_err(Failure::usage),
+                }
+                .map(Member::from)
+            }
+        }
+    }
+
+    /// Reads who holds the lock. Returns no holder if the store does not answer.
+    pub(super) async fn holders(&self) -> Holders {
+        let (store, name) = (self.lock.store(), self.lock.name());
+        let read = async {
+            let mut holders = Holders::read(&**store, name).await.ok()?;
+            if let Access::Permit { limit, .. } = self.access {
+                holders.add_permits(store, name, limit).await.ok()?;
+            }
+            Some(holders)
+        };
+        timeout(self.lock.config().attempt_timeout(), read).await.ok().flatten().unwrap_or_default()
+    }
+}
+
+/// Returns how long before the limit of `--at-most` the command gets TERM.
+pub(super) fn grace_before(
+    limit: Duration,
+    request: &Request,
+    lock: &Lock,
+) -> Result<Duration, Failure> {
+    match request.lease.grace {
+        Some(grace) if grace >= limit => Err(Failure::usage(format_args!(
+            "--at-most must be longer than --grace, which is {}",
+            typed(grace)
+        ))),
+        Some(grace) => Ok(grace),
+        None => Ok((limit / 10).max(MIN_GRACE).min(limit / 2).min(lock.config().grace())),
+    }
+}
+
+/// Explains invalid settings by the options to change. `works` tries another TTL.
+fn in_terms_of_options(
+    error: &LockError,
+    ttl: Duration,
+    grace: Option<Duration>,
+    works: impl Fn(Duration) -> bool,
+) -> Failure {
+    let LockError::Config(cause) = error else { return Failure::usage(error) };
+    if matches!(cause, ConfigError::TermTooLong { .. }) {
+        return Failure::usage("--ttl must be at most 365d");
+    }
+    Failure::usage(match (shortest_ttl(ttl, works), grace) {
+        (Some(least), None) => format!(
+            "--ttl must be at least {}, to leave time for renewing the lock and stopping the command",
+            typed(least)
+        ),
+        (Some(least), Some(grace)) => format!(
+            "--ttl must be at least {} with --grace {}: raise --ttl, or shorten --grace",
+            typed(least),
+            typed(grace)
+        ),
+        (None, Some(_)) => "--grace is too long for any --ttl that this store allows".to_owned(),
+        (None, None) => error.to_string(),
+    })
+}
+
+/// Returns the shortest round TTL above `too_short` that `works`.
+fn shortest_ttl(too_short: Duration, works: impl Fn(Duration) -> bool) -> Option<Duration> {
+    let works = |millis| works(Duration::from_millis(millis));
+    let (mut low, mut high) = (millis(too_short), millis(LeaseConfig::MAX_TERM));
+    if !works(high) {
+        return None;
+    }
+    while low + 1 < high {
+        let middle = low.midpoint(high);
+        if works(middle) { high = middle } else { low = middle }
+    }
+    let step = if high < 1_000 { 10 } else { 1_000 };
+    Some(Duration::from_millis(high.next_multiple_of(step)))
+}

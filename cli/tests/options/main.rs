@@ -1,0 +1,13 @@
+//! The options of `tenure run`, and what `status` and `list` show of them, on the file store.
+
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod holders;
+mod nesting;
+mod periods;
+mod sharing;
+mod stopping;
+mod typed;

@@ -1,0 +1,135 @@
+//! `--shared`, `--limit` and `--also`, and their fences.
+
+use crate::support::{Home, Running, stderr, stdout};
+
+fn is_refused(home: &Home, options: &str) -> bool {
+    let output = home.shell(&format!("tenure run -n {options} true")).output().unwrap();
+    assert!(matches!(output.status.code(), Some(0 | 75)), "{}", stderr(&output));
+    !output.status.success()
+}
+
+#[test]
+fn readers_run_together_with_tokens_of_their_own() {
+    let home = Home::new();
+    let mut first = home.start_holder(&["-s", "n"]);
+    assert_eq!(first.line(), "::1");
+    let mut second = home.start_holder(&["--shared", "n"]);
+    assert_eq!(second.line(), "::2");
+    assert!(is_refused(&home, "n"));
+    first.stop();
+    assert!(is_refused(&home, "n"));
+    second.stop();
+    let _writer = home.hold(&["n"]);
+    assert!(is_refused(&home, "-s n"));
+}
+
+#[test]
+fn a_waiting_writer_keeps_new_readers_out() {
+    let home = Home::new();
+    let mut reader = home.hold(&["-s", "n"]);
+    let mut writer = home.start(["run", "n", "echo", "wrote"]);
+    writer.tells("held by 1 reader: pid");
+    let mut attempts = (0..500).map(|_| home.output(["run", "-n", "-s", "n", "true"]));
+    let refused = attempts.find(|output| !output.status.success()).unwrap();
+    assert!(stderr(&refused).contains("has a writer waiting"), "{}", stderr(&refused));
+    reader.stop();
+    assert_eq!(writer.rest(), ["wrote"]);
+}
+
+#[test]
+fn limit_admits_that_many_and_excludes_an_exclusive_run() {
+    let home = Home::new();
+    let mut holders = [(); 2].map(|()| home.start_holder(&["--limit", "2", "n"]));
+    let slots = holders.each_mut().map(|holder| holder.line()[..3].to_owned());
+    assert!(slots == ["0:1", "1:1"] || slots == ["1:1", "0:1"], "{slots:?}");
+    assert!(is_refused(&home, "--limit 2 n") && is_refused(&home, "n"));
+    assert!(!is_refused(&home, "--limit 3 n"));
+
+    let status = stdout(&home.output(["status", "n"]));
+    assert!(status.starts_with("held by 2 permits:\n"), "{status}");
+    for (holder, slot) in holders.iter().zip(&slots) {
+        let line = status.lines().find(|line| line.contains(&format!("pid {} ", holder.pid())));
+        assert!(line.unwrap().contains(&format!("(slot {}, token 1)", &slot[..1])), "{status}");
+    }
+
+    let mut third = home.start_holder(&["--limit", "2", "n"]);
+    third.tells("held by 2 permits");
+    holders[0].stop();
+    assert!(third.line().starts_with(&format!("{}:2:", &slots[0][..1])));
+}
+
+#[test]
+fn also_takes_all_or_nothing_and_numbers_the_variables() {
+    let home = Home::new();
+    assert!(!is_refused(&home, "a"));
+    let show = "tenure run --also a --also b c env | grep ^TENURE_ | sort | xargs";
+    assert_eq!(
+        stdout(&home.shell(show).output().unwrap()),
+        "TENURE_NAME=c TENURE_NAME_2=a TENURE_NAME_3=b TENURE_TOKEN=1 TENURE_TOKEN_2=2 \
+         TENURE_TOKEN_3=1\n"
+    );
+    let _holder = home.hold(&["b"]);
+    let busy = home.output(["run", "-n", "--also", "b", "a", "true"]);
+    assert!(stderr(&busy).contains(r#""b" is held by"#), "{}", stderr(&busy));
+    assert!(!is_refused(&home, "a"));
+}
+
+#[test]
+fn opposite_orders_do_not_deadlock() {
+    let home = Home::new();
+    let mut loops = ["--also a b", "--also b a"].map(|names| {
+        let run = format!("tenure run -q {names} -c 'mkdir inside && sleep 0.02 && rmdir inside'");
+        Running::of(
+            &mut home.shell(&format!("for i in 1 2 3 4 5; do {run} || exit; done; echo done")),
+        )
+    });
+    assert_eq!(loops.each_mut().map(Running::line), ["done", "done"]);
+}
+
+#[test]
+fn losing_one_of_several_locks_stops_the_command() {
+    let home = Home::new();
+    let mut run = home.hold(&["--also", "b", "a"]);
+    std::fs::remove_file(home.folder.path().join("tenure/locks/b.lock")).unwrap();
+    run.tells(r#"the lease of "a" or "b" was lost"#);
+    assert_eq!(run.code(), 70);
+    assert!(!is_refused(&home, "a"));
+}
+
+#[test]
+fn the_watchdog_keeps_every_lock_file_open() {
+    let home = Home::new();
+    for (options, files) in [("-s n", "1"), ("--limit 1 n", "2"), ("--also a --also b n", "3")] {
+        let line = format!("tenure run {options} -c 'readlink /proc/$PPID/fd/* | grep -c lock$'");
+        assert_eq!(stdout(&home.shell(&line).output().unwrap()).trim(), files, "{options}");
+    }
+}
+
+#[test]
+fn an_enclosing_runs_variables_are_not_passed_on() {
+    let home = Home::new();
+    let line = "tenure run --limit 1 --also b a tenure run -s c env | grep ^TENURE_ | sort | xargs";
+    assert_eq!(stdout(&home.shell(line).output().unwrap()), "TENURE_NAME=c TENURE_READ_TOKEN=1\n");
+}
+
+#[test]
+fn fences_tell_readers_writers_and_slots_apart() {
+    let home = Home::new();
+    for (line, code) in [
+        ("tenure run n tenure fence install r", 0),
+        ("tenure run -s n tenure fence admit r", 64),
+        ("tenure run -s n tenure fence install --read r", 0),
+        ("tenure fence admit --read r 2", 0),
+        ("tenure fence admit r 1", 77),
+        ("tenure run n tenure fence install r", 0),
+        ("tenure fence admit --read r 3", 77),
+        // The slot's first token is 1, which the lock's own fence would reject.
+        ("tenure run --limit 1 n tenure fence install r", 0),
+        ("tenure run --limit 1 n -c 'tenure fence install r $TENURE_TOKEN'", 0),
+        ("tenure fence admit --slot 0 r 1", 77),
+        ("tenure fence admit --slot 1 r 1", 0),
+    ] {
+        let output = home.shell(line).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {}", stderr(&output));
+    }
+}

@@ -1,0 +1,73 @@
+//! `--close` and `--at-most`.
+
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
+
+use crate::support::{Home, boottime_ms, exists, stderr, stdout, until_gone};
+
+#[test]
+fn close_releases_the_lock_and_lets_a_daemon_live() {
+    let home = Home::new();
+    for start in ["setsid sleep 100", "sleep 100"] {
+        let script = format!("{start} >/dev/null 2>&1 & echo $!; exit 5");
+        let output = home.output(["run", "-o", "n", "sh", "-c", &script]);
+        assert_eq!((output.status.code(), stderr(&output)), (Some(5), String::new()));
+        assert!(home.output(["run", "-n", "n", "true"]).status.success());
+        let daemon = stdout(&output).trim().to_owned();
+        let stat = std::fs::read_to_string(format!("/proc/{daemon}/stat")).unwrap();
+        assert!(!stat.contains(") Z"), "{stat}");
+        kill(Pid::from_raw(daemon.parse().unwrap()), Signal::SIGKILL).unwrap();
+    }
+}
+
+#[test]
+fn close_still_kills_everything_when_the_lock_is_lost() {
+    let home = Home::new();
+    let script = "setsid sh -c 'trap \"\" TERM; echo $$; exec sleep 100' & wait";
+    let mut run = home.start(["run", "-o", "--grace", "200ms", "n", "sh", "-c", script]);
+    let daemon = run.line();
+    std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
+    assert_eq!(run.code(), 70);
+    assert!(!exists(&daemon));
+}
+
+#[test]
+fn at_most_stops_a_hung_command_and_frees_the_lock() {
+    let home = Home::new();
+    for script in ["exec sleep 100", "trap '' TERM; sleep 100", "sleep 100 & exit 0"] {
+        let started = boottime_ms();
+        let output = home.output(["run", "--at-most", "1s", "n", "sh", "-c", script]);
+        assert_eq!(output.status.code(), Some(124), "{script}: {}", stderr(&output));
+        assert!(stderr(&output).contains("within --at-most 1s"), "{}", stderr(&output));
+        assert!((900..90_000).contains(&(boottime_ms() - started)));
+        assert!(home.output(["run", "-n", "n", "true"]).status.success());
+    }
+    assert_eq!(home.output(["run", "--at-most", "1h", "n", "false"]).status.code(), Some(1));
+}
+
+#[test]
+fn the_watchdog_enforces_at_most_while_tenure_is_suspended() {
+    let home = Home::new();
+    let script =
+        "read _ _ _ tenure _ < /proc/$PPID/stat; kill -STOP $tenure; echo $$; exec sleep 1000";
+    let mut run = home.start(["run", "--json", "--at-most", "4s", "n", "sh", "-c", script]);
+    until_gone(&run.line());
+    run.signal(Signal::SIGCONT);
+    run.expect_event("timed_out", "at_most_ms:n held_ms:n");
+    assert_eq!(run.code(), 124);
+}
+
+#[test]
+fn at_most_does_not_count_the_wait() {
+    let home = Home::new();
+    let mut holder = home.hold(&["n"]);
+    let mut waiter = home.start(["run", "--json", "--at-most", "1s", "n", "sleep", "100"]);
+    waiter.tells("waiting");
+    assert_eq!(home.output(["run", "-w", "1.2", "n", "true"]).status.code(), Some(75));
+    holder.stop();
+    let event: serde_json::Value = serde_json::from_str(&waiter.tells("timed_out")).unwrap();
+    assert!(event["waited_ms"].as_u64() >= Some(1_200), "{event}");
+    assert!(event["held_ms"].as_u64() >= Some(500), "{event}");
+}
