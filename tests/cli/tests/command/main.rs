@@ -14,7 +14,11 @@ mod support;
 
 mod addresses;
 mod etcd;
+mod long;
+mod operators;
+mod outages;
 mod postgres;
+mod recipes;
 mod redis;
 mod signals;
 mod sqlserver;

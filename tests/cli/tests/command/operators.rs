@@ -1,0 +1,86 @@
+//! `status`, `list` and `break` on servers, and the stores that lack a feature.
+
+use tenure_catalogue::find;
+
+use crate::{
+    redis_server::Server,
+    support::{Home, Running, stderr, stdout},
+};
+
+#[test]
+fn a_holder_is_found_and_its_grant_broken() {
+    for store in ["redis", "postgres", "etcd"] {
+        let deployment = find(store).unwrap().start().unwrap();
+        let (home, url) = (Home::new(), deployment.url());
+        let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
+        let token =
+            || home.objects(&["status", "--json", "--store", &url, "n"])[0]["token"].clone();
+        assert!(tenure("tenure store init").status.success());
+        let old = stdout(&tenure("tenure run n printenv TENURE_TOKEN"));
+
+        let mut holder = home.hold(&["--store", &url, "--label", "stuck", "--ttl", "15s", "n"]);
+        let named = format!("pid {} on ", holder.pid());
+        assert!(stdout(&tenure("tenure status n")).contains(&named), "{store}");
+        assert!(stdout(&tenure("tenure list n")).contains("stuck"), "{store}");
+        let current = token();
+
+        let refused = tenure(&format!("tenure break n --token {old}"));
+        assert_eq!(refused.status.code(), Some(77), "{store}: {}", stderr(&refused));
+        assert!(stderr(&refused).contains("nothing was freed"), "{}", stderr(&refused));
+        assert_eq!(token(), current);
+
+        let freed = stdout(&tenure(&format!("tenure break n --token {current}")));
+        assert!(freed.contains(&named) && freed.contains("may keep working"), "{store}: {freed}");
+        let next = stdout(&tenure("tenure run -n n printenv TENURE_TOKEN"));
+        assert!(next.trim().parse::<u64>().ok() > current.as_u64(), "{store}: {next}");
+        assert_eq!(holder.code(), 70, "{store}");
+    }
+}
+
+/// On PostgreSQL each slot counts its tokens from 1, and so do the permits' shared holds.
+#[test]
+fn break_frees_exactly_one_permit() {
+    let deployment = find("postgres").unwrap().start().unwrap();
+    let (home, url) = (Home::new(), deployment.url());
+    let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
+    assert!(tenure("tenure store init").status.success());
+    let _holders =
+        [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
+    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
+    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
+    assert!(tenure("tenure break n --token 1 --slot 1").status.success());
+    let status = stdout(&tenure("tenure status n"));
+    assert!(status.starts_with("held by 1 permit:") && status.contains("(slot 0,"), "{status}");
+    assert!(tenure("tenure break n --token 1").status.success());
+    assert!(tenure("tenure run -n n true").status.success());
+}
+
+#[test]
+fn a_store_without_a_feature_says_so() {
+    let deployment = find("redlock").unwrap().start().unwrap();
+    let (home, url) = (Home::new(), deployment.url());
+    let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
+    for (line, cause) in [
+        ("tenure run -s n true", "--shared cannot be used"),
+        ("tenure run --limit 2 n true", "--slots-only"),
+        ("tenure run --once-per 1d n true", "--once-per"),
+        ("tenure break n --token 1", "RedLock"),
+    ] {
+        let output = tenure(line);
+        assert_eq!(output.status.code(), Some(64), "{line}: {}", stderr(&output));
+        assert!(stderr(&output).contains(cause), "{line}: {}", stderr(&output));
+    }
+    let _permit = home.hold(&["--store", &url, "--limit", "1", "--slots-only", "n"]);
+    assert_eq!(tenure("tenure run -n --limit 1 --slots-only n true").status.code(), Some(75));
+    assert!(stdout(&tenure("tenure status n")).starts_with("held by 1 permit"));
+}
+
+#[test]
+fn a_nested_run_recognises_its_store_under_another_address() {
+    let (server, home) = (Server::start(&[]), Home::new());
+    let url = server.url();
+    let line = format!("tenure run --store {url} n tenure run --store {url}/0 n echo ran");
+    let mut run = Running::of(&mut home.shell(&line));
+    run.tells("the wait would never end");
+    assert_eq!(run.code(), 75);
+}
