@@ -544,6 +544,22 @@ typedef struct {
     uint64_t opaque[2200];
 } tenure_fence_map;
 
+// A fence for a resource that has readers as well as writers. Once a holder is accepted, every
+// earlier holder that conflicts with it is rejected. Readers never reject each other.
+typedef struct {
+    uint64_t opaque[8];
+} tenure_shared_fence;
+
+// What to store with the data, and update in the same transaction. All zeros is a new fence.
+typedef struct {
+    // The highest token of any reader or writer: the same number as in a tenure_fence.
+    uint64_t highest;
+    // What `highest` was after the latest reader was installed, or 0 if none was.
+    uint64_t read_at;
+    // The last writer's token at that time, or 0 if there was none.
+    uint64_t written;
+} tenure_shared_fence_state;
+
 // A parameter of a statement, or a column of a result row.
 typedef struct {
     // A tenure_value_kind.
@@ -745,6 +761,30 @@ tenure_result tenure_fence_map_highest(const tenure_fence_map *fences,
 tenure_result tenure_fence_map_remove(tenure_fence_map *fences,
                                       const char *name,
                                       size_t name_length);
+
+// Initialises a fence from its stored state.
+tenure_result tenure_shared_fence_init(tenure_shared_fence *fence,
+                                       const tenure_shared_fence_state *state);
+
+// Installs a new writer's token, so that all earlier readers and writers are rejected. Returns
+// TENURE_STALE if there is a later reader or writer.
+tenure_result tenure_shared_fence_install(tenure_shared_fence *fence, uint64_t offered);
+
+// Checks the token of a write, and installs it. Do not apply the write unless the result is
+// TENURE_OK. The fence cannot tell a reader's token from a writer's, so never pass a reader's.
+tenure_result tenure_shared_fence_admit(tenure_shared_fence *fence, uint64_t offered);
+
+// Installs a reader's token, so that all earlier writers are rejected. Call it once, and store the
+// new state, before the first read. Returns TENURE_STALE if there is a later writer.
+tenure_result tenure_shared_fence_install_read(tenure_shared_fence *fence, uint64_t read_token);
+
+// Checks an installed reader's token, and changes nothing. Use the state from the same snapshot as
+// the read. Returns TENURE_STALE if there is a later writer: discard what was read.
+tenure_result tenure_shared_fence_admit_read(const tenure_shared_fence *fence, uint64_t read_token);
+
+// Writes the state to store with the data.
+tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
+                                       tenure_shared_fence_state *state);
 
 // Encodes a request as a Redis command. `lock` is the name of a key. The server must be
 // standalone; Redis Cluster is not supported.

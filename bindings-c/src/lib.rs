@@ -32,6 +32,8 @@ mod fence;
 
 mod fence_map;
 
+mod shared_fence;
+
 mod redis;
 
 mod redis_leader;
@@ -67,5 +69,6 @@ pub use redis::*;
 pub use redis_leader::*;
 pub use result::*;
 pub use settings::*;
+pub use shared_fence::*;
 pub use sql::*;
 pub use version::*;

@@ -27,3 +27,19 @@ tenure_result tenure_settings_verdict(const tenure_settings *settings,
                                       uint32_t *refused,
                                       char *text,
                                       size_t capacity);
+typedef struct {
+    uint64_t opaque[8];
+} tenure_shared_fence;
+typedef struct {
+    uint64_t highest;
+    uint64_t read_at;
+    uint64_t written;
+} tenure_shared_fence_state;
+tenure_result tenure_shared_fence_init(tenure_shared_fence *fence,
+                                       const tenure_shared_fence_state *state);
+tenure_result tenure_shared_fence_install(tenure_shared_fence *fence, uint64_t offered);
+tenure_result tenure_shared_fence_admit(tenure_shared_fence *fence, uint64_t offered);
+tenure_result tenure_shared_fence_install_read(tenure_shared_fence *fence, uint64_t read_token);
+tenure_result tenure_shared_fence_admit_read(const tenure_shared_fence *fence, uint64_t read_token);
+tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
+                                       tenure_shared_fence_state *state);

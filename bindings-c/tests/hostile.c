@@ -350,6 +350,39 @@ static void fence(void)
     free(fence);
 }
 
+/* Compares the fence with its rule: a writer needs the highest token of all, and a reader the highest
+ * of the writers. The fence is saved and restored at random. */
+static void shared_fence(void)
+{
+    tenure_shared_fence *fence = (tenure_shared_fence *)object(sizeof *fence);
+    tenure_shared_fence_state stored = {0, 0, 0};
+    uint64_t highest = 0, written = 0;
+    int i;
+    REQUIRE(tenure_shared_fence_admit_read(fence, 1) == TENURE_ERROR_NOT_INITIALISED);
+    REQUIRE(tenure_shared_fence_init(fence, NULL) == TENURE_ERROR_NULL);
+    REQUIRE(tenure_shared_fence_init(fence, &stored) == TENURE_OK);
+    for (i = 0; i < 12; i++) {
+        uint64_t offered = below(8) ? below(4) + (uint64_t)i : number(), call = below(4);
+        uint64_t least = call < 2 ? highest : written;
+        tenure_result result = call == 0   ? tenure_shared_fence_install(fence, offered)
+                               : call == 1 ? tenure_shared_fence_admit(fence, offered)
+                               : call == 2 ? tenure_shared_fence_install_read(fence, offered)
+                                           : tenure_shared_fence_admit_read(fence, offered);
+        if (offered == 0 || offered > INT64_MAX)
+            REQUIRE(result == TENURE_ERROR_TOKEN);
+        else
+            REQUIRE(result == (offered < least ? TENURE_STALE : TENURE_OK));
+        if (result == TENURE_OK && call < 3 && offered > highest) {
+            highest = offered;
+            written = call < 2 ? offered : written;
+        }
+        REQUIRE(tenure_shared_fence_save(fence, &stored) == TENURE_OK && stored.highest == highest);
+        if (below(2))
+            REQUIRE(tenure_shared_fence_init(fence, &stored) == TENURE_OK);
+    }
+    free(fence);
+}
+
 /* More resources than there is room for. */
 static void fence_map(void)
 {
@@ -446,6 +479,8 @@ int main(int argc, char **argv)
         state = sequence << 20;
         if (below(8) == 0)
             fence();
+        else if (below(16) == 0)
+            shared_fence();
         else
             machine(below(2) ? &LEASE : below(2) ? &QUORUM : &ELECTION);
     }
