@@ -2,6 +2,9 @@
  *
  *     cc postgres.c $(pkg-config --cflags --libs tenure libpq) -o postgres
  *     ./postgres "host=127.0.0.1 user=postgres" nightly 10
+ *
+ * It exits with 1 if the work was cut short, and with 2 if it could not begin.
+ * ../client/examples/hold.c holds a lock on any store, without this loop.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -23,11 +26,44 @@ static uint64_t now(void)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
-static int readable(int socket, uint64_t until)
+/* Whether the connection has passed the check, and has no statement in flight. */
+static int usable;
+
+static int ready(int socket, short event, uint64_t until)
 {
-    struct pollfd wanted = {socket, POLLIN, 0};
+    struct pollfd wanted = {socket, event, 0};
     uint64_t at = now();
     return poll(&wanted, 1, until > at ? (int)((until - at) / 1000 + 1) : 0) > 0;
+}
+
+/* Returns the last result of what was sent, or NULL if it does not come in time. PQexec() has no
+ * timeout, and would wait past the lease's deadline for a server that hangs. */
+static PGresult *result_by(PGconn *server, uint64_t until)
+{
+    PGresult *last = NULL, *next;
+    for (;;) {
+        while (PQisBusy(server)) {
+            if (!ready(PQsocket(server), POLLIN, until) || !PQconsumeInput(server)) {
+                usable = 0; /* What still comes must not be taken for the next answer. */
+                PQclear(last);
+                return NULL;
+            }
+        }
+        if ((next = PQgetResult(server)) == NULL)
+            return last;
+        PQclear(last);
+        last = next;
+    }
+}
+
+/* Like PQreset(), with a timeout. Returns whether it has connected. */
+static int reconnect(PGconn *server, uint64_t until)
+{
+    PostgresPollingStatusType state = PQresetStart(server) ? PGRES_POLLING_WRITING : PGRES_POLLING_FAILED;
+    while ((state == PGRES_POLLING_READING || state == PGRES_POLLING_WRITING)
+           && ready(PQsocket(server), state == PGRES_POLLING_READING ? POLLIN : POLLOUT, until))
+        state = PQresetPoll(server);
+    return state == PGRES_POLLING_OK;
 }
 
 /* Sends a statement of tenure. Its numbers go as text, its bytes as they are. */
@@ -74,6 +110,37 @@ static void read_answer(const PGresult *result, tenure_answer *answer, tenure_va
     }
 }
 
+/* Checks the server's settings. Exits if they are unsafe, and returns 0 if the check must be repeated. */
+static int check(PGconn *server, uint64_t until)
+{
+    char text[4096];
+    tenure_settings settings;
+    tenure_http_request query;
+    tenure_answer answer;
+    tenure_value cells[COLUMNS];
+    tenure_result result = TENURE_OK;
+    uint32_t refused = 1;
+    tenure_settings_init(&settings, TENURE_STORE_POSTGRES, (uint32_t)PQbackendPID(server));
+    while (result == TENURE_OK && tenure_settings_next(&settings, text, sizeof text, &query) == TENURE_AGAIN) {
+        PGresult *said = PQsendQuery(server, query.body) ? result_by(server, until) : NULL;
+        if (said == NULL)
+            return 0;
+        read_answer(said, &answer, cells);
+        if (answer.kind == TENURE_ANSWER_ROW) { /* Each query has one row. */
+            tenure_settings_read_sql(&settings, &answer);
+            answer.kind = TENURE_ANSWER_NO_ROW;
+        }
+        result = tenure_settings_read_sql(&settings, &answer);
+        PQclear(said);
+    }
+    if (tenure_settings_verdict(&settings, &refused, text, sizeof text) != TENURE_OK)
+        return 0;
+    fputs(text, stderr);
+    if (refused)
+        exit(2);
+    return 1;
+}
+
 /* Asks PostgreSQL for what the machine requests. `input` becomes the answer, or why there is none. */
 static void ask(PGconn *server, const char *lock, const tenure_request *request, tenure_input *input)
 {
@@ -87,73 +154,47 @@ static void ask(PGconn *server, const char *lock, const tenure_request *request,
     input->kind = TENURE_INPUT_FAILED;
     input->op = request->op;
     input->failure.kind = TENURE_FAILURE_NOT_SENT;
-    if (PQstatus(server) != CONNECTION_OK)
-        PQreset(server);
+    if (!usable || PQstatus(server) != CONNECTION_OK)
+        usable = reconnect(server, request->respond_by) && check(server, request->respond_by);
     result = tenure_postgres_encode(request, lock, strlen(lock), 500000, &statement);
     if (result != TENURE_OK) {
         fprintf(stderr, "%s\n", tenure_result_text(result));
         exit(2);
     }
-    if (PQstatus(server) != CONNECTION_OK || !send_statement(server, &statement))
+    if (!usable || !send_statement(server, &statement))
         return;
     input->failure.kind = TENURE_FAILURE_UNKNOWN;
-    while (PQisBusy(server)) {
-        if (!readable(PQsocket(server), request->respond_by) || !PQconsumeInput(server)) {
-            PQreset(server); /* What still comes must not be taken for the next answer. */
-            return;
-        }
-    }
-    while ((said = PQgetResult(server)) != NULL) {
-        read_answer(said, &answer, cells);
-        tenure_postgres_decode(request, &answer, input);
-        PQclear(said);
-    }
-}
-
-/* Checks the server's settings. Returns whether it may be used. */
-static int check(PGconn *server)
-{
-    char text[4096];
-    tenure_settings settings;
-    tenure_http_request query;
-    tenure_answer answer;
-    tenure_value cells[COLUMNS];
-    tenure_result result = TENURE_OK;
-    uint32_t refused = 1;
-    tenure_settings_init(&settings, TENURE_STORE_POSTGRES, (uint32_t)PQbackendPID(server));
-    while (result == TENURE_OK && tenure_settings_next(&settings, text, sizeof text, &query) == TENURE_AGAIN) {
-        PGresult *said = PQexec(server, query.body);
-        read_answer(said, &answer, cells);
-        if (answer.kind == TENURE_ANSWER_ROW) { /* Each query has one row. */
-            tenure_settings_read_sql(&settings, &answer);
-            answer.kind = TENURE_ANSWER_NO_ROW;
-        }
-        result = tenure_settings_read_sql(&settings, &answer);
-        PQclear(said);
-    }
-    result = tenure_settings_verdict(&settings, &refused, text, sizeof text);
-    fputs(result == TENURE_OK ? text : "the server's settings could not be checked\n", stderr);
-    return !refused;
+    if ((said = result_by(server, request->respond_by)) == NULL)
+        return;
+    fputs(PQresultErrorMessage(said), stderr);
+    read_answer(said, &answer, cells);
+    tenure_postgres_decode(request, &answer, input);
+    PQclear(said);
 }
 
 /* One step of the work. The fence and the write are in one transaction, so that an older holder's write is
- * refused, however late it comes. */
-static int count_up(PGconn *server, uint64_t token)
+ * refused, however late it comes. Returns NULL, or why it failed. */
+static const char *count_up(PGconn *server, uint64_t token, uint64_t until)
 {
-    char step[200];
+    static char text[512];
     PGresult *result;
     int done;
-    snprintf(step, sizeof step,
-             "BEGIN; SELECT tenure_admit('counter', %" PRIu64 ");"
-             "UPDATE counter SET value = value + 1; COMMIT", token);
-    result = PQexec(server, step);
+    snprintf(text, sizeof text,
+             "SELECT tenure_admit('counter', %" PRIu64 "); UPDATE counter SET value = value + 1", token);
+    result = PQsendQuery(server, text) ? result_by(server, until) : NULL;
     done = PQresultStatus(result) == PGRES_COMMAND_OK;
-    if (!done)
-        printf("refused: %s", PQresultErrorMessage(result));
+    snprintf(text, sizeof text, "the write failed: %s",
+             result == NULL ? "PostgreSQL did not answer" : PQresultErrorMessage(result));
     PQclear(result);
-    if (!done)
-        PQclear(PQexec(server, "ROLLBACK"));
-    return done;
+    return done ? NULL : text;
+}
+
+/* Says why the work ended early, unless that has been said. Returns the exit code. */
+static int stop(int code, const char *why)
+{
+    if (code == 0)
+        fprintf(stderr, "stopped: %s\n", why);
+    return 1;
 }
 
 int main(int argc, char **argv)
@@ -164,7 +205,7 @@ int main(int argc, char **argv)
     tenure_output output;
     tenure_held held;
     uint64_t end = 0;
-    int lost = 0;
+    int code = 0;
     PGconn *server;
 
     if (argc != 4) {
@@ -183,13 +224,11 @@ int main(int argc, char **argv)
     PQclear(PQexec(server, "SET client_min_messages = warning"));
     PQclear(PQexec(server, tenure_postgres_schema()));
     PQclear(PQexec(server, "CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS value"));
-    if (!check(server)) {
-        PQfinish(server);
-        return 2;
-    }
+    usable = check(server, now() + 10000000);
 
     tenure_config_init(&config);
     config.term = 10000000;
+    config.grace = 2000000; /* The time that the work needs to stop. */
     tenure_lease_init(&lease, &config, 1);
     memset(&input, 0, sizeof input);
     input.kind = TENURE_INPUT_ACQUIRE;
@@ -207,27 +246,39 @@ int main(int argc, char **argv)
             memset(&input, 0, sizeof input);
             input.kind = TENURE_INPUT_TICK;
             if (tenure_lease_held(&lease, now(), &held) == TENURE_OK) {
-                if (now() >= end || !count_up(server, held.token))
+                const char *failure;
+                /* A step must end before the grace period does. */
+                if (code == 0 && now() < end && usable
+                    && (failure = count_up(server, held.token, held.until - config.grace)) != NULL)
+                    code = stop(code, failure);
+                if (code != 0 || now() >= end)
                     input.kind = TENURE_INPUT_RELEASE;
                 if (output.until > now() + 500000)
                     output.until = now() + 500000;
             }
             if (input.kind == TENURE_INPUT_TICK)
-                readable(-1, output.until);
+                ready(-1, 0, output.until);
             tenure_lease_handle(&lease, now(), &input);
         } else if (output.event.kind == TENURE_EVENT_ACQUIRED) {
             printf("acquired with token %" PRIu64 "\n", output.event.token);
             end = now() + (uint64_t)atoi(argv[3]) * 1000000;
         } else if (output.event.kind == TENURE_EVENT_STOPPING) {
-            end = 0;
-        } else if (output.event.kind == TENURE_EVENT_LOST || output.event.kind == TENURE_EVENT_DENIED) {
-            printf("lost\n");
-            lost = 1;
-        } else if (output.event.kind == TENURE_EVENT_RELEASED) {
+            /* The grace period: end the work now, while the lease still protects it. */
+            code = stop(code, "the lease could not be renewed, and is about to end");
+        } else if (output.event.kind == TENURE_EVENT_LOST) {
+            code = stop(code, output.event.reason == TENURE_LOSS_GONE
+                                  ? "the lease was lost: the store no longer has it"
+                                  : "the lease was lost: it was not renewed in time");
+        } else if (output.event.kind == TENURE_EVENT_DENIED) {
+            fprintf(stderr, "not acquired: %s\n", output.event.reason == TENURE_DENY_FAILED
+                                                      ? "the store refused the request"
+                                                      : "the grant could not be used; try again");
+            code = 2;
+        } else if (output.event.kind == TENURE_EVENT_RELEASED && code == 0) {
             printf("released\n");
         } else if (output.event.kind == TENURE_EVENT_CLOSED) {
             PQfinish(server);
-            return lost;
+            return code;
         }
         fflush(stdout);
     }

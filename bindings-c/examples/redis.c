@@ -2,6 +2,9 @@
  *
  *     cc redis.c $(pkg-config --cflags --libs tenure) -o redis
  *     ./redis 6379 nightly 10
+ *
+ * It exits with 1 if the work was cut short, and with 2 if it could not begin.
+ * ../client/examples/hold.c does the same for any store, with passwords, TLS and wake-ups.
  */
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -68,8 +71,12 @@ static int check(int server, uint64_t until)
             received += (size_t)more;
             result = tenure_settings_read_redis(&settings, reply, received, &used);
         }
-        if (result == TENURE_AGAIN && tenure_redis_explain(reply, received, text, sizeof text) == TENURE_OK)
-            fprintf(stderr, "Redis: %s\n", text);
+        if (result == TENURE_AGAIN && tenure_redis_explain(reply, received, text, sizeof text) == TENURE_OK) {
+            int password = strstr(text, "NOAUTH") != NULL;
+            fprintf(stderr, "Redis: %s\n", password ? "this example cannot send a password (NOAUTH)" : text);
+            if (password)
+                exit(2);
+        }
         if (result != TENURE_OK)
             return 0;
     }
@@ -129,6 +136,14 @@ static void ask(int *server, const char *port, const char *lock, tenure_request 
     }
 }
 
+/* Says why the work ended early, unless that has been said. Returns the exit code. */
+static int stop(int code, const char *why)
+{
+    if (code == 0)
+        fprintf(stderr, "stopped: %s\n", why);
+    return 1;
+}
+
 int main(int argc, char **argv)
 {
     tenure_config config;
@@ -137,13 +152,14 @@ int main(int argc, char **argv)
     tenure_output output;
     tenure_held held;
     uint64_t end = 0;
-    int server = -1, lost = 0;
+    int server = -1, code = 0;
     if (argc != 4 || argv[1][strspn(argv[1], "0123456789")] != 0) {
         fprintf(stderr, "usage: redis PORT LOCK SECONDS\n");
         return 2;
     }
     tenure_config_init(&config);
     config.term = 10000000; /* If we die, another gets the lease after these 10 s. */
+    config.grace = 2000000; /* The time that the work needs to stop. */
     tenure_lease_init(&lease, &config, 1);
     memset(&input, 0, sizeof input);
     input.kind = TENURE_INPUT_ACQUIRE;
@@ -161,7 +177,7 @@ int main(int argc, char **argv)
             input.kind = TENURE_INPUT_TICK;
             if (tenure_lease_held(&lease, now(), &held) == TENURE_OK) {
                 /* Here is the place for a step of your work. Pass held.token to what it writes to. */
-                if (now() >= end)
+                if (code != 0 || now() >= end)
                     input.kind = TENURE_INPUT_RELEASE;
                 else if (end < output.until)
                     output.until = end;
@@ -173,16 +189,23 @@ int main(int argc, char **argv)
             printf("acquired with token %" PRIu64 "\n", output.event.token);
             end = now() + (uint64_t)atoi(argv[3]) * 1000000;
         } else if (output.event.kind == TENURE_EVENT_STOPPING) {
-            end = 0;
-        } else if (output.event.kind == TENURE_EVENT_LOST || output.event.kind == TENURE_EVENT_DENIED) {
-            printf("lost\n");
-            lost = 1;
-        } else if (output.event.kind == TENURE_EVENT_RELEASED) {
+            /* The grace period: end the work now, while the lease still protects it. */
+            code = stop(code, "the lease could not be renewed, and is about to end");
+        } else if (output.event.kind == TENURE_EVENT_LOST) {
+            code = stop(code, output.event.reason == TENURE_LOSS_GONE
+                                  ? "the lease was lost: the store no longer has it"
+                                  : "the lease was lost: it was not renewed in time");
+        } else if (output.event.kind == TENURE_EVENT_DENIED) {
+            fprintf(stderr, "not acquired: %s\n", output.event.reason == TENURE_DENY_FAILED
+                                                      ? "the store refused the request"
+                                                      : "the grant could not be used; try again");
+            code = 2;
+        } else if (output.event.kind == TENURE_EVENT_RELEASED && code == 0) {
             printf("released\n");
         } else if (output.event.kind == TENURE_EVENT_CLOSED) {
             if (server >= 0)
                 close(server);
-            return lost;
+            return code;
         }
         fflush(stdout);
     }
