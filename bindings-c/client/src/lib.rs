@@ -1,1 +1,49 @@
 #![doc = include_str!("../README.md")]
+#![cfg(unix)]
+#![allow(non_camel_case_types, reason = "a type has one name, in C and here")]
+#![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C knows no other")]
+#![expect(clippy::missing_safety_doc, reason = "the header states the rules for all pointers")]
+
+mod boundary;
+mod callbacks;
+mod causes;
+mod error;
+mod handles;
+mod lease_state;
+
+// In the order of the header.
+mod version;
+
+mod status;
+
+mod store;
+
+mod guarantees;
+
+mod canceller;
+
+mod options;
+
+mod acquire;
+
+mod lease;
+
+mod loss;
+
+mod fence;
+
+mod election;
+
+pub use acquire::*;
+pub use boundary::TENURE_CLIENT_FOREVER;
+pub use canceller::*;
+pub use election::*;
+pub use error::{tenure_client_error_code, tenure_client_error_message};
+pub use fence::*;
+pub use guarantees::*;
+pub use lease::*;
+pub use loss::*;
+pub use options::*;
+pub use status::*;
+pub use store::*;
+pub use version::*;

@@ -1,0 +1,478 @@
+// The Tenure client: distributed locks with fencing tokens, on any store by URL. The library
+// connects and renews leases on a thread of its own. tenure.h is the library without I/O; a
+// program can use both.
+//
+//     tenure_client_connect("redis://127.0.0.1:6379", &store);
+//     tenure_client_acquire(store, "nightly", 7, NULL, TENURE_CLIENT_FOREVER, &lease);
+//     tenure_client_token(lease, &token);
+//     while (has_work() && tenure_client_wait_stopping(lease, 0) == TENURE_CLIENT_OK)
+//         write_with(token);
+//     tenure_client_release(lease);
+//
+// Errors. After any status but TENURE_CLIENT_OK, tenure_client_error_message() has the details.
+// Results are written only with TENURE_CLIENT_OK, except that a failed call zeroes the handle that
+// it would have returned. A NULL or misaligned pointer gives an error instead of a crash.
+//
+// Handles. A handle is a number that is never reused. Copy it freely, and use it from any number of
+// threads at once. One that is zero, closed or released gives TENURE_CLIENT_INVALID_HANDLE.
+//
+// Names and values are bytes with a length. URLs and labels are NUL-terminated UTF-8. Durations are
+// in milliseconds. No function keeps a pointer, except the `data` of a callback.
+//
+// Signals and fork. The library installs no signal handler, its threads block all asynchronous
+// signals, and it never raises SIGPIPE in your threads. Signals do not interrupt its waits, and no
+// function is async-signal-safe. In a forked child, the parent's handles give TENURE_CLIENT_FORKED:
+// connect again there. A child never renews or releases its parent's leases.
+
+#ifndef TENURE_CLIENT_H
+#define TENURE_CLIENT_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+// The timeout of a wait without a limit. Any other timeout must be 0 or more.
+#define TENURE_CLIENT_FOREVER -1
+
+// The major version of the library that this header belongs to.
+#define TENURE_CLIENT_VERSION_MAJOR 0
+
+// The minor version.
+#define TENURE_CLIENT_VERSION_MINOR 1
+
+// The patch version.
+#define TENURE_CLIENT_VERSION_PATCH 0
+
+// Increases whenever programs must be recompiled because a size, a value or a function changed.
+#define TENURE_CLIENT_ABI_VERSION 1
+
+// The return value of a function, which is also the kind of an error. The numbers never change;
+// treat one that you do not know like TENURE_CLIENT_OTHER.
+typedef enum {
+    // Success.
+    TENURE_CLIENT_OK = 0,
+    // The lock had another holder for as long as the caller was willing to wait.
+    TENURE_CLIENT_BUSY = 1,
+    // The wait was cancelled. The caller does not hold the lock.
+    TENURE_CLIENT_CANCELLED = 2,
+    // The grace period has begun: the lease is still held, but is about to end. Stop the work.
+    TENURE_CLIENT_STOPPING = 3,
+    // The lease was lost, and another client may hold the lock.
+    TENURE_CLIENT_LEASE_LOST = 4,
+    // A fence has seen a later holder. Do not apply the write, or use what was read.
+    TENURE_CLIENT_STALE_TOKEN = 5,
+    // The lease has ended, but the store did not confirm the release. The lock may stay taken
+    // until its TTL has passed.
+    TENURE_CLIENT_UNCONFIRMED = 6,
+    // The leader did not change before the timeout.
+    TENURE_CLIENT_UNCHANGED = 7,
+    // The server cannot be reached, did not answer in time, or is not ready to serve.
+    TENURE_CLIENT_UNREACHABLE = 16,
+    // The TLS handshake failed, for example because a certificate is not trusted.
+    TENURE_CLIENT_TLS = 17,
+    // The server rejected the credentials, or requires credentials and got none.
+    TENURE_CLIENT_AUTHENTICATION = 18,
+    // The user lacks a permission.
+    TENURE_CLIENT_PERMISSION = 19,
+    // The store's tables or container have not been created. See tenure_client_init_store().
+    TENURE_CLIENT_NOT_INITIALISED = 20,
+    // The server's configuration would break the lock's guarantees.
+    TENURE_CLIENT_UNSAFE_SETTINGS = 21,
+    // The URL is malformed, or names something that does not exist.
+    TENURE_CLIENT_INVALID_ADDRESS = 22,
+    // The server or this client is at capacity. The call may succeed later.
+    TENURE_CLIENT_OVERLOADED = 23,
+    // The store lacks a feature or a guarantee that the caller asked for.
+    TENURE_CLIENT_UNSUPPORTED = 24,
+    // Any other cause.
+    TENURE_CLIENT_OTHER = 25,
+    // A pointer is NULL or misaligned, or a name, a number or an option is invalid.
+    TENURE_CLIENT_INVALID_ARGUMENT = 48,
+    // A handle is zero, closed or released, or has another type.
+    TENURE_CLIENT_INVALID_HANDLE = 49,
+    // A handle belongs to the parent of this forked process.
+    TENURE_CLIENT_FORKED = 50,
+    // A bug in this library.
+    TENURE_CLIENT_PANIC = 51,
+} tenure_client_status;
+
+// How durable a store's fencing tokens are. In this enum and the next three, higher is stronger.
+typedef enum {
+    // The store has no increasing token.
+    TENURE_CLIENT_FENCING_NONE = 1,
+    // Tokens increase until the store loses its data.
+    TENURE_CLIENT_FENCING_LOST_WITH_DATA = 2,
+    // Tokens increase as long as the store's disk is intact.
+    TENURE_CLIENT_FENCING_DURABLE = 3,
+} tenure_client_fencing;
+
+// What ends a lock whose holder has failed.
+typedef enum {
+    // The end of a session, which the holder learns of later than the store.
+    TENURE_CLIENT_TENANCY_SESSION = 1,
+    // A TTL. The holder is told to stop before it passes.
+    TENURE_CLIENT_TENANCY_TTL = 2,
+} tenure_client_tenancy;
+
+// What a failover does to held locks.
+typedef enum {
+    // It may lose a held lock.
+    TENURE_CLIENT_FAILOVER_MAY_LOSE = 1,
+    // There is no failover: the store is a single server, or local.
+    TENURE_CLIENT_FAILOVER_IMPOSSIBLE = 2,
+    // It keeps every lease.
+    TENURE_CLIENT_FAILOVER_KEEPS = 3,
+} tenure_client_failover;
+
+// The order in which waiters acquire a lock.
+typedef enum {
+    // No particular order.
+    TENURE_CLIENT_FAIRNESS_NONE = 1,
+    // The order of arrival.
+    TENURE_CLIENT_FAIRNESS_FIFO = 2,
+} tenure_client_fairness;
+
+// A connection to a store. Open one, and share it between all threads and locks.
+typedef struct {
+    // Opaque; 0 is no store.
+    uint64_t id;
+} tenure_client_store;
+
+// What a store guarantees, as determined when it was connected.
+typedef struct {
+    // A tenure_client_fencing.
+    uint32_t fencing;
+    // A tenure_client_tenancy.
+    uint32_t tenancy;
+    // A tenure_client_failover.
+    uint32_t failover;
+    // A tenure_client_fairness.
+    uint32_t fairness;
+    // 1 if readers can share a lock, otherwise 0.
+    uint32_t shared;
+    // 1 if the store keeps fences, otherwise 0.
+    uint32_t fences;
+    // 1 if the store supports elections, otherwise 0.
+    uint32_t elections;
+    // Warnings about the server's settings, one per line, or "". Valid until the store is closed.
+    const char *warnings;
+} tenure_client_guarantees;
+
+// Lets another thread cancel the waits that have it in their options.
+typedef struct {
+    // Opaque; 0 is no canceller.
+    uint64_t id;
+} tenure_client_canceller;
+
+// The settings of an acquire. Start from all zeros, which selects every default, as does a NULL
+// pointer to this struct.
+typedef struct {
+    // The TTL of the lease: a holder that crashes is replaced after about this long. The default is
+    // 30 s.
+    uint64_t ttl_ms;
+    // The grace period: how long before the deadline TENURE_CLIENT_STOPPING begins. Allow the time
+    // that your work needs to stop. The default is a tenth of the TTL, between 100 ms and 5 s.
+    uint64_t grace_ms;
+    // Ends the lease this long after its grant, with a warning one grace period earlier, even if
+    // the work hangs. By default there is no limit.
+    uint64_t at_most_ms;
+    // The timeout of one request. The default is a sixth of the TTL, and at most 5 s.
+    uint64_t attempt_timeout_ms;
+    // Lets another thread cancel the wait.
+    tenure_client_canceller canceller;
+    // Unless it is NULL, the store records the host name, the process id and this label (which may
+    // be "") for `tenure status`. That takes one more request.
+    const char *label;
+    // If not 0, acquires a read lock, which readers share and which excludes every other holder.
+    uint32_t shared;
+    // If not 0, acquires a permit of a semaphore with at most this many holders, up to 64.
+    uint32_t limit;
+    // If not 0, the permit does not exclude a plain lock of the same name. A store without a shared
+    // mode offers semaphores only with this option.
+    uint32_t slots_only;
+    // The weakest acceptable tenure_client_fencing. A weaker store gives TENURE_CLIENT_UNSUPPORTED.
+    uint32_t require_fencing;
+    // The weakest acceptable tenure_client_tenancy.
+    uint32_t require_tenancy;
+    // The weakest acceptable tenure_client_failover.
+    uint32_t require_failover;
+    // The weakest acceptable tenure_client_fairness.
+    uint32_t require_fairness;
+    // For later options. Must be zero.
+    uint32_t reserved[17];
+} tenure_client_options;
+
+// An acquired lock, read lock, permit, multi-lock or leadership. Release it even after it is lost,
+// to free the handle.
+typedef struct {
+    // Opaque; 0 is no lease.
+    uint64_t id;
+} tenure_client_lease;
+
+// One lock of a multi-lock.
+typedef struct {
+    // The lock's name.
+    const char *name;
+    // The number of bytes in `name`.
+    size_t name_length;
+    // As in tenure_client_options.
+    uint32_t shared;
+    // As in tenure_client_options.
+    uint32_t limit;
+    // As in tenure_client_options.
+    uint32_t slots_only;
+} tenure_client_member;
+
+// What a lease holds of one lock.
+typedef struct {
+    // The token for writes, or 0 for a read lock. A permit's token is that of its slot: keep one
+    // fence for each slot.
+    uint64_t token;
+    // The token for the read functions of a fence. It is 0 for an exclusive lock, and with
+    // `slots_only`. Never use it for a write.
+    uint64_t read_token;
+    // A permit's slot, from 0 and below the limit. Otherwise -1.
+    int64_t slot;
+} tenure_client_holding;
+
+// Receives TENURE_CLIENT_STOPPING or TENURE_CLIENT_LEASE_LOST, and a message that is valid during
+// the call. It runs on a thread of the library, whose signals are blocked. It may block and call any
+// function here, but must not throw or longjmp.
+typedef void (*tenure_client_callback)(void *data, tenure_client_status status, const char *message);
+
+// An election's leader. All fields are zero if there is none.
+typedef struct {
+    // The fencing token of the leadership.
+    uint64_t token;
+    // The published value, followed by a NUL. Free it with free().
+    char *value;
+    // The number of bytes in `value`, without the NUL.
+    size_t value_length;
+} tenure_client_leader;
+
+// Follows the leader of an election, without campaigning.
+typedef struct {
+    // Opaque; 0 is no observer.
+    uint64_t id;
+} tenure_client_observer;
+
+#ifdef __cplusplus
+extern "C" {
+#endif // __cplusplus
+
+// Returns the full message of the last call on this thread that did not return TENURE_CLIENT_OK,
+// or "" if there was none. It contains no secret, and is valid until the next such call on this
+// thread. Never returns NULL.
+const char *tenure_client_error_message(void);
+
+// Returns the server's own code for the same error, such as "WRONGPASS" or "28P01", or "" if it
+// gave none. It is valid for as long as the message.
+const char *tenure_client_error_code(void);
+
+// Returns the version of the linked library: major << 16 | minor << 8 | patch.
+uint32_t tenure_client_version(void);
+
+// Returns the TENURE_CLIENT_ABI_VERSION of the linked library. Do not use the library if it differs
+// from the header's.
+uint32_t tenure_client_abi_version(void);
+
+// Returns the static name of a status, such as "lease_lost", or "unknown". Never returns NULL.
+const char *tenure_client_status_name(uint32_t status);
+
+// Connects to the store at `url`, which is anything that the `tenure` command accepts: for example
+// "rediss://:password@host", "postgres://user@host/database" or the path of a folder. A server
+// whose settings are unsafe for locks is refused. Broken connections are reopened automatically.
+tenure_client_status tenure_client_connect(const char *url, tenure_client_store *store);
+
+// Closes the handle. Leases, observers and waits that use the store go on, and the connections are
+// closed after the last of them.
+tenure_client_status tenure_client_close(tenure_client_store store);
+
+// Creates the tables or the container that the store at `url` needs, like `tenure store init`. It
+// keeps whatever exists.
+tenure_client_status tenure_client_init_store(const char *url);
+
+// Writes the store's guarantees. This sends no request.
+tenure_client_status tenure_client_get_guarantees(tenure_client_store store,
+                                                  tenure_client_guarantees *guarantees);
+
+// Creates a canceller. Close it when it is no longer needed.
+tenure_client_status tenure_client_canceller_new(tenure_client_canceller *canceller);
+
+// Makes all current and future waits with this canceller return TENURE_CLIENT_CANCELLED. Leases
+// that have been acquired are not affected.
+tenure_client_status tenure_client_cancel(tenure_client_canceller canceller);
+
+// Cancels any wait that still uses the canceller, and closes the handle.
+tenure_client_status tenure_client_canceller_close(tenure_client_canceller canceller);
+
+// Acquires the lock `name`, and renews it in the background until it is released or lost. Locks are
+// not re-entrant: two threads exclude each other just as two processes do.
+//
+// With a `timeout_ms` of 0 it does not wait for another holder, and with TENURE_CLIENT_FOREVER it
+// waits without a limit, even while the store is unreachable. Returns TENURE_CLIENT_BUSY if the lock
+// stays held, and TENURE_CLIENT_CANCELLED if the canceller in `options` is cancelled first. After
+// any error there is nothing to release.
+tenure_client_status tenure_client_acquire(tenure_client_store store,
+                                           const char *name,
+                                           size_t name_length,
+                                           const tenure_client_options *options,
+                                           int64_t timeout_ms,
+                                           tenure_client_lease *lease);
+
+// Like tenure_client_acquire(), for several locks with different names: all or none. Two such calls
+// never deadlock, whatever the order of their members. The one lease ends when any member's does.
+// Each member has its own mode, so `shared`, `limit` and `slots_only` must be 0 in `options`.
+tenure_client_status tenure_client_acquire_all(tenure_client_store store,
+                                               const tenure_client_member *members,
+                                               size_t count,
+                                               const tenure_client_options *options,
+                                               int64_t timeout_ms,
+                                               tenure_client_lease *lease);
+
+// Writes the fencing token, which stays the same for the whole lease and after its loss. Send it
+// with every write. A read lock or a multi-lock gives TENURE_CLIENT_INVALID_ARGUMENT: use
+// tenure_client_get_holding() for those.
+tenure_client_status tenure_client_token(tenure_client_lease lease, uint64_t *token);
+
+// Writes the tokens of the member at `index`, in the order that was passed to
+// tenure_client_acquire_all(). Any other lease has only index 0.
+tenure_client_status tenure_client_get_holding(tenure_client_lease lease,
+                                               size_t index,
+                                               tenure_client_holding *holding);
+
+// Reads the clock, and returns TENURE_CLIENT_OK if the lease is held, even in its grace period, or
+// else TENURE_CLIENT_LEASE_LOST. Unless `remaining_ms` is NULL, writes the time until the deadline,
+// or TENURE_CLIENT_FOREVER for a session lock, which has none.
+tenure_client_status tenure_client_held(tenure_client_lease lease, int64_t *remaining_ms);
+
+// Releases the lease, and waits until the store confirms that or the lease expires. The handle is
+// invalid afterwards, whatever the status.
+//
+// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, so that the work may have
+// overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that it was held until this call.
+tenure_client_status tenure_client_release(tenure_client_lease lease);
+
+// Like tenure_client_release(), but does not wait for the store. For event loops.
+tenure_client_status tenure_client_begin_release(tenure_client_lease lease);
+
+// Waits at most 2 s for the releases that run in the background, after
+// tenure_client_begin_release() or a cancelled wait. Leases that are held are left to expire.
+//
+// exit() does this by itself. Call it before _exit() or exec(), and before a Go program ends.
+tenure_client_status tenure_client_finish_releases(void);
+
+// Waits at most `timeout_ms` for the work to have to stop. Returns TENURE_CLIENT_OK after the timeout
+// if the work can go on, TENURE_CLIENT_STOPPING in the grace period, TENURE_CLIENT_LEASE_LOST after a
+// loss, and TENURE_CLIENT_INVALID_HANDLE as soon as another thread releases the lease.
+//
+// Use it as the sleep of a loop, or with a timeout of 0 as the check before each step. There is no
+// grace period if the store reports that the lease is gone, or if its session ends.
+tenure_client_status tenure_client_wait_stopping(tenure_client_lease lease,
+                                                 int64_t timeout_ms);
+
+// Like tenure_client_wait_stopping(), but waits through the grace period.
+tenure_client_status tenure_client_wait_lost(tenure_client_lease lease, int64_t timeout_ms);
+
+// Calls `callback` once, when the grace period begins or the lease is lost without one, or soon if
+// that has happened already. A lease can have any number of callbacks.
+//
+// A release waits for callbacks that are running on other threads, and none starts afterwards. So
+// `data` can be freed after the release, and a callback must not wait for the thread that releases.
+tenure_client_status tenure_client_on_stopping(tenure_client_lease lease,
+                                               tenure_client_callback callback,
+                                               void *data);
+
+// Like tenure_client_on_stopping(), but only for the loss.
+tenure_client_status tenure_client_on_lost(tenure_client_lease lease,
+                                           tenure_client_callback callback,
+                                           void *data);
+
+// Opens a descriptor for poll(), epoll or kqueue. It becomes readable, and stays so, when the grace
+// period begins or the lease is lost or released; tenure_client_wait_stopping() then says which. A
+// read returns end of file. The descriptor is close-on-exec, and is yours to close at any time.
+tenure_client_status tenure_client_stopping_fd(tenure_client_lease lease, int *fd);
+
+// Like tenure_client_stopping_fd(), but not readable in the grace period.
+tenure_client_status tenure_client_lost_fd(tenure_client_lease lease, int *fd);
+
+// Installs the lease's token at the fence that is named after its lock, in the lock's store, so that
+// earlier holders are rejected from then on. Call it once, before reading the protected data. Returns
+// TENURE_CLIENT_STALE_TOKEN if a later holder has installed its own.
+//
+// It works for every kind of lease: readers reject earlier writers but not each other, a permit has
+// the fence of its slot, and a multi-lock has the fence of each member.
+tenure_client_status tenure_client_install_fence(tenure_client_lease lease);
+
+// Returns TENURE_CLIENT_STALE_TOKEN if the same fence has seen a later holder. One can still get in
+// between this check and a write; only a check in the write's own transaction prevents that.
+tenure_client_status tenure_client_check_fence(tenure_client_lease lease);
+
+// For a service that receives tokens: checks a writer's `token` at the fence `resource` in `store`,
+// and raises the fence to it. This also installs a new holder's token. Returns
+// TENURE_CLIENT_STALE_TOKEN if the fence has seen a later reader or writer.
+tenure_client_status tenure_client_fence_admit(tenure_client_store store,
+                                               const char *resource,
+                                               size_t resource_length,
+                                               uint64_t token);
+
+// Installs a reader's token at the fence `resource`, so that earlier writers are rejected. Returns
+// TENURE_CLIENT_STALE_TOKEN if the fence has seen a later writer.
+tenure_client_status tenure_client_fence_install_read(tenure_client_store store,
+                                                      const char *resource,
+                                                      size_t resource_length,
+                                                      uint64_t read_token);
+
+// Checks an installed reader's token after a read, and changes nothing. Returns
+// TENURE_CLIENT_STALE_TOKEN if the fence has seen a later writer.
+tenure_client_status tenure_client_fence_admit_read(tenure_client_store store,
+                                                    const char *resource,
+                                                    size_t resource_length,
+                                                    uint64_t read_token);
+
+// Like tenure_client_acquire(), and then publishes `value`, such as this process's address. The
+// holder of the lease is the leader of the election `name`. Release the lease to resign.
+tenure_client_status tenure_client_campaign(tenure_client_store store,
+                                            const char *name,
+                                            size_t name_length,
+                                            const char *value,
+                                            size_t value_length,
+                                            const tenure_client_options *options,
+                                            int64_t timeout_ms,
+                                            tenure_client_lease *lease);
+
+// Publishes a new value for a lease from tenure_client_campaign(). It returns at once, and the value
+// is written as soon as the store is reachable.
+tenure_client_status tenure_client_proclaim(tenure_client_lease lease,
+                                            const char *value,
+                                            size_t value_length);
+
+// Reads the leader of the election `name` from the store once.
+tenure_client_status tenure_client_get_leader(tenure_client_store store,
+                                              const char *name,
+                                              size_t name_length,
+                                              tenure_client_leader *leader);
+
+// Creates an observer of the election `name`. Close it when it is no longer needed.
+tenure_client_status tenure_client_observe(tenure_client_store store,
+                                           const char *name,
+                                           size_t name_length,
+                                           tenure_client_observer *observer);
+
+// Waits at most `timeout_ms` for a new leader, a new value, or the end of a leadership. The first
+// change is the current leader, if there is one. Returns TENURE_CLIENT_UNCHANGED after the timeout,
+// and TENURE_CLIENT_CANCELLED if another thread closes the observer.
+//
+// The store is read about once a second, and only during these calls. If several threads wait, one
+// of them gets each change.
+tenure_client_status tenure_client_observer_next(tenure_client_observer observer,
+                                                 int64_t timeout_ms,
+                                                 tenure_client_leader *leader);
+
+// Cancels any wait for the observer, and closes the handle.
+tenure_client_status tenure_client_observer_close(tenure_client_observer observer);
+
+#ifdef __cplusplus
+}  // extern "C"
+#endif  // __cplusplus
+
+#endif  /* TENURE_CLIENT_H */

@@ -1,0 +1,46 @@
+//! Keeps a lease's callbacks from running after its release, when their data may be gone.
+
+use std::{
+    sync::{Condvar, Mutex},
+    thread::{self, ThreadId},
+};
+
+use tenure_support::locked;
+
+#[derive(Default)]
+pub(crate) struct Callbacks {
+    state: Mutex<State>,
+    returned: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    closed: bool,
+    running: Vec<ThreadId>,
+}
+
+impl Callbacks {
+    /// Runs `callback`, unless [`close`](Self::close) has been called.
+    pub(crate) fn run(&self, callback: impl FnOnce()) {
+        let this_thread = thread::current().id();
+        {
+            let mut state = locked(&self.state);
+            if state.closed {
+                return;
+            }
+            state.running.push(this_thread);
+        }
+        callback();
+        locked(&self.state).running.retain(|thread| *thread != this_thread);
+        self.returned.notify_all();
+    }
+
+    /// Prevents further callbacks, and waits for those that run on other threads.
+    pub(crate) fn close(&self) {
+        let mut state = locked(&self.state);
+        state.closed = true;
+        drop(self.returned.wait_while(state, |state| {
+            state.running.iter().any(|running| *running != thread::current().id())
+        }));
+    }
+}

@@ -1,0 +1,73 @@
+//! Explains why a lease is ending.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use tenure::{Clock as _, Instant, LossReason, Lost, SystemClock, blocking::LockBuilder};
+use tenure_support::locked;
+
+use crate::{
+    error::Error,
+    status::tenure_client_status::{TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_STOPPING},
+};
+
+/// The last failed request of an acquire and of its lease.
+#[derive(Clone, Default)]
+pub(crate) struct LastFailure(Arc<Mutex<Option<(Instant, String)>>>);
+
+impl LastFailure {
+    pub(crate) fn record(&self, builder: LockBuilder) -> LockBuilder {
+        let last = Arc::clone(&self.0);
+        builder.on_failure(move |error| *locked(&last) = Some((now(), error.to_string())))
+    }
+
+    /// Returns a clause for the end of a message, or nothing if no request has failed.
+    pub(crate) fn clause(&self) -> String {
+        locked(&self.0).as_ref().map_or_else(String::new, |(when, error)| {
+            format!(
+                " (a request failed {:.1} s ago: {error})",
+                now().saturating_since(*when).as_secs_f64()
+            )
+        })
+    }
+}
+
+/// What is known about a lease besides its status.
+#[derive(Clone)]
+pub(crate) struct Causes {
+    failure: LastFailure,
+    /// When the warning for `at_most` is due.
+    limit_warning: Option<Instant>,
+}
+
+impl Causes {
+    /// Starts at the grant, and forgets the failures of the wait.
+    pub(crate) fn new(failure: LastFailure, at_most: Option<Duration>, grace: Duration) -> Self {
+        locked(&failure.0).take();
+        // Half a grace period early, because the grant reaches the caller with a delay.
+        let warning = at_most.map(|limit| limit.saturating_sub(grace + grace / 2));
+        Self { failure, limit_warning: warning.and_then(|delay| now().checked_add(delay)) }
+    }
+
+    pub(crate) fn stopping(&self, remaining: Duration) -> Error {
+        let cause = if self.limit_warning.is_some_and(|due| due <= now()) {
+            "it is near its time limit (at_most)"
+        } else {
+            "it could not be renewed"
+        };
+        let (remaining, failure) = (remaining.as_millis(), self.failure.clause());
+        let message = format!("the lease ends in {remaining} ms: {cause}{failure}");
+        Error::new(TENURE_CLIENT_STOPPING, message)
+    }
+
+    pub(crate) fn lost(&self, reason: LossReason) -> Error {
+        let message = format!("{}{}", Lost::from(reason), self.failure.clause());
+        Error::new(TENURE_CLIENT_LEASE_LOST, message)
+    }
+}
+
+fn now() -> Instant {
+    SystemClock::default().now()
+}

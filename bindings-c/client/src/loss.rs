@@ -1,0 +1,190 @@
+use std::{
+    ffi::{c_char, c_int, c_void},
+    net::Shutdown,
+    os::{fd::IntoRawFd as _, unix::net::UnixStream},
+    sync::{Arc, atomic::AtomicPtr},
+    time::Duration,
+};
+
+use tenure::{Stopping, blocking::Pending};
+
+use crate::{
+    boundary::{Output, call, timeout},
+    error::{Error, Result},
+    handles,
+    lease::tenure_client_lease,
+    lease_state::{Lease, either, released},
+    status::tenure_client_status::{self, TENURE_CLIENT_INVALID_HANDLE, TENURE_CLIENT_OTHER},
+};
+
+/// Waits at most `timeout_ms` for the work to have to stop. Returns TENURE_CLIENT_OK after the timeout
+/// if the work can go on, TENURE_CLIENT_STOPPING in the grace period, TENURE_CLIENT_LEASE_LOST after a
+/// loss, and TENURE_CLIENT_INVALID_HANDLE as soon as another thread releases the lease.
+///
+/// Use it as the sleep of a loop, or with a timeout of 0 as the check before each step. There is no
+/// grace period if the store reports that the lease is gone, or if its session ends.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_wait_stopping(
+    lease: tenure_client_lease,
+    timeout_ms: i64,
+) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        let pending = lease.with(|any| either!(any, guard => guard.begin_wait_stopping()))?;
+        wait(pending, timeout_ms)?.map_or(Ok(()), |stopping| Err(notice(&lease, stopping)))
+    })
+}
+
+/// Like tenure_client_wait_stopping(), but waits through the grace period.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_wait_lost(
+    lease: tenure_client_lease,
+    timeout_ms: i64,
+) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        let pending = lease.with(|any| either!(any, guard => guard.begin_wait_lost()))?;
+        wait(pending, timeout_ms)?.map_or(Ok(()), |reason| Err(lease.causes.lost(reason)))
+    })
+}
+
+/// Receives TENURE_CLIENT_STOPPING or TENURE_CLIENT_LEASE_LOST, and a message that is valid during
+/// the call. It runs on a thread of the library, whose signals are blocked. It may block and call any
+/// function here, but must not throw or longjmp.
+pub type tenure_client_callback = Option<
+    unsafe extern "C" fn(data: *mut c_void, status: tenure_client_status, message: *const c_char),
+>;
+
+/// Calls `callback` once, when the grace period begins or the lease is lost without one, or soon if
+/// that has happened already. A lease can have any number of callbacks.
+///
+/// A release waits for callbacks that are running on other threads, and none starts afterwards. So
+/// `data` can be freed after the release, and a callback must not wait for the thread that releases.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_on_stopping(
+    lease: tenure_client_lease,
+    callback: tenure_client_callback,
+    data: *mut c_void,
+) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        // SAFETY: the header requires a callback that accepts `data` until the release.
+        let callback = unsafe { bind(&lease, callback, data, notice) }?;
+        lease.with(|any| either!(any, guard => guard.on_stopping(callback)))
+    })
+}
+
+/// Like tenure_client_on_stopping(), but only for the loss.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_on_lost(
+    lease: tenure_client_lease,
+    callback: tenure_client_callback,
+    data: *mut c_void,
+) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        let describe = |lease: &Lease, reason| lease.causes.lost(reason);
+        // SAFETY: the header requires a callback that accepts `data` until the release.
+        let callback = unsafe { bind(&lease, callback, data, describe) }?;
+        lease.with(|any| either!(any, guard => guard.on_lost(callback)))
+    })
+}
+
+/// Opens a descriptor for poll(), epoll or kqueue. It becomes readable, and stays so, when the grace
+/// period begins or the lease is lost or released; tenure_client_wait_stopping() then says which. A
+/// read returns end of file. The descriptor is close-on-exec, and is yours to close at any time.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_stopping_fd(
+    lease: tenure_client_lease,
+    fd: *mut c_int,
+) -> tenure_client_status {
+    // SAFETY: the header requires valid pointers.
+    call(|| unsafe {
+        open(fd, lease, |lease, trigger| {
+            lease.with(|any| either!(any, guard => guard.on_stopping(|_| drop(trigger))))
+        })
+    })
+}
+
+/// Like tenure_client_stopping_fd(), but not readable in the grace period.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_lost_fd(
+    lease: tenure_client_lease,
+    fd: *mut c_int,
+) -> tenure_client_status {
+    // SAFETY: the header requires valid pointers.
+    call(|| unsafe {
+        open(fd, lease, |lease, trigger| {
+            lease.with(|any| either!(any, guard => guard.on_lost(|_| drop(trigger))))
+        })
+    })
+}
+
+/// Returns the event, or `None` after the timeout.
+fn wait<T>(mut pending: Pending<'_, Option<T>>, timeout_ms: i64) -> Result<Option<T>> {
+    let waited = pending.wait_timeout(timeout(timeout_ms)?.unwrap_or(Duration::MAX));
+    waited.map(|event| event.ok_or_else(released)).transpose()
+}
+
+/// Describes the grace period, or the loss if that has happened too.
+fn notice(lease: &Lease, stopping: Stopping) -> Error {
+    lease.check().err().unwrap_or_else(|| lease.causes.stopping(stopping.remaining))
+}
+
+/// Wraps a C callback in a closure that does nothing after the release.
+///
+/// # Safety
+///
+/// Any thread may call `callback` with `data` until `lease` is released.
+unsafe fn bind<T>(
+    lease: &Arc<Lease>,
+    callback: tenure_client_callback,
+    data: *mut c_void,
+    describe: fn(&Lease, T) -> Error,
+) -> Result<impl FnOnce(T) + Send + use<T>> {
+    let callback = callback.ok_or_else(|| Error::argument("`callback` is NULL"))?;
+    // An `AtomicPtr` can be sent to another thread.
+    let (lease, data) = (Arc::clone(lease), AtomicPtr::new(data));
+    Ok(move |event| {
+        let Error { status, message, .. } = describe(&lease, event);
+        if status != TENURE_CLIENT_INVALID_HANDLE {
+            // SAFETY: guaranteed by the caller, and `run` does not overlap with a release's end.
+            lease
+                .callbacks
+                .run(|| unsafe { callback(data.into_inner(), status, message.as_ptr()) });
+        }
+    })
+}
+
+/// Makes the other end of its socket pair readable when it is dropped.
+///
+/// It writes nothing, so a closed peer raises no SIGPIPE. Closing would not be enough, because a
+/// forked child keeps a copy of the descriptor.
+struct Trigger(UnixStream);
+
+impl Drop for Trigger {
+    fn drop(&mut self) {
+        drop(self.0.shutdown(Shutdown::Write));
+    }
+}
+
+/// Writes a new descriptor to `fd`, and passes its trigger to `subscribe`.
+///
+/// # Safety
+///
+/// `fd` is NULL, misaligned, or valid for writing.
+unsafe fn open(
+    fd: *mut c_int,
+    lease: tenure_client_lease,
+    subscribe: impl FnOnce(&Lease, Trigger) -> Result,
+) -> Result {
+    // SAFETY: guaranteed by the caller.
+    let output = unsafe { Output::new("fd", fd) }?;
+    let lease = handles::get::<Lease>(lease.id)?;
+    let (ours, theirs) = UnixStream::pair().map_err(|error| {
+        Error::new(TENURE_CLIENT_OTHER, format!("cannot open a descriptor: {error}"))
+    })?;
+    subscribe(&lease, Trigger(ours))?;
+    output.write(theirs.into_raw_fd());
+    Ok(())
+}

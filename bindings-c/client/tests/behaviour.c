@@ -1,0 +1,371 @@
+// The core cases of the behaviour suite, through the client. They run at once, on one connection.
+//
+//     behaviour URL
+#include <signal.h>
+#include <spawn.h>
+#include <sys/prctl.h>
+
+#include "check.h"
+
+#define SHORT_TTL OPTIONS(.ttl_ms = 8000)
+#define READER OPTIONS(.shared = 1)
+
+static char *url;
+static tenure_client_store store;
+static tenure_client_guarantees given;
+
+static tenure_client_holding holding(tenure_client_lease lease, size_t index)
+{
+    tenure_client_holding result;
+    OK(tenure_client_get_holding(lease, index, &result));
+    return result;
+}
+
+static void one_holds_and_the_next_has_a_higher_token(void)
+{
+    tenure_client_lease first = take(store, "turns", NULL), second = first;
+    uint64_t token = token_of(first);
+    int64_t remaining, began = now_ms();
+    OK(tenure_client_held(first, &remaining));
+    REQUIRE(given.tenancy == TENURE_CLIENT_TENANCY_TTL ? remaining > 0 && remaining <= 30000 : remaining == FOREVER);
+    REQUIRE(is_busy(store, "turns", NULL));
+    EXPECT(BUSY, tenure_client_acquire(store, BYTES("turns"), NULL, 3000, &second));
+    SAYS("held by another client");
+    REQUIRE(second.id == 0 && now_ms() - began >= 2000);
+    OK(tenure_client_release(first));
+    EXPECT(INVALID_HANDLE, tenure_client_release(first));
+    second = take(store, "turns", NULL);
+    REQUIRE(token_of(second) > token);
+    EXPECT(INVALID_HANDLE, tenure_client_release(first));
+    OK(tenure_client_begin_release(second));
+    OK(tenure_client_release(take(store, "turns", NULL)));
+}
+
+static void *count(void *last_token)
+{
+    static atomic_int inside;
+    for (int round = 0; round < 5; round++) {
+        tenure_client_lease lease = take(store, "counter", NULL);
+        REQUIRE(atomic_fetch_add(&inside, 1) == 0);
+        REQUIRE(atomic_exchange((_Atomic uint64_t *)last_token, token_of(lease)) < token_of(lease));
+        sleep_ms(5);
+        inside--;
+        OK(tenure_client_release(lease));
+    }
+    return NULL;
+}
+
+static void threads_exclude_each_other(void)
+{
+    _Atomic uint64_t last_token = 0;
+    pthread_t threads[3];
+    for (size_t i = 0; i < COUNT(threads); i++)
+        threads[i] = start(count, (void *)&last_token);
+    for (size_t i = 0; i < COUNT(threads); i++)
+        join(threads[i]);
+}
+
+static void *wait_until_cancelled(void *options)
+{
+    tenure_client_lease lease;
+    EXPECT(CANCELLED, tenure_client_acquire(store, BYTES("cancelled"), options, FOREVER, &lease));
+    return NULL;
+}
+
+static void a_cancelled_wait_leaves_nothing_behind(void)
+{
+    tenure_client_options options = {0};
+    OK(tenure_client_canceller_new(&options.canceller));
+    tenure_client_lease holder = take(store, "cancelled", &options);
+    pthread_t waiter = start(wait_until_cancelled, &options);
+    sleep_ms(500);
+    OK(tenure_client_cancel(options.canceller));
+    join(waiter);
+    OK(tenure_client_held(holder, NULL));
+    OK(tenure_client_release(holder));
+    wait_until_cancelled(&options);
+    OK(tenure_client_canceller_close(options.canceller));
+    // Less than the TTL, after which an abandoned grant would expire.
+    OK(tenure_client_acquire(store, BYTES("cancelled"), NULL, 20000, &holder));
+    OK(tenure_client_release(holder));
+}
+
+static void a_lease_is_kept_beyond_its_ttl(void)
+{
+    tenure_client_lease lease = take(store, "kept", SHORT_TTL);
+    int64_t remaining;
+    OK(tenure_client_held(lease, &remaining));
+    OK(tenure_client_wait_stopping(lease, remaining + 1000));
+    REQUIRE(is_busy(store, "kept", NULL));
+    OK(tenure_client_release(lease));
+}
+
+// The other process of the next case: it stops itself while it holds the lock.
+static int hold_and_stall(void)
+{
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    tenure_client_lease lease = take(store, "stalled", SHORT_TTL);
+    if (given.fences)
+        OK(tenure_client_install_fence(lease));
+    raise(SIGSTOP);
+    EXPECT(LEASE_LOST, tenure_client_held(lease, NULL));
+    EXPECT(LEASE_LOST, tenure_client_wait_stopping(lease, 0));
+    if (given.fences)
+        EXPECT(STALE_TOKEN, tenure_client_check_fence(lease));
+    EXPECT(LEASE_LOST, tenure_client_release(lease));
+    SAYS("the lease was lost");
+    return 0;
+}
+
+static void a_stalled_or_dead_holder_is_replaced(void)
+{
+    pid_t child;
+    int status, expires = given.tenancy == TENURE_CLIENT_TENANCY_TTL;
+    REQUIRE(posix_spawn(&child, "/proc/self/exe", NULL, NULL, (char *[]){"behaviour", url, "stall", NULL}, environ) == 0);
+    REQUIRE(waitpid(child, &status, WUNTRACED) == child && WIFSTOPPED(status));
+    if (!expires) {
+        REQUIRE(is_busy(store, "stalled", NULL));
+        kill(child, SIGKILL);
+    }
+    tenure_client_lease lease = take(store, "stalled", NULL);
+    if (given.fences)
+        OK(tenure_client_install_fence(lease));
+    kill(child, SIGCONT);
+    REQUIRE(exit_code(child) == (expires ? 0 : 128 + SIGKILL));
+    REQUIRE(is_busy(store, "stalled", NULL));
+    OK(tenure_client_release(lease));
+}
+
+static void names_are_bytes(void)
+{
+    static const char names[][4] = {"a\0b", "a\0c", "\xff\r\n"};
+    tenure_client_lease leases[COUNT(names)], other;
+    for (size_t i = 0; i < COUNT(names); i++)
+        OK(tenure_client_acquire(store, names[i], 3, NULL, 0, &leases[i]));
+    for (size_t i = 0; i < COUNT(names); i++) {
+        EXPECT(BUSY, tenure_client_acquire(store, names[i], 3, NULL, 0, &other));
+        OK(tenure_client_release(leases[i]));
+    }
+}
+
+static void record(void *seen, tenure_client_status status, const char *message)
+{
+    REQUIRE(strstr(message, "time limit"));
+    REQUIRE(atomic_exchange((atomic_int *)seen, (int)status) == 0);
+}
+
+static void the_warning_and_the_loss_arrive_in_all_three_ways(void)
+{
+    tenure_client_lease lease = take(store, "limited", OPTIONS(.grace_ms = 4000, .at_most_ms = 9000));
+    atomic_int warned = 0, lost = 0;
+    int stopping_fd, lost_fd;
+    OK(tenure_client_on_stopping(lease, record, &warned));
+    OK(tenure_client_on_lost(lease, record, &lost));
+    OK(tenure_client_stopping_fd(lease, &stopping_fd));
+    OK(tenure_client_lost_fd(lease, &lost_fd));
+    OK(tenure_client_wait_stopping(lease, 0));
+    REQUIRE(!readable(stopping_fd, 100) && !warned);
+
+    EXPECT(STOPPING, tenure_client_wait_stopping(lease, FOREVER));
+    REQUIRE(readable(stopping_fd, LONG));
+    EVENTUALLY(warned);
+    REQUIRE(warned == TENURE_CLIENT_STOPPING && !lost && !readable(lost_fd, 0));
+    OK(tenure_client_held(lease, NULL));
+    OK(tenure_client_wait_lost(lease, 0));
+
+    EXPECT(LEASE_LOST, tenure_client_wait_lost(lease, FOREVER));
+    REQUIRE(readable(lost_fd, LONG) && readable(stopping_fd, 0));
+    EVENTUALLY(lost == TENURE_CLIENT_LEASE_LOST);
+    OK(tenure_client_release(take(store, "limited", NULL)));
+    EXPECT(LEASE_LOST, tenure_client_release(lease));
+    close(stopping_fd);
+    close(lost_fd);
+}
+
+static void a_fence_rejects_lower_tokens(void)
+{
+    if (!given.fences) {
+        EXPECT(UNSUPPORTED, tenure_client_fence_admit(store, BYTES("resource"), 5));
+        return;
+    }
+    OK(tenure_client_fence_admit(store, BYTES("resource"), 5));
+    OK(tenure_client_fence_admit(store, BYTES("resource"), 5));
+    EXPECT(STALE_TOKEN, tenure_client_fence_admit(store, BYTES("resource"), 4));
+    OK(tenure_client_fence_admit(store, BYTES("other resource"), 4));
+}
+
+static void expect_leader(tenure_client_observer observer, uint64_t token, const char *value, size_t length)
+{
+    tenure_client_leader leader;
+    OK(tenure_client_observer_next(observer, LONG, &leader));
+    REQUIRE(leader.token == token && leader.value_length == length);
+    REQUIRE(value ? memcmp(leader.value, value, length + 1) == 0 : leader.value == NULL);
+    free(leader.value);
+}
+
+static void observers_see_the_leader_and_its_value(void)
+{
+    tenure_client_observer observer;
+    tenure_client_lease lease, rival;
+    tenure_client_leader leader;
+    if (!given.elections) {
+        EXPECT(UNSUPPORTED, tenure_client_campaign(store, BYTES("office"), BYTES("one"), NULL, 0, &lease));
+        return;
+    }
+    OK(tenure_client_observe(store, BYTES("office"), &observer));
+    EXPECT(UNCHANGED, tenure_client_observer_next(observer, 100, &leader));
+    OK(tenure_client_campaign(store, BYTES("office"), BYTES("one"), NULL, LONG, &lease));
+    EXPECT(BUSY, tenure_client_campaign(store, BYTES("office"), BYTES("rival"), NULL, 0, &rival));
+    expect_leader(observer, token_of(lease), BYTES("one"));
+    OK(tenure_client_proclaim(lease, "t\0o", 3));
+    expect_leader(observer, token_of(lease), "t\0o", 3);
+    OK(tenure_client_get_leader(store, BYTES("office"), &leader));
+    REQUIRE(leader.token == token_of(lease) && leader.value_length == 3);
+    free(leader.value);
+    OK(tenure_client_release(lease));
+    expect_leader(observer, 0, NULL, 0);
+    OK(tenure_client_observer_close(observer));
+}
+
+static void readers_share_a_lock_and_are_fenced(void)
+{
+    tenure_client_lease first, second, writer;
+    uint64_t token;
+    if (!given.shared) {
+        EXPECT(UNSUPPORTED, tenure_client_acquire(store, BYTES("orders"), READER, 0, &first));
+        return;
+    }
+    first = take(store, "orders", READER);
+    second = take(store, "orders", READER);
+    uint64_t early = holding(first, 0).read_token, late = holding(second, 0).read_token;
+    REQUIRE(0 < early && early < late && holding(first, 0).token == 0);
+    EXPECT(INVALID_ARGUMENT, tenure_client_token(first, &token));
+    tenure_client_status fenced = tenure_client_install_fence(second);
+    REQUIRE(fenced == TENURE_CLIENT_OK || fenced == TENURE_CLIENT_UNSUPPORTED);
+    if (fenced == TENURE_CLIENT_OK) {
+        OK(tenure_client_fence_install_read(store, BYTES("orders"), early));
+        OK(tenure_client_fence_admit_read(store, BYTES("orders"), early));
+        OK(tenure_client_check_fence(first));
+        EXPECT(STALE_TOKEN, tenure_client_fence_admit(store, BYTES("orders"), early));
+    }
+    OK(tenure_client_release(first));
+    REQUIRE(is_busy(store, "orders", NULL));
+    OK(tenure_client_release(second));
+    writer = take(store, "orders", NULL);
+    REQUIRE(token_of(writer) > late && is_busy(store, "orders", READER));
+    if (fenced == TENURE_CLIENT_OK) {
+        OK(tenure_client_install_fence(writer));
+        EXPECT(STALE_TOKEN, tenure_client_fence_admit_read(store, BYTES("orders"), late));
+    }
+    OK(tenure_client_release(writer));
+}
+
+static void a_semaphore_admits_its_limit(void)
+{
+    tenure_client_options options = {.limit = 2};
+    tenure_client_lease first, second;
+    if (!given.shared) {
+        EXPECT(UNSUPPORTED, tenure_client_acquire(store, BYTES("exports"), &options, 0, &first));
+        SAYS("slots_only");
+        options.slots_only = 1;
+    }
+    first = take(store, "exports", &options);
+    second = take(store, "exports", &options);
+    int64_t slot = holding(first, 0).slot;
+    REQUIRE((slot == 0 || slot == 1) && holding(second, 0).slot == 1 - slot);
+    REQUIRE((holding(first, 0).read_token != 0) == (int)given.shared);
+    REQUIRE(is_busy(store, "exports", &options));
+    REQUIRE(is_busy(store, "exports", NULL) == (int)given.shared);
+    uint64_t token = token_of(first);
+    OK(tenure_client_release(first));
+    first = take(store, "exports", &options);
+    REQUIRE(holding(first, 0).slot == slot && token_of(first) > token);
+    OK(tenure_client_release(first));
+    OK(tenure_client_release(second));
+}
+
+static void *transfer(void *members)
+{
+    tenure_client_lease lease;
+    for (int round = 0; round < 3; round++) {
+        OK(tenure_client_acquire_all(store, members, 2, NULL, LONG, &lease));
+        OK(tenure_client_release(lease));
+    }
+    return NULL;
+}
+
+static void a_multi_lock_takes_all_or_nothing_in_any_order(void)
+{
+    tenure_client_member to = {.name = "to", .name_length = 2}, from = {.name = "from", .name_length = 4};
+    tenure_client_member forward[] = {from, to}, backward[] = {to, from};
+    tenure_client_lease both, one = take(store, "to", NULL);
+    uint64_t token = token_of(one);
+    EXPECT(BUSY, tenure_client_acquire_all(store, forward, 2, NULL, 0, &both));
+    OK(tenure_client_release(take(store, "from", NULL)));
+    OK(tenure_client_release(one));
+    pthread_t opposite = start(transfer, backward);
+    transfer(forward);
+    join(opposite);
+
+    backward[1].shared = given.shared;
+    OK(tenure_client_acquire_all(store, backward, 2, NULL, LONG, &both));
+    REQUIRE(holding(both, 0).token > token && holding(both, 0).slot == -1);
+    REQUIRE((holding(both, 1).token == 0) == (int)given.shared);
+    REQUIRE(is_busy(store, "from", NULL) && is_busy(store, "to", NULL));
+    EXPECT(INVALID_ARGUMENT, tenure_client_token(both, &token));
+    OK(tenure_client_release(both));
+}
+
+static void a_required_guarantee_is_enforced(void)
+{
+    tenure_client_options options = {.require_fencing = given.fencing, .require_tenancy = given.tenancy,
+                                     .require_failover = given.failover, .require_fairness = given.fairness};
+    tenure_client_lease lease;
+    REQUIRE(!is_busy(store, "required", &options));
+    options.require_failover = TENURE_CLIENT_FAILOVER_KEEPS;
+    if (given.failover != options.require_failover)
+        EXPECT(UNSUPPORTED, tenure_client_acquire(store, BYTES("required"), &options, 0, &lease));
+}
+
+static void (*cases[])(void) = {
+    one_holds_and_the_next_has_a_higher_token,
+    threads_exclude_each_other,
+    a_cancelled_wait_leaves_nothing_behind,
+    a_lease_is_kept_beyond_its_ttl,
+    a_stalled_or_dead_holder_is_replaced,
+    names_are_bytes,
+    the_warning_and_the_loss_arrive_in_all_three_ways,
+    a_fence_rejects_lower_tokens,
+    observers_see_the_leader_and_its_value,
+    readers_share_a_lock_and_are_fenced,
+    a_semaphore_admits_its_limit,
+    a_multi_lock_takes_all_or_nothing_in_any_order,
+    a_required_guarantee_is_enforced,
+};
+
+static void *run(void *index)
+{
+    cases[(uintptr_t)index]();
+    return NULL;
+}
+
+int main(int argc, char **argv)
+{
+    pthread_t threads[COUNT(cases)];
+    REQUIRE(argc >= 2);
+    url = argv[1];
+    if (argc == 2)
+        OK(tenure_client_init_store(url));
+    OK(tenure_client_connect(url, &store));
+    OK(tenure_client_get_guarantees(store, &given));
+    if (argc > 2)
+        return hold_and_stall();
+    for (uintptr_t i = 0; i < COUNT(cases); i++)
+        threads[i] = start(run, (void *)i);
+    for (size_t i = 0; i < COUNT(cases); i++)
+        join(threads[i]);
+    printf("%zu cases passed; shared %u, fences %u, elections %u\n", COUNT(cases), given.shared, given.fences,
+           given.elections);
+    OK(tenure_client_close(store));
+    return 0;
+}
