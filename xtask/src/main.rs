@@ -48,7 +48,7 @@ Test tiers
   ci                      lints, simulation, every store and every binding
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
                           chaos, crowd, elections, compat, package, store-mutants, examples,
-                          portability
+                          c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`
@@ -82,8 +82,11 @@ Single steps
   portability             compile for Windows, macOS, thumbv6m and riscv32imc
   determinism             replay the recorded traces natively, on wasm32 and on thumbv7m
   firmware                measure the example firmware, and run it in QEMU against Redis
-  c                       test the C library; `c install PREFIX` installs it, and
-                          `c hostile N` makes N random call sequences
+  c [PART]                test the C libraries as CI does; or only `examples` (with the client's
+                          tests), `hostile N` (N random call sequences), or the long suite's
+                          `installed [--debug]` or `sanitisers`
+  c install PREFIX [--features STORES] [--debug] [--no-client]
+                          install the C client and the sans-IO C library
   wasm                    build, pack and test the npm package
   site                    build the page that demonstrates fencing
 

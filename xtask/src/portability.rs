@@ -87,7 +87,8 @@ fn native_libraries() -> Result<Vec<String>> {
         .collect())
 }
 
-fn cargo(subcommand: &str, name: &str) -> Result<Command> {
+/// Returns this toolchain's cargo, for the target `name`.
+pub(crate) fn cargo(subcommand: &str, name: &str) -> Result<Command> {
     ensure!(is_installed(), "Rust {VERSION} is missing: run `cargo xtask setup portability`");
     let mut cargo = command(prefix().join("bin/cargo"));
     // What rustup and the cargo that runs xtask put there belongs to another compiler.

@@ -46,7 +46,7 @@ Not run, because they need more than Rust or take longer:
   cargo xtask test STORE       one store on a real server: redis, postgres, mysql, sqlserver,
                                etcd, zookeeper, azure-blob, cosmos
   cargo xtask test protocol    more simulation, the model checker and the mutants (needs only Rust)
-  cargo xtask test c           the C library
+  cargo xtask test c           the C libraries
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
   cargo xtask ci               lints, every store and every binding
@@ -91,7 +91,8 @@ pub(crate) fn part(name: &str) -> Result<()> {
             protocol(report);
         }),
         "c" => Box::new(|report| {
-            report.tests("tests: tenure-c", &mut cargo_test(&["--package=tenure-c"]));
+            let crates = ["--package=tenure-c", "--package=tenure-c-client"];
+            report.tests("tests: the C libraries", &mut cargo_test(&crates));
             c::steps(report, c::CALLS);
         }),
         "wasm" => Box::new(wasm::steps),
@@ -123,7 +124,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 15] = [
+const LONG: [(&str, Steps); 16] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -141,6 +142,7 @@ const LONG: [(&str, Steps); 15] = [
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
     ("examples", |report, _| examples::steps(report)),
+    ("c", |report, _| c::long_steps(report)),
     ("portability", |report, _| portability::steps(report)),
 ];
 

@@ -1,17 +1,21 @@
 //! The core cases of the behaviour suite, through C and the client libraries that C programs have.
 
-use std::{path::PathBuf, thread};
+use std::path::PathBuf;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::Result;
 use tenure_servers::{Server, etcd, mariadb, redis};
 
-use super::{life::Store as _, programs, stores::Postgres};
+use super::{
+    parallel::{self, job},
+    stores::{Address, Store},
+    toolchain,
+};
 use crate::shell::{command, run};
 
 pub(super) fn on_every_store() -> Result<()> {
     let port = |server: &Server| server.port().to_string();
     let (redis, mariadb, etcd) = (redis::start(&[])?, mariadb::start(&[])?, etcd::start(&[])?);
-    let (postgres, elections) = (Postgres::start()?, redis::start(&[])?);
+    let (postgres, elections) = (Store::start(Address::Libpq)?, redis::start(&[])?);
     let nodes = [redis::start(&[])?, redis::start(&[])?, redis::start(&[])?];
     for (number, node) in (1..).zip(&nodes) {
         seat(node, number)?;
@@ -29,21 +33,9 @@ pub(super) fn on_every_store() -> Result<()> {
         ("MariaDB", built("mariadb", &["libmariadb"], &[])?, vec![port(&mariadb)]),
         ("etcd", built("etcd", &[], &queue)?, vec![port(&etcd)]),
     ];
-    // All at once: they mostly wait.
-    let failures: Vec<String> = thread::scope(|scope| {
-        let running = suites.each_ref().map(|(store, program, addresses)| {
-            let mut suite = command("timeout");
-            suite.arg("200").arg(program).args(addresses);
-            (store, scope.spawn(move || run(&mut suite)))
-        });
-        let ended = running.into_iter().map(|(store, thread)| {
-            let outcome = thread.join().map_err(|_| anyhow!("panicked")).flatten();
-            outcome.err().map(|error| format!("{store}: {error:#}"))
-        });
-        ended.flatten().collect()
-    });
-    ensure!(failures.is_empty(), "{}", failures.join("\n"));
-    Ok(())
+    parallel::all(suites.map(|(store, program, addresses)| {
+        job(store, || run(command("timeout").arg("200").arg(program).args(addresses)))
+    }))
 }
 
 /// Makes a server what a client in Rust makes it when it forms a quorum.
@@ -55,8 +47,8 @@ fn seat(server: &Server, number: u8) -> Result<()> {
 
 /// The cases with one of `bindings-c/tests/stores/`.
 fn built(store: &str, libraries: &[&str], defined: &[&str]) -> Result<PathBuf> {
-    let libraries = programs::pkg_config(&[&["--libs", "tenure"], libraries].concat())?;
+    let libraries = toolchain::pkg_config(&[&["--libs", "tenure"], libraries].concat())?;
     let others = format!("bindings-c/tests/stores/{store}.c {libraries}");
-    let options = [&programs::C[..], &programs::SANITISED, defined].concat();
-    programs::compiled("gcc", &options, "bindings-c/tests/behaviour.c", &others)
+    let options = [&toolchain::C[..], &toolchain::SANITISED, defined].concat();
+    toolchain::compiled("gcc", &options, "bindings-c/tests/behaviour.c", &others)
 }

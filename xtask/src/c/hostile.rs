@@ -4,14 +4,17 @@ use std::env::consts::ARCH;
 
 use anyhow::Result;
 
-use super::{folder, install, programs::SANITISED};
+use super::{
+    install::{self, Profile, SANS_IO},
+    toolchain::{SANITISED, folder},
+};
 use crate::shell::{command, root, run};
 
 /// So many sequences of calls. Each is a function of its number.
 pub(super) fn calls(sequences: u64) -> Result<()> {
     let built = folder().with_file_name("c-sanitised");
     let target = format!("{ARCH}-unknown-linux-gnu");
-    let mut build = install::build("staticlib");
+    let mut build = SANS_IO.build(Profile::Release, "staticlib");
     // Sanitisers are unstable; a released compiler takes them only when told so.
     build.env("RUSTC_BOOTSTRAP", "1").env("RUSTFLAGS", "-Zsanitizer=address");
     run(build.env("CARGO_TARGET_DIR", &built).args(["--target", &target]))?;

@@ -1,4 +1,4 @@
-//! The C library, built and put where C programs look for one.
+//! Builds the C libraries, and installs them with their headers and pkg-config files.
 
 use std::{
     fs,
@@ -7,69 +7,169 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 
-use crate::shell::{cargo, root, run, target};
+use crate::shell::{cargo, root, run, selection, target};
 
-/// What a program needs besides that links the archive: what `rustc --print native-static-libs` says.
+/// What a program must link besides a static library: the output of `--print native-static-libs`.
 pub(super) const STATIC: &str = "-lgcc_s -lutil -lrt -lpthread -lm -ldl -lc";
 
-/// Builds the library, and installs it with its header and its pkg-config file below `prefix`.
-pub(crate) fn into(prefix: &Path) -> Result<()> {
-    let header = fs::read_to_string(root().join("bindings-c/include/tenure.h"))?;
-    let number = |name: &str| {
-        let line = header.lines().find_map(|line| line.strip_prefix(&format!("#define {name} ")));
-        line.with_context(|| format!("the header has no {name}"))
-    };
-    // A program asks the loader for the library by this name, and so for the ABI that it was built for.
-    let soname = format!("libtenure.so.{}", number("TENURE_ABI_VERSION")?);
+/// One of the two C libraries.
+pub(super) struct Library {
+    /// The name of its header and its library files.
+    name: &'static str,
+    description: &'static str,
+    folder: &'static str,
+    package: &'static str,
+    /// The name of the files that cargo builds, without an extension.
+    artifact: &'static str,
+}
 
-    let mut build = build("cdylib,staticlib");
-    run(build.args(["--", &format!("-Clink-arg=-Wl,-soname,{soname}")]))?;
+pub(super) const SANS_IO: Library = Library {
+    name: "tenure",
+    description: "Distributed locks with fencing tokens, without I/O",
+    folder: "bindings-c",
+    package: "tenure-c",
+    artifact: "libtenure_c",
+};
 
-    let (include, lib) = (prefix.join("include"), prefix.join("lib"));
-    fs::create_dir_all(&include)?;
-    fs::create_dir_all(lib.join("pkgconfig"))?;
-    fs::write(include.join("tenure.h"), &header)?;
-    fs::copy(built("libtenure_c.a"), lib.join("libtenure.a"))?;
-    replace(&lib.join(&soname), |place| fs::copy(built("libtenure_c.so"), place).map(drop))?;
-    replace(&lib.join("libtenure.so"), |place| symlink(&soname, place))?;
-    let version = [
-        number("TENURE_VERSION_MAJOR")?,
-        number("TENURE_VERSION_MINOR")?,
-        number("TENURE_VERSION_PATCH")?,
-    ];
-    let description = format!(
-        "prefix=${{pcfiledir}}/../..\n\
-         includedir=${{prefix}}/include\n\
-         libdir=${{prefix}}/lib\n\n\
-         Name: tenure\n\
-         Description: Leases between machines, with fencing\n\
-         Version: {}\n\
-         Cflags: -I${{includedir}}\n\
-         Libs: -L${{libdir}} -ltenure\n\
-         Libs.private: {STATIC}\n",
-        version.join(".")
-    );
-    fs::write(lib.join("pkgconfig/tenure.pc"), description)?;
+pub(super) const CLIENT: Library = Library {
+    name: "tenure_client",
+    description: "Distributed locks with fencing tokens, on any store by URL",
+    folder: "bindings-c/client",
+    package: "tenure-c-client",
+    artifact: "libtenure_client",
+};
+
+/// A cargo profile.
+#[derive(Clone, Copy)]
+pub(super) enum Profile {
+    Debug,
+    Release,
+}
+
+/// Installs below `prefix` what the command-line `options` select: by default, both libraries.
+pub(super) fn with_options(prefix: &Path, mut options: &[&str]) -> Result<()> {
+    let (mut profile, mut client, mut features) = (Profile::Release, true, Vec::new());
+    while let [option, rest @ ..] = options {
+        options = rest;
+        match (*option, rest) {
+            ("--debug", _) => profile = Profile::Debug,
+            ("--no-client", _) => client = false,
+            ("--features", [list, rest @ ..]) => {
+                features = vec!["--no-default-features", "--features", *list];
+                options = rest;
+            }
+            _ => bail!("invalid option `{option}`: use --debug, --no-client or --features LIST"),
+        }
+    }
+    SANS_IO.install(prefix, profile, &[])?;
+    if client {
+        CLIENT.install(prefix, profile, &features)?;
+    }
     Ok(())
 }
 
-/// What builds the library in these forms.
-pub(super) fn build(forms: &str) -> Command {
-    let mut build = cargo(["rustc", "--package", "tenure-c", "--lib", "--release", "--locked"]);
-    build.args(["--crate-type", forms]);
-    build
+/// Installs the shared library that cargo builds for the client's tests. In a suite that has run the
+/// workspace's tests, this builds nothing.
+pub(super) fn client_of_the_tests(prefix: &Path) -> Result<()> {
+    let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
+    run(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
+    CLIENT.copy_shared(prefix, &target().join("debug/deps"), STATIC)
 }
 
-/// Makes a file anew: a program that runs keeps the old one.
-fn replace(file: &Path, make: impl FnOnce(&Path) -> std::io::Result<()>) -> Result<()> {
+impl Library {
+    /// Builds the shared and the static library with more `cargo_options`, and installs them.
+    pub(super) fn install(
+        &self,
+        prefix: &Path,
+        profile: Profile,
+        cargo_options: &[&str],
+    ) -> Result<()> {
+        let built = profile.folder();
+        let needed = built.join(format!("{}.native-libs", self.artifact));
+        let mut build = self.build(profile, "cdylib,staticlib");
+        build
+            .args(cargo_options)
+            .arg("--")
+            .arg(format!("-Clink-arg=-Wl,-soname,{}", self.soname()?));
+        run(build.arg(format!("--print=native-static-libs={}", needed.display())))?;
+        self.copy_shared(prefix, &built, fs::read_to_string(needed)?.trim())?;
+        let archive = prefix.join(format!("lib/lib{}.a", self.name));
+        fs::copy(built.join(format!("{}.a", self.artifact)), archive)?;
+        Ok(())
+    }
+
+    /// Returns the command that builds the library as these crate types.
+    pub(super) fn build(&self, profile: Profile, crate_types: &str) -> Command {
+        let mut build = cargo(["rustc", "--package", self.package, "--lib", "--locked"]);
+        build.args(["--crate-type", crate_types]);
+        if matches!(profile, Profile::Release) {
+            build.arg("--release");
+        }
+        build
+    }
+
+    /// Installs the header, the pkg-config file, and the shared library in the folder `built`.
+    fn copy_shared(&self, prefix: &Path, built: &Path, private: &str) -> Result<()> {
+        let Self { name, description, artifact, .. } = self;
+        let (include, lib, soname) = (prefix.join("include"), prefix.join("lib"), self.soname()?);
+        for folder in [&include, &lib.join("pkgconfig")] {
+            fs::create_dir_all(folder).with_context(|| format!("cannot create {folder:?}"))?;
+        }
+        fs::copy(self.header(), include.join(format!("{name}.h")))?;
+        let shared = built.join(format!("{artifact}.so"));
+        replace(&lib.join(&soname), |place| fs::copy(shared, place).map(drop))?;
+        replace(&lib.join(format!("lib{name}.so")), |place| symlink(&soname, place))?;
+        let version =
+            ["MAJOR", "MINOR", "PATCH"].map(|part| self.number(&format!("VERSION_{part}")));
+        let version = version.into_iter().collect::<Result<Vec<_>>>()?.join(".");
+        let module = name.replace('_', "-");
+        let text = format!(
+            "prefix=${{pcfiledir}}/../..\n\
+             includedir=${{prefix}}/include\n\
+             libdir=${{prefix}}/lib\n\n\
+             Name: {module}\n\
+             Description: {description}\n\
+             Version: {version}\n\
+             Cflags: -I${{includedir}}\n\
+             Libs: -L${{libdir}} -l{name}\n\
+             Libs.private: {private}\n"
+        );
+        Ok(fs::write(lib.join(format!("pkgconfig/{module}.pc")), text)?)
+    }
+
+    /// A program asks the loader for the library by this name, and so for the ABI it was built for.
+    pub(super) fn soname(&self) -> Result<String> {
+        Ok(format!("lib{}.so.{}", self.name, self.number("ABI_VERSION")?))
+    }
+
+    /// Returns the value of the header's constant that ends with `suffix`.
+    fn number(&self, suffix: &str) -> Result<String> {
+        let start = format!("#define {}_{suffix} ", self.name.to_uppercase());
+        let header = fs::read_to_string(self.header())?;
+        let value = header.lines().find_map(|line| line.strip_prefix(&start));
+        Ok(value.with_context(|| format!("the header has no {start}"))?.to_owned())
+    }
+
+    pub(super) fn header(&self) -> PathBuf {
+        root().join(self.folder).join(format!("include/{}.h", self.name))
+    }
+}
+
+impl Profile {
+    fn folder(self) -> PathBuf {
+        target().join(match self {
+            Self::Debug => "debug",
+            Self::Release => "release",
+        })
+    }
+}
+
+/// Creates a new file instead of overwriting the old one, which a running program may have mapped.
+fn replace(file: &Path, create: impl FnOnce(&Path) -> std::io::Result<()>) -> Result<()> {
     if file.symlink_metadata().is_ok() {
         fs::remove_file(file)?;
     }
-    Ok(make(file)?)
-}
-
-fn built(name: &str) -> PathBuf {
-    target().join("release").join(name)
+    Ok(create(file)?)
 }

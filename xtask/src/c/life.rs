@@ -1,115 +1,127 @@
-//! What every consumer of the library must live through: a lease that it gives back, and one that it
-//! loses.
+//! What every example must handle: a lease that it releases, one that is taken from it, and a server
+//! that stops answering.
 //!
-//! It is started with its store's address, a lock's name and for how many seconds to work. It says what
-//! happens line by line, and ends with 0 if it gave the lease back and with 1 if it lost it.
+//! An example takes an address, a lock name and the seconds to work. It prints "acquired with token
+//! N", and then either "released", or "stopped: " with the cause and exits with 1.
 
 use std::{
-    ffi::OsString,
-    io::{BufRead as _, BufReader},
-    iter,
-    process::{Command, Stdio},
-    thread,
+    io::{self, BufRead as _, BufReader},
+    process::Command,
+    time::Duration,
 };
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, ensure};
 
-use crate::shell::root;
+use super::{
+    parallel::{Job, job},
+    stores::{Address, Store},
+};
+use crate::{report, shell::command};
 
-/// More than the examples' term: who does not renew loses the lease.
-const SECONDS: &str = "11";
+/// The TTL that every example sets.
+const TTL: Duration = Duration::from_secs(10);
 
-/// Where consumers keep their leases, and what the test does there behind their backs.
-pub(super) trait Store: Sync {
-    /// What a consumer takes as its first argument.
-    fn address(&self) -> String;
-
-    /// Whether anybody holds the lock.
-    fn has(&self, lock: &str) -> Result<bool>;
-
-    /// Frees the lock of whoever holds it.
-    fn free(&self, lock: &str) -> Result<()>;
-}
-
-/// A consumer, ready to run.
-pub(super) struct Program<'s> {
+/// An example, ready to run.
+pub(super) struct Program {
     name: &'static str,
-    store: &'s dyn Store,
-    /// The program with its arguments so far, and its variables.
-    words: Vec<OsString>,
-    variables: Vec<(OsString, OsString)>,
+    address: Address,
+    command: Command,
 }
 
-impl<'s> Program<'s> {
-    pub(super) fn new(name: &'static str, store: &'s dyn Store, command: &Command) -> Self {
-        let words = iter::once(command.get_program()).chain(command.get_args());
-        let variables =
-            command.get_envs().filter_map(|(name, value)| Some((name.into(), value?.into())));
-        Self { name, store, words: words.map(Into::into).collect(), variables: variables.collect() }
+/// What a run printed, and when it said that it had stopped.
+#[derive(Debug)]
+struct Run {
+    code: i32,
+    lines: Vec<String>,
+    stopped_after: Option<Duration>,
+}
+
+impl Program {
+    pub(super) const fn new(name: &'static str, address: Address, command: Command) -> Self {
+        Self { name, address, command }
     }
 
-    /// Starts it, calls `heard` with each line that it says, and returns its exit code.
-    fn run(&self, lock: &str, mut heard: impl FnMut(&str) -> Result<()>) -> Result<i32> {
-        // One that hangs is not waited for.
-        let mut command = Command::new("timeout");
-        command.arg("120").args(&self.words).args([&self.store.address(), lock, SECONDS]);
-        command.current_dir(root()).envs(self.variables.iter().cloned());
-        let mut process = command.stdout(Stdio::piped()).spawn()?;
-        let said = process.stdout.take().context("no standard output")?;
-        let outcome = BufReader::new(said).lines().try_for_each(|line| heard(&line?));
+    /// Returns its tests, each of which starts a server of its own.
+    pub(super) fn tests(&self) -> [Job<'_>; 3] {
+        [
+            ("keeps its lease", Self::keeps_its_lease as fn(&Self, &Store) -> Result<()>),
+            ("reports a loss", Self::reports_a_loss),
+            ("stops in time without a server", Self::stops_in_time),
+        ]
+        .map(|(name, test)| {
+            job(format!("{} {name}", self.name), move || test(self, &Store::start(self.address)?))
+        })
+    }
+
+    fn keeps_its_lease(&self, store: &Store) -> Result<()> {
+        let run = self.run(store, TTL + Duration::from_secs(1), || Ok(()))?;
+        ensure!(
+            run.code == 0 && run.lines.last().is_some_and(|last| last == "released"),
+            "{run:?}"
+        );
+        ensure!(run.stopped_after.is_none() && !store.is_held("lock")?, "still held: {run:?}");
+        Ok(())
+    }
+
+    fn reports_a_loss(&self, store: &Store) -> Result<()> {
+        let run = self.run(store, 10 * TTL, || store.free("lock"))?;
+        ensure!(run.cause()?.contains("the store no longer has it"), "{run:?}");
+        Ok(())
+    }
+
+    fn stops_in_time(&self, store: &Store) -> Result<()> {
+        let run = self.run(store, 10 * TTL, || {
+            store.server.freeze();
+            Ok(())
+        })?;
+        // These are given only while the lease is held. The second is the cause of a failed write.
+        let causes = ["could not be renewed", "did not answer"];
+        let cause = run.cause()?;
+        let warned = causes.iter().any(|text| cause.contains(text)) && !cause.contains("was lost");
+        ensure!(warned && run.stopped_after.is_some_and(|time| time < TTL), "{run:?}");
+        Ok(())
+    }
+
+    /// Runs the program, and calls `disturb` once it holds the lock.
+    fn run(&self, store: &Store, work: Duration, disturb: impl Fn() -> Result<()>) -> Result<Run> {
+        let (output, writer) = io::pipe()?;
+        // The command is a temporary, so that its copies of `writer` are closed here.
+        let mut process = command("timeout")
+            .arg("120")
+            .arg(self.command.get_program())
+            .args(self.command.get_args())
+            .args([&store.address(), "lock", &work.as_secs().to_string()])
+            .envs(self.command.get_envs().filter_map(|(name, value)| Some((name, value?))))
+            .stdout(writer.try_clone()?)
+            .stderr(writer)
+            .spawn()?;
+        let (mut lines, mut disturbed, mut stopped_after) = (Vec::new(), None, None);
+        let outcome = BufReader::new(output).lines().try_for_each(|line| {
+            let line = line?;
+            if line.starts_with("acquired with token ") {
+                ensure!(store.is_held("lock")?, "acquired, but not held");
+                disturb()?;
+                disturbed = Some(report::now());
+            } else if line.starts_with("stopped: ") {
+                stopped_after = disturbed.map(|when| when.elapsed());
+            }
+            lines.push(line);
+            Ok(())
+        });
         let code = process.wait()?.code();
         outcome?;
-        code.context("ended by a signal")
-    }
-
-    fn keeps(&self) -> Result<()> {
-        let lock = format!("kept by {}", self.name);
-        let mut said = Vec::new();
-        let code = self.run(&lock, |line| {
-            ensure!(!said.is_empty() || self.store.has(&lock)?, "acquired, but not held");
-            said.push(line.to_owned());
-            Ok(())
-        })?;
-        let acquired = said.first().is_some_and(|line| line.starts_with("acquired with token "));
-        let whole = acquired && said.len() == 2 && said[1] == "released";
-        ensure!(code == 0 && whole, "{code} after {said:?}");
-        ensure!(!self.store.has(&lock)?, "released, but still held");
-        Ok(())
-    }
-
-    fn loses(&self) -> Result<()> {
-        let lock = format!("lost by {}", self.name);
-        let mut said = Vec::new();
-        let code = self.run(&lock, |line| {
-            if line.starts_with("acquired") {
-                self.store.free(&lock)?;
-            }
-            said.push(line.to_owned());
-            Ok(())
-        })?;
-        ensure!(
-            code == 1 && said.last().is_some_and(|last| last == "lost"),
-            "{code} after {said:?}"
-        );
-        Ok(())
+        ensure!(disturbed.is_some(), "never acquired: {lines:?}");
+        Ok(Run { code: code.context("ended by a signal")?, lines, stopped_after })
     }
 }
 
-/// All of them at once: they mostly wait.
-pub(super) fn all(programs: &[Program<'_>]) -> Result<()> {
-    let failures: Vec<String> = thread::scope(|scope| {
-        let mut lives = Vec::new();
-        for program in programs {
-            lives.push((program.name, "keeps it", scope.spawn(|| program.keeps())));
-            lives.push((program.name, "loses it", scope.spawn(|| program.loses())));
-        }
-        let ended = lives.into_iter().map(|(name, life, thread)| {
-            let outcome = thread.join().map_err(|_| anyhow!("panicked")).flatten();
-            eprintln!("{name} {life}: {}", if outcome.is_ok() { "ok" } else { "FAILED" });
-            outcome.err().map(|error| format!("{name} {life}: {error:#}"))
-        });
-        ended.flatten().collect()
-    });
-    ensure!(failures.is_empty(), "{}", failures.join("\n"));
-    Ok(())
+impl Run {
+    /// Returns why the work was cut short. Fails if it went on, or the program reported success.
+    fn cause(&self) -> Result<&str> {
+        let mut rest = self.lines.iter().skip_while(|line| !line.starts_with("stopped: "));
+        let cause = rest.next().with_context(|| format!("no cause: {self:?}"))?;
+        let went_on = rest.any(|line| line.starts_with("writing") || line == "released");
+        ensure!(self.code == 1 && !went_on, "{self:?}");
+        Ok(cause)
+    }
 }

@@ -1,57 +1,107 @@
-//! The C library: installed, found by pkg-config alone, and run from C and from what calls C.
+//! The C libraries: installed, found by pkg-config alone, and used from C and other languages.
 
 mod behaviour;
+mod client;
 mod hostile;
 mod install;
 mod life;
+mod parallel;
 mod programs;
 mod refusals;
+mod sanitisers;
 mod stores;
+mod toolchain;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use anyhow::{Result, bail, ensure};
 
-use self::stores::{Postgres, Redis};
+use self::{
+    install::{CLIENT, Profile, SANS_IO},
+    life::Program,
+    sanitisers::Sanitiser,
+    toolchain::{folder, prefix},
+};
 use crate::{
     report::{self, Report},
-    shell::{command, output, run, target},
+    shell::{command, output, run},
 };
 
 /// Sequences of hostile calls for every change.
 pub(crate) const CALLS: u64 = 100_000;
 
-/// `install PREFIX`, `hostile SEQUENCES`, or nothing: everything.
+/// Runs `cargo xtask c`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     match *args {
         [] => report::of(|report| steps(report, CALLS)),
-        ["install", prefix] => install::into(Path::new(prefix)),
+        ["install", prefix, ref options @ ..] if !prefix.starts_with('-') => {
+            install::with_options(Path::new(prefix), options)
+        }
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
-        _ => bail!("say `c`, `c install PREFIX` or `c hostile SEQUENCES`"),
+        ["examples"] => report::of(|report| consumer_steps(report, Profile::Debug)),
+        ["installed"] => report::of(|report| installed_steps(report, Profile::Release)),
+        ["installed", "--debug"] => report::of(|report| installed_steps(report, Profile::Debug)),
+        ["sanitisers"] => report::of(sanitiser_steps),
+        _ => bail!("invalid arguments; `cargo xtask help` lists those of `c`"),
     }
 }
 
-/// Installs the library into the target folder, and has every consumer live a whole life of a lease.
+/// The steps that CI runs.
 pub(crate) fn steps(report: &mut Report, calls: u64) {
-    report.step("c: the library, installed", || {
-        if folder().exists() {
-            fs::remove_dir_all(folder())?;
-        }
-        install::into(&prefix())
-    });
+    consumer_steps(report, Profile::Release);
     report.step("c: without std nothing can panic", nothing_panics);
     report.step(&format!("c: {calls} sequences of hostile calls"), || hostile::calls(calls));
-    report.step("c: a lease's life, from each language and compiler", every_consumer);
     report.step("c: the core cases on every store", behaviour::on_every_store);
+}
+
+/// The steps that need a build of their own, or the .NET SDK.
+pub(crate) fn long_steps(report: &mut Report) {
+    installed_steps(report, Profile::Release);
+    sanitiser_steps(report);
+}
+
+/// Tests the examples and the client. `profile` is that of the sans-IO library.
+fn consumer_steps(report: &mut Report, profile: Profile) {
+    report.step("c: the libraries, installed", || {
+        clean()?;
+        SANS_IO.install(&prefix(), profile, &[])?;
+        install::client_of_the_tests(&prefix())
+    });
+    report.step("c: the examples, in each language and with each compiler", || {
+        let programs = [programs::sans_io()?, programs::client()?];
+        parallel::all(programs.iter().flatten().flat_map(Program::tests))?;
+        refusals::of_the_examples()
+    });
+    report.step("c: the client's core cases, hostile calls, signals and fork", client::shared);
+}
+
+/// Tests what `cargo xtask c install` installs.
+fn installed_steps(report: &mut Report, profile: Profile) {
+    report.step("c: both libraries, shared and static", || {
+        clean()?;
+        [SANS_IO, CLIENT].iter().try_for_each(|library| library.install(&prefix(), profile, &[]))
+    });
+    report.step("c: both static libraries in one program", client::linked_statically);
+    report.step("c: the client's core cases on more stores", client::on_more_stores);
+    report.step("c: the C# example", || parallel::all(programs::c_sharp()?.tests()));
+}
+
+fn sanitiser_steps(report: &mut Report) {
+    report.step("c: the client, built with ASan", || Sanitiser::Address.test());
+    report.step("c: the client, built with TSan", || Sanitiser::Thread.test());
+}
+
+fn clean() -> Result<()> {
+    if folder().exists() {
+        fs::remove_dir_all(folder())?;
+    }
+    Ok(())
 }
 
 /// Firmware has nobody to tell of a panic. What the compiler cannot prove away calls the panic handler, which
 /// is then in the library.
 fn nothing_panics() -> Result<()> {
-    let mut build = install::build("cdylib");
+    let mut build = SANS_IO.build(Profile::Release, "cdylib");
     build.arg("--no-default-features");
     let folder = folder().with_file_name("c-without-std");
     run(build.env("RUSTFLAGS", "-Cpanic=abort").env("CARGO_TARGET_DIR", &folder))?;
@@ -61,18 +111,4 @@ fn nothing_panics() -> Result<()> {
     let handler = symbols.lines().find(|symbol| symbol.contains("rust_begin_unwind"));
     ensure!(panics.is_empty() && handler.is_none(), "something can panic: {panics:?}");
     Ok(())
-}
-
-fn every_consumer() -> Result<()> {
-    let (redis, postgres) = (Redis::start()?, Postgres::start()?);
-    life::all(&programs::all(&redis, &postgres)?)?;
-    refusals::of_the_examples()
-}
-
-fn prefix() -> PathBuf {
-    folder().join("prefix")
-}
-
-fn folder() -> PathBuf {
-    target().join("c")
 }

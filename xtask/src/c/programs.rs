@@ -1,73 +1,90 @@
-//! The examples, built by what their users have: a compiler, and pkg-config to find the library.
+//! The examples of both libraries, built for the tests.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{path::Path, process::Command};
 
 use anyhow::Result;
 
 use super::{
-    folder,
-    life::{Program, Store},
-    prefix,
+    life::Program,
+    stores::Address,
+    toolchain::{C, SANITISED, compiled, folder, pkg_config, pkg_config_static, with_libraries},
 };
 use crate::{
     setup,
-    shell::{command, output, run, target},
+    shell::{command, root, run, target},
 };
 
 pub(super) const REDIS: &str = "bindings-c/examples/redis.c";
 pub(super) const POSTGRES: &str = "bindings-c/examples/postgres.c";
+pub(super) const HOLD: &str = "bindings-c/client/examples/hold.c";
 
-pub(super) const C: [&str; 6] =
-    ["-std=c11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-pedantic"];
-const CPP: [&str; 6] = ["-xc++", "-std=c++11", "-Wall", "-Wextra", "-Werror", "-pedantic"];
-pub(super) const SANITISED: [&str; 3] =
-    ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
+const CPP: [&str; 5] = ["-xc++", "-Wall", "-Wextra", "-Werror", "-pedantic"];
 
-pub(super) fn all<'s>(redis: &'s dyn Store, postgres: &'s dyn Store) -> Result<Vec<Program<'s>>> {
-    let shared = pkg_config(&["--libs", "tenure"])?;
-    let archive = pkg_config(&["--static", "--libs", "tenure"])?;
-    let archive = archive.replace("-ltenure", "-l:libtenure.a");
+pub(super) fn sans_io() -> Result<Vec<Program>> {
+    let (shared, archive) = (pkg_config(&["--libs", "tenure"])?, pkg_config_static(&["tenure"])?);
     let libpq = pkg_config(&["--libs", "tenure", "libpq"])?;
-    let sanitised = [&C[..], &SANITISED].concat();
+    let (sanitised, cpp) = ([&C[..], &SANITISED].concat(), [&CPP[..], &["-std=c++11"]].concat());
 
     let gcc = compiled("gcc", &C, REDIS, &shared)?;
-    let programs = [
-        ("gcc", redis, command(&gcc)),
-        ("gcc, under valgrind", redis, valgrind(&gcc)),
-        ("gcc, the archive", redis, command(compiled("gcc", &C, REDIS, &archive)?)),
-        ("gcc, sanitised", redis, command(compiled("gcc", &sanitised, REDIS, &shared)?)),
-        ("g++", redis, command(compiled("g++", &CPP, REDIS, &shared)?)),
-        ("clang", redis, command(compiled("clang", &C, REDIS, &shared)?)),
-        ("clang++", redis, command(compiled("clang++", &CPP, REDIS, &shared)?)),
-        ("libpq", postgres, command(compiled("gcc", &sanitised, POSTGRES, &libpq)?)),
-        ("Python", redis, python()?),
-        ("Go", redis, go()?),
-        ("C#", redis, c_sharp()?),
+    let on_redis = [
+        ("gcc", command(&gcc)),
+        ("gcc, under valgrind", valgrind(&gcc)),
+        ("gcc, static", command(compiled("gcc", &C, REDIS, &archive)?)),
+        ("gcc, sanitised", command(compiled("gcc", &sanitised, REDIS, &shared)?)),
+        ("g++", command(compiled("g++", &cpp, REDIS, &shared)?)),
+        ("clang", command(compiled("clang", &C, REDIS, &shared)?)),
+        ("clang++", command(compiled("clang++", &cpp, REDIS, &shared)?)),
     ];
-    Ok(programs.map(|(name, store, command)| Program::new(name, store, &command)).into())
+    let on_redis = on_redis.map(|(name, command)| Program::new(name, Address::RedisPort, command));
+    let libpq = command(compiled("gcc", &sanitised, POSTGRES, &libpq)?);
+    Ok(on_redis.into_iter().chain([Program::new("libpq", Address::Libpq, libpq)]).collect())
 }
 
-pub(super) fn compiled(
-    compiler: &str,
-    options: &[&str],
-    source: &str,
-    libraries: &str,
-) -> Result<PathBuf> {
-    let program = folder().join(format!("program-{}", fs::read_dir(folder())?.count()));
-    let mut compile = command(compiler);
-    compile.args(options).arg(source).arg("-xnone").arg("-o").arg(&program);
-    run(compile.args(libraries.split_whitespace()))?;
-    Ok(program)
+/// The client's examples in C, C++ and Go.
+pub(super) fn client() -> Result<Vec<Program>> {
+    let shared = pkg_config(&["--libs", "tenure-client"])?;
+    let c = compiled("clang", &C, HOLD, &shared)?;
+    let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
+    let cpp = compiled("g++", &cpp, "bindings-c/client/examples/cpp/hold.cpp", &shared)?;
+
+    let (go, mut build) = (folder().join("go"), with_libraries("go"));
+    build.current_dir(root().join("bindings-c/client/examples/go"));
+    run(build
+        .env("GOCACHE", target().join("go"))
+        .args(["build", "-buildvcs=false", "-o"])
+        .arg(&go))?;
+
+    let programs = [("C client", c), ("C++ client", cpp), ("Go client", go)];
+    Ok(programs
+        .map(|(name, path)| Program::new(name, Address::RedisUrl, with_libraries(path)))
+        .into())
 }
 
-/// How to compile and link.
-pub(super) fn pkg_config(wanted: &[&str]) -> Result<String> {
-    let said = output(with_library("pkg-config").arg("--cflags").args(wanted))?;
-    Ok(format!("{} -Wl,-rpath,{}", said.trim(), prefix().join("lib").display()))
+pub(super) fn c_sharp() -> Result<Program> {
+    let (sdk, built) = (setup::dotnet()?, folder().join("c-sharp"));
+    let dotnet = || {
+        let mut dotnet = with_libraries(&sdk);
+        dotnet.env("DOTNET_CLI_HOME", &built).envs(
+            [
+                "DOTNET_CLI_TELEMETRY_OPTOUT",
+                "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE",
+                "DOTNET_NOLOGO",
+                "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT",
+            ]
+            .map(|name| (name, "true")),
+        );
+        dotnet.env("DOTNET_GENERATE_ASPNET_CERTIFICATE", "false");
+        dotnet
+    };
+    std::fs::create_dir_all(&built)?;
+    let mut build = dotnet();
+    build.args(["build", "bindings-c/client/examples/csharp", "--disable-build-servers"]);
+    // The example needs no package, and a local source keeps NuGet off the network.
+    build.args(["-p:NuGetAudit=false", "--source"]).arg(&built);
+    run(build.arg("--artifacts-path").arg(&built))?;
+    let mut program = dotnet();
+    program.arg(built.join("bin/hold/debug/hold.dll"));
+    Ok(Program::new("C# client", Address::RedisUrl, program))
 }
 
 fn valgrind(program: &Path) -> Command {
@@ -75,36 +92,4 @@ fn valgrind(program: &Path) -> Command {
     valgrind.args(["--quiet", "--error-exitcode=99", "--leak-check=full"]);
     valgrind.args(["--show-leak-kinds=all", "--errors-for-leak-kinds=all"]).arg(program);
     valgrind
-}
-
-fn python() -> Result<Command> {
-    let mut python = with_library(setup::python()?);
-    python.arg("bindings-c/examples/redis.py");
-    Ok(python)
-}
-
-fn go() -> Result<Command> {
-    let program = folder().join("go");
-    let mut build = with_library("go");
-    build.env("GOCACHE", target().join("go")).args(["build", "-o"]).arg(&program);
-    run(build.arg("bindings-c/examples/redis.go"))?;
-    Ok(with_library(program))
-}
-
-fn c_sharp() -> Result<Command> {
-    let program = folder().join("c-sharp.exe");
-    let mut compile = command("mcs");
-    compile.args(["-unsafe", "-warnaserror"]).arg(format!("-out:{}", program.display()));
-    run(compile.arg("bindings-c/examples/redis.cs"))?;
-    let mut mono = with_library("mono");
-    mono.arg(program);
-    Ok(mono)
-}
-
-/// A program that finds the library where it was installed.
-fn with_library(program: impl AsRef<std::ffi::OsStr>) -> Command {
-    let lib = prefix().join("lib");
-    let mut command = command(program);
-    command.env("PKG_CONFIG_PATH", lib.join("pkgconfig")).env("LD_LIBRARY_PATH", lib);
-    command
 }

@@ -1,44 +1,57 @@
-//! The stores that the consumers are tested on.
+//! The servers that the examples are tested on, and what the tests do there.
 
 use std::{io::Write as _, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use tenure_servers::{Server, postgres, redis};
 
-use super::life::Store;
 use crate::shell::command;
 
-pub(super) struct Redis(Server);
-
-impl Redis {
-    pub(super) fn start() -> Result<Self> {
-        Ok(Self(redis::start(&[])?))
-    }
+/// What an example takes as its first argument.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Address {
+    RedisPort,
+    RedisUrl,
+    Libpq,
 }
 
-impl Store for Redis {
-    fn address(&self) -> String {
-        self.0.port().to_string()
-    }
-
-    fn has(&self, lock: &str) -> Result<bool> {
-        Ok(redis::cli(&self.0, &["EXISTS", lock])? == "1")
-    }
-
-    fn free(&self, lock: &str) -> Result<()> {
-        redis::cli(&self.0, &["DEL", lock]).map(drop)
-    }
+pub(super) struct Store {
+    pub(super) server: Server,
+    form: Address,
 }
 
-pub(super) struct Postgres(Server);
-
-impl Postgres {
-    pub(super) fn start() -> Result<Self> {
-        Ok(Self(postgres::start(&[])?))
+impl Store {
+    pub(super) fn start(form: Address) -> Result<Self> {
+        let server = if form == Address::Libpq { postgres::start(&[]) } else { redis::start(&[]) };
+        Ok(Self { server: server?, form })
     }
 
-    /// What `psql` prints for a statement about `:'lock'`.
-    fn sql(&self, statement: &str, lock: &str) -> Result<String> {
+    pub(super) fn address(&self) -> String {
+        let port = self.server.port();
+        match self.form {
+            Address::RedisPort => port.to_string(),
+            Address::RedisUrl => format!("redis://127.0.0.1:{port}"),
+            Address::Libpq => format!("host=127.0.0.1 port={port} user=postgres"),
+        }
+    }
+
+    pub(super) fn is_held(&self, lock: &str) -> Result<bool> {
+        let held = "SELECT count(*) FROM tenure_v1_lease \
+                    WHERE name = :'lock' AND nonce IS NOT NULL AND expires_at > clock_timestamp()";
+        Ok(self.ask(held, "EXISTS", lock)? == "1")
+    }
+
+    /// Frees the lock without telling its holder.
+    pub(super) fn free(&self, lock: &str) -> Result<()> {
+        self.ask("UPDATE tenure_v1_lease SET nonce = NULL WHERE name = :'lock'", "DEL", lock)
+            .map(drop)
+    }
+
+    /// Returns the result of an SQL statement about `:'lock'`, or of a Redis command.
+    fn ask(&self, statement: &str, redis_command: &str, lock: &str) -> Result<String> {
+        if self.form != Address::Libpq {
+            return redis::cli(&self.server, &[redis_command, lock]);
+        }
         let mut psql = command("psql");
         psql.args([&self.address(), "-qAt", "-v", "ON_ERROR_STOP=1", "-v"]);
         psql.arg(format!("lock={lock}")).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -47,21 +60,5 @@ impl Postgres {
         let output = process.wait_with_output()?;
         ensure!(output.status.success(), "psql ended with {}", output.status);
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-    }
-}
-
-impl Store for Postgres {
-    fn address(&self) -> String {
-        format!("host=127.0.0.1 port={} user=postgres", self.0.port())
-    }
-
-    fn has(&self, lock: &str) -> Result<bool> {
-        let held = "SELECT count(*) FROM tenure_v1_lease \
-                    WHERE name = :'lock' AND nonce IS NOT NULL AND expires_at > clock_timestamp()";
-        Ok(self.sql(held, lock)? == "1")
-    }
-
-    fn free(&self, lock: &str) -> Result<()> {
-        self.sql("UPDATE tenure_v1_lease SET nonce = NULL WHERE name = :'lock'", lock).map(drop)
     }
 }

@@ -1,6 +1,7 @@
 //! What each suite needs. Only `cargo xtask setup` installs; other commands name what is missing.
 
 mod conda;
+mod dotnet;
 mod local;
 mod system;
 
@@ -8,6 +9,7 @@ use anyhow::{Result, bail};
 
 pub(crate) use self::{
     conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
+    dotnet::dotnet,
     local::{
         CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, node_packages, npm, python,
         python_program,
@@ -25,6 +27,7 @@ enum Need {
     System(&'static [Package]),
     CrossTargets,
     PortableRust,
+    Dotnet,
     Python,
     Npm(NpmTree),
     Cargo(CargoTool),
@@ -68,19 +71,17 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "etcd" => vec![System(ETCD)],
         "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
         "azure-blob" | "cosmos" => vec![System(NODE), Npm(NpmTree::Servers)],
-        "c" => all(
-            &["redis", "postgres", "mysql", "etcd"],
-            &[System(C_TOOLS), System(PYTHON), Python],
-        )?,
+        "c" => all(&["redis", "postgres", "mysql", "etcd"], &[System(C_TOOLS)])?,
         "wasm" => all(
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
+        "dotnet" => vec![Need::Dotnet],
         "portability" => vec![Need::PortableRust],
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
-            &["ci", "postgres-18", "redis-8", "valkey-9", "portability"],
+            &["ci", "postgres-18", "redis-8", "valkey-9", "dotnet", "portability"],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
         "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
@@ -96,14 +97,19 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
         match need {
             Need::System(list) => packages.extend(system::missing(list)),
             Need::CrossTargets => packages.extend(cross::add_targets()),
-            Need::PortableRust | Need::Python | Need::Npm(_) | Need::Cargo(_) | Need::Server(_) => {
-            }
+            Need::Dotnet
+            | Need::PortableRust
+            | Need::Python
+            | Need::Npm(_)
+            | Need::Cargo(_)
+            | Need::Server(_) => {}
         }
     }
     system::install(packages)?;
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
             Need::System(_) | Need::CrossTargets => {}
+            Need::Dotnet => dotnet::install()?,
             Need::PortableRust => portability::install()?,
             Need::Python => local::install_python()?,
             Need::Npm(tree) => tree.install()?,
@@ -133,6 +139,7 @@ impl Need {
             Self::PortableRust => {
                 (portability::is_installed(), "Rust for Windows and macOS".into())
             }
+            Self::Dotnet => (dotnet().is_ok(), "the .NET SDK".into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
             Self::Npm(tree) => {
                 (tree.is_installed(), format!("the npm packages of {}", tree.list()))

@@ -44,8 +44,6 @@ pub(super) const C_TOOLS: &[Package] = &[
     ("clang", Runs("clang", VERSION)),
     ("pkg-config", Runs("pkg-config", VERSION)),
     ("golang-go", Runs("go", &["version"])),
-    ("mono-runtime", Runs("mono", VERSION)),
-    ("mono-mcs", Runs("mcs", VERSION)),
     ("valgrind", Runs("valgrind", VERSION)),
     ("libpq-dev", Library("libpq")),
     ("libhiredis-dev", Library("hiredis")),

@@ -1,0 +1,112 @@
+//! Runs the client's test programs.
+
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+use tenure_servers::redis;
+
+use super::{
+    install::CLIENT,
+    parallel::{self, Job, job},
+    toolchain::{C, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
+};
+use crate::{
+    servers,
+    shell::{command, output, run},
+};
+
+pub(super) const BEHAVIOUR: &str = "bindings-c/client/tests/behaviour.c";
+pub(super) const HOSTILE: &str = "bindings-c/client/tests/hostile.c";
+const PROCESS: &str = "bindings-c/client/tests/process.c";
+
+/// Tests the shared library. The sanitisers see the C code, and the library's heap and leaks.
+pub(super) fn shared() -> Result<()> {
+    exports_only_its_header()?;
+    let libraries = pkg_config(&["--libs", "tenure", "tenure-client"])?;
+    let sanitised = [&C[..], &SANITISED].concat();
+    let behaviour = compiled("gcc", &sanitised, BEHAVIOUR, &libraries)?;
+    let hostile = compiled("gcc", &sanitised, HOSTILE, &libraries)?;
+    // ASan's allocator can deadlock in the child of a process with threads.
+    let process = compiled("gcc", &C, PROCESS, &libraries)?;
+    let mut jobs = without_a_server(&behaviour, &hostile);
+    jobs.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
+    jobs.push(job("signals, fork and exit", || as_a_guest(&process)));
+    parallel::all(jobs)
+}
+
+pub(super) fn linked_statically() -> Result<()> {
+    for order in [["tenure", "tenure-client"], ["tenure-client", "tenure"]] {
+        let program = compiled("gcc", &C, PROCESS, &pkg_config_static(&order)?)?;
+        let needed = output(command("readelf").arg("--dynamic").arg(&program))?;
+        ensure!(!needed.contains("[libtenure"), "not linked statically: {needed}");
+        as_a_guest(&program)?;
+    }
+    Ok(())
+}
+
+/// Uses the static library, from which a linker takes only the objects that something refers to.
+pub(super) fn on_more_stores() -> Result<()> {
+    let libraries = pkg_config_static(&["tenure-client"])?;
+    let behaviour = compiled("gcc", &[&C[..], &SANITISED].concat(), BEHAVIOUR, &libraries)?;
+    let stores = [
+        ("redis", "?queue=fair"),
+        ("postgres", "+advisory"),
+        ("mariadb", ""),
+        ("zookeeper", ""),
+        ("azurite", ""),
+        ("cosmos", ""),
+    ];
+    parallel::all(stores.map(|(server, variant)| on_server(&behaviour, server, variant)))
+}
+
+/// Returns the tests that need only the file store.
+pub(super) fn without_a_server<'a>(behaviour: &'a Path, hostile: &'a Path) -> Vec<Job<'a>> {
+    vec![
+        job("hostile calls", || in_a_folder(hostile, &["8000"])),
+        job("the core cases on a folder", || in_a_folder(behaviour, &[])),
+    ]
+}
+
+/// Any other symbol could collide with one of the host's.
+fn exports_only_its_header() -> Result<()> {
+    let (library, header) = (prefix().join("lib/libtenure_client.so"), CLIENT.header());
+    let dynamic = output(command("readelf").arg("--dynamic").arg(&library))?;
+    ensure!(dynamic.contains(&CLIENT.soname()?) && dynamic.contains("NODELETE"), "{dynamic}");
+    let header = std::fs::read_to_string(header)?;
+    let symbols = output(command("nm").args(["-D", "--defined-only", "-j"]).arg(&library))?;
+    // The linker marks the ends of some sections.
+    let is_marker = |symbol: &str| symbol.starts_with("__start_") || symbol.starts_with("__stop_");
+    let is_declared = |symbol: &str| header.contains(&format!("{symbol}("));
+    let others: Vec<_> =
+        symbols.lines().filter(|symbol| !is_marker(symbol) && !is_declared(symbol)).collect();
+    ensure!(others.is_empty() && !symbols.is_empty(), "not in the header: {others:?}");
+    Ok(())
+}
+
+/// `variant` is a suffix of the URL's scheme, or its query.
+fn on_server<'a>(behaviour: &'a Path, server: &'a str, variant: &'a str) -> Job<'a> {
+    job(format!("the core cases on {server}{variant}"), move || {
+        let (_server, url) = servers::start(server)?;
+        let url = if variant.starts_with('+') {
+            url.replacen(':', &format!("{variant}:"), 1)
+        } else {
+            url + variant
+        };
+        test(behaviour, &[&url])
+    })
+}
+
+fn as_a_guest(process: &Path) -> Result<()> {
+    let server = redis::start(&["--requirepass", "secret"])?;
+    let url = |password| format!("redis://:{password}@127.0.0.1:{}", server.port());
+    test(process, &[&url("secret"), &url("hunter2")])
+}
+
+fn in_a_folder(program: &Path, args: &[&str]) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    test(program, &[&[&*folder.path().to_string_lossy()], args].concat())
+}
+
+fn test(program: &Path, args: &[&str]) -> Result<()> {
+    run(command("timeout").args(["--signal=KILL", "300"]).arg(program).args(args))
+}
