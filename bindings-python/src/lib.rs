@@ -1,1 +1,42 @@
-#![doc = include_str!("../README.md")]
+//! `tenure._native`, the module behind the Python package in `python/tenure`.
+//!
+//! No thread that Tenure starts ever takes the GIL or calls Python. Anything that waits is an
+//! `Operation`, which Python code waits for or polls. `_native.pyi` has the signatures.
+
+mod convert;
+mod election;
+mod error;
+mod events;
+mod lease;
+mod lock;
+mod mailbox;
+mod operation;
+mod settings;
+mod store;
+
+use pyo3::prelude::*;
+
+#[pymodule]
+mod _native {
+    use pyo3::prelude::*;
+
+    #[pymodule_export]
+    use crate::{
+        election::{Election, Observer},
+        events::{EventQueue, log_debug_events},
+        lease::Lease,
+        lock::Lock,
+        mailbox::Mailbox,
+        operation::Operation,
+        settings::{Period, Settings},
+        store::{Store, connect, init, schema},
+    };
+
+    #[pymodule_export]
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+    #[pyfunction]
+    fn finish_releases(py: Python<'_>) {
+        py.detach(tenure::finish_releases);
+    }
+}

@@ -1,0 +1,77 @@
+"""Distributed locks with automatic renewal and fencing tokens.
+
+store = tenure.connect("redis://127.0.0.1:6379")
+with store.lock("nightly", ttl=30) as lease:
+    write(lease.token)
+"""
+
+from ._arguments import Options
+from ._election import Election, Leader
+from ._errors import (
+    AlreadyDone,
+    AuthenticationError,
+    Busy,
+    InvalidAddress,
+    InvalidArgument,
+    LeaseLost,
+    NotInitialised,
+    Overloaded,
+    PermissionDenied,
+    StaleToken,
+    TenureError,
+    TlsError,
+    Unreachable,
+    UnsafeSettings,
+    Unsupported,
+)
+from ._fence import Fence
+from ._lease import BaseLease, Leadership, Lease, MultiLease, Permit, ReadLease
+from ._lock import Lock, RwLock
+from ._native import VERSION
+from ._reports import Guarantees, Holder, LockStatus
+from ._store import Store, connect, connect_async, init, init_async, schema
+
+__version__ = VERSION
+
+__all__ = [
+    "AlreadyDone",
+    "AuthenticationError",
+    "BaseLease",
+    "Busy",
+    "Election",
+    "Fence",
+    "Guarantees",
+    "Holder",
+    "InvalidAddress",
+    "InvalidArgument",
+    "Leader",
+    "Leadership",
+    "Lease",
+    "LeaseLost",
+    "Lock",
+    "LockStatus",
+    "MultiLease",
+    "NotInitialised",
+    "Options",
+    "Overloaded",
+    "PermissionDenied",
+    "Permit",
+    "ReadLease",
+    "RwLock",
+    "StaleToken",
+    "Store",
+    "TenureError",
+    "TlsError",
+    "Unreachable",
+    "UnsafeSettings",
+    "Unsupported",
+    "connect",
+    "connect_async",
+    "init",
+    "init_async",
+    "schema",
+]
+
+# Tracebacks and pickles then say `tenure.Busy` instead of naming a private module.
+for _error in (TenureError, *TenureError.__subclasses__()):
+    _error.__module__ = __name__

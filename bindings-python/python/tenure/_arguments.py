@@ -1,0 +1,122 @@
+"""Checks and converts what callers pass: names, durations, callbacks and the options of a lock."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from datetime import timedelta
+from numbers import Real
+from typing import Any, Optional, TypedDict, TypeVar, Union
+
+from . import _native
+from ._errors import InvalidArgument, LeaseLost
+
+T = TypeVar("T")
+
+Duration = Union[float, timedelta]
+Name = Union[str, bytes]
+Callback = Union[Callable[[T], object], Callable[[], object]]
+
+
+class Options(TypedDict, total=False):
+    """The keyword arguments that every kind of lock accepts. See `Store.lock`."""
+
+    ttl: Optional[Duration]
+    timeout: Optional[Duration]
+    blocking: bool
+    grace: Optional[Duration]
+    at_most: Optional[Duration]
+    attempt_timeout: Optional[Duration]
+    identify: bool
+    label: Optional[str]
+    on_lost: Optional[Callback[LeaseLost]]
+    on_stopping: Optional[Callback[float]]
+
+
+class Settings:
+    """`Options` after validation."""
+
+    __slots__ = ("native", "on_lost", "on_stopping", "timeout")
+
+    def __init__(self, options: Options) -> None:
+        for key in options:
+            if key not in Options.__annotations__:
+                known = ", ".join(Options.__annotations__)
+                raise TypeError(f"unexpected keyword argument {key!r}; the options are {known}")
+        label = options.get("label")
+        on_lost, on_stopping = options.get("on_lost"), options.get("on_stopping")
+        self.timeout = wait_limit(options.get("blocking", True), options.get("timeout"))
+        self.on_lost = None if on_lost is None else callback("on_lost", on_lost)
+        self.on_stopping = None if on_stopping is None else callback("on_stopping", on_stopping)
+        self.native = _native.Settings(
+            seconds("ttl", options.get("ttl")),
+            seconds("grace", options.get("grace")),
+            seconds("at_most", options.get("at_most")),
+            seconds("attempt_timeout", options.get("attempt_timeout")),
+            bool(options.get("identify", label is not None)),
+            label,
+        )
+
+
+def seconds(argument: str, value: Duration | None) -> float | None:
+    """Convert a duration to seconds."""
+    if value is None:
+        return None
+    if isinstance(value, timedelta):
+        value = value.total_seconds()
+    elif isinstance(value, bool) or not isinstance(value, (int, float, Real)):
+        raise TypeError(f"{argument} must be a number of seconds or a timedelta, not {value!r}")
+    if not value >= 0:
+        raise InvalidArgument(f"{argument} must be zero or more seconds, not {value}")
+    return float(value)
+
+
+def wait_limit(blocking: bool, timeout: Duration | None) -> float | None:
+    """Return how many seconds an acquire may wait, or `None` for no limit."""
+    limit = seconds("timeout", timeout)
+    if blocking:
+        return limit
+    if limit:
+        raise InvalidArgument("blocking=False does not wait, so it cannot have a timeout")
+    return 0.0
+
+
+def encode(argument: str, value: Name) -> bytes:
+    """Convert a name or a value to the bytes that the store keeps."""
+    if isinstance(value, str):
+        return value.encode("utf-8", "surrogateescape")
+    if isinstance(value, bytes):
+        return value
+    raise TypeError(f"{argument} must be str or bytes, not {type(value).__name__}")
+
+
+def decode(name: bytes) -> str:
+    """Convert a stored name to text, so that `encode` gives the same bytes again."""
+    return name.decode("utf-8", "surrogateescape")
+
+
+def callback(argument: str, function: Callable[..., object]) -> Callable[[Any], object]:
+    """Return `function` as a function of one argument.
+
+    A callback that cannot be called is refused now, because it would otherwise fail unnoticed at
+    the moment when it has to stop the work.
+    """
+    if not callable(function) or inspect.iscoroutinefunction(function):
+        raise TypeError(f"{argument} must be a plain function, because it runs on its own thread")
+    try:
+        signature = inspect.signature(function)
+    except ValueError:  # Some built-in functions have no signature.
+        return function
+    if _accepts(signature, None):
+        return function
+    if _accepts(signature):
+        return lambda _: function()
+    raise TypeError(f"{argument} must take one argument or none")
+
+
+def _accepts(signature: inspect.Signature, *arguments: object) -> bool:
+    try:
+        signature.bind(*arguments)
+    except TypeError:
+        return False
+    return True

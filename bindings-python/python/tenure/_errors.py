@@ -1,0 +1,118 @@
+"""One exception for each kind of error."""
+
+from __future__ import annotations
+
+
+class TenureError(Exception):
+    """The base of Tenure's exceptions. It is raised itself when no subclass fits the cause."""
+
+    kind: str = "other"
+    """The stable name of the cause, as in the command's JSON output."""
+
+    code: str | None = None
+    """The server's own error code, if it gave one."""
+
+
+class Unreachable(TenureError):
+    """The server cannot be reached, did not answer in time, or is not ready."""
+
+    kind = "unreachable"
+
+
+class TlsError(TenureError):
+    """The TLS handshake failed, for example because a certificate is not trusted."""
+
+    kind = "tls"
+
+
+class AuthenticationError(TenureError):
+    """The server rejected the credentials, or requires credentials and got none."""
+
+    kind = "authentication"
+
+
+class PermissionDenied(TenureError):
+    """The user lacks a permission on the server."""
+
+    kind = "permission"
+
+
+class NotInitialised(TenureError):
+    """A table or container is missing. `tenure.init` creates it."""
+
+    kind = "not_initialised"
+
+
+class UnsafeSettings(TenureError):
+    """The server's configuration would break the lock's guarantees."""
+
+    kind = "unsafe_settings"
+
+
+class InvalidAddress(TenureError, ValueError):
+    """The address is malformed, or names something that does not exist."""
+
+    kind = "invalid_address"
+
+
+class InvalidArgument(TenureError, ValueError):
+    """A name, a token or a setting is invalid."""
+
+    kind = "invalid_argument"
+
+
+class Unsupported(TenureError):
+    """The store lacks the feature."""
+
+    kind = "unsupported"
+
+
+class Overloaded(TenureError):
+    """The server or this client is at capacity. The request may succeed later."""
+
+    kind = "overloaded"
+
+
+class Busy(TenureError):
+    """The lock had another holder for as long as the caller was willing to wait."""
+
+    kind = "busy"
+
+
+class AlreadyDone(TenureError):
+    """The job has already run in this period, so its block was not entered."""
+
+    kind = "already_done"
+
+
+class StaleToken(TenureError):
+    """A fence has seen a later holder. Stop, and do not retry with the same token."""
+
+    kind = "stale_token"
+
+
+class LeaseLost(TenureError):
+    """The lease ended while it was in use, so another holder may have run at the same time."""
+
+    kind = "lease_lost"
+
+    reason: str = "expired"
+    """`expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back`, `time_limit`,
+    `forked` or `released`."""
+
+
+_BY_KIND = {error.kind: error for error in TenureError.__subclasses__()}
+
+
+def store_error(kind: str, message: str, code: str | None) -> TenureError:
+    """Create the exception for an error of the native module."""
+    error = _BY_KIND.get(kind, TenureError)(message)
+    error.code = code
+    return error
+
+
+def lease_lost(reason: str, message: str) -> LeaseLost:
+    """Create the exception for a lease that has ended."""
+    error = LeaseLost(message)
+    error.reason = reason
+    return error

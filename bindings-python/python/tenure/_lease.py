@@ -1,0 +1,231 @@
+"""What an acquire returns."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from . import _native
+from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
+from ._errors import LeaseLost, lease_lost
+from ._process import flush_events, logger
+from ._waiting import run, run_async, wait, wait_async, watch
+
+if TYPE_CHECKING:
+    from ._native import Operation
+
+# How long a release waits for a slow log handler on another thread, in seconds.
+_FLUSH_TIMEOUT = 0.1
+
+
+class BaseLease:
+    """What every kind of lease can do. Any thread or task may call its methods.
+
+    A lease is renewed in the background, without the GIL, until it is released or lost. Garbage
+    collection never releases it.
+    """
+
+    def __init__(self, native: _native.Lease) -> None:
+        self._native = native
+        self._released = False
+        # Why the lease had been lost at the time of its release.
+        self._loss: tuple[str, str] | None = None
+        self._on_release: Callable[[], None] | None = None
+
+    @property
+    def name(self) -> str:
+        """The name of the lock. That of a multi-lock is the first of its names in sorted order."""
+        return decode(self._native.tokens[0][0])
+
+    @property
+    def held(self) -> bool:
+        """Whether the lease is valid. This reads the clock, and sends no request."""
+        return self._native.loss() is None and not self._released
+
+    @property
+    def should_stop(self) -> bool:
+        """Whether the grace period has begun, or the lease has ended."""
+        return self._native.should_stop() or self._released
+
+    @property
+    def remaining(self) -> float | None:
+        """The seconds until the deadline: 0 once the lease has ended, `None` for a session lock."""
+        remaining = self._native.remaining()
+        return remaining if self.held else 0.0
+
+    def check(self) -> None:
+        """Raise `LeaseLost` unless the lease is valid."""
+        loss = self._native.loss()
+        if self._released:
+            loss = self._loss or ("released", "the lease has been released")
+        if loss is not None:
+            raise self._error(loss)
+
+    def on_lost(self, function: Callback[LeaseLost]) -> None:
+        """Call `function` with the `LeaseLost` error, on a new thread, if the lease is lost."""
+        call = callback("on_lost", function)
+        _call_after(self._native.lost(), lambda loss: call(self._error(loss)))
+
+    def on_stopping(self, function: Callback[float]) -> None:
+        """Call `function` with the seconds left, on a new thread, if the work has to stop.
+
+        That is at the start of the grace period, or at a loss without one.
+        """
+        _call_after(self._native.stopping(), callback("on_stopping", function))
+
+    def wait_stopping(self, timeout: Duration | None = None) -> bool:
+        """Wait until `should_stop`, and return it. Use this as the sleep of a loop."""
+        return wait(self._native.stopping(), seconds("timeout", timeout))
+
+    async def wait_stopping_async(self, timeout: Duration | None = None) -> bool:
+        """Like `wait_stopping`, for asyncio."""
+        return await wait_async(self._native.stopping(), seconds("timeout", timeout))
+
+    def install_fence(self) -> None:
+        """Make this lock's fence in the store reject earlier holders, or raise `StaleToken`."""
+        run(self._native.fence(install=True))
+
+    async def install_fence_async(self) -> None:
+        """Like `install_fence`, for asyncio."""
+        await run_async(self._native.fence(install=True))
+
+    def check_fence(self) -> None:
+        """Raise `StaleToken` if this lock's fence in the store has seen a later holder."""
+        run(self._native.fence(install=False))
+
+    async def check_fence_async(self) -> None:
+        """Like `check_fence`, for asyncio."""
+        await run_async(self._native.fence(install=False))
+
+    def release(self) -> bool:
+        """End the lease, and return whether the store confirmed that.
+
+        This waits for at most the lock's `attempt_timeout`, and not at all after a loss. The
+        release then goes on in the background. A second call does nothing.
+        """
+        release = self._begin_release()
+        confirmed = release is not None and wait(release, self._native.attempt_timeout)
+        flush_events(_FLUSH_TIMEOUT)
+        return release is not None and confirmed and release.result()
+
+    async def release_async(self) -> bool:
+        """Like `release`, for asyncio. The release goes on if the task is cancelled."""
+        release = self._begin_release()
+        confirmed = release is not None and await wait_async(release, self._native.attempt_timeout)
+        flush_events(0)
+        return release is not None and confirmed and release.result()
+
+    def _begin_release(self) -> Operation[bool] | None:
+        """End the lease at once, and return what to wait for, if anything."""
+        if self._released:
+            return None
+        self._loss = self._native.loss()
+        self._released = True
+        release = self._native.release()
+        forget, self._on_release = self._on_release, None
+        if forget is not None:
+            forget()
+        return release if self._loss is None else None
+
+    def _error(self, loss: tuple[str, str]) -> LeaseLost:
+        reason, message = loss
+        return lease_lost(reason, f"lock {self.name!r}: {message}")
+
+    def __repr__(self) -> str:
+        state = "held" if self.held else "ended"
+        return f"<tenure.{type(self).__name__} {self.name!r}, {state}>"
+
+
+class Lease(BaseLease):
+    """An exclusive lease."""
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Send it with every write."""
+        return self._native.tokens[0][1]
+
+    def done(self) -> None:
+        """Record the success of a job with `once_per`, and release the lease.
+
+        A `with` block does this when it ends without an exception. Raises `LeaseLost` if the
+        lease was lost.
+        """
+        try:
+            if record := self._record_done():
+                run(record)
+        finally:
+            self.release()
+
+    async def done_async(self) -> None:
+        """Like `done`, for asyncio."""
+        try:
+            if record := self._record_done():
+                await run_async(record)
+        finally:
+            await self.release_async()
+
+    def _record_done(self) -> Operation[None] | None:
+        self.check()
+        return self._native.record_done()
+
+
+class Leadership(Lease):
+    """The lease of an election's leader. Releasing it resigns."""
+
+    def proclaim(self, value: Name) -> None:
+        """Publish a new value. This returns at once, and the value is written in the background."""
+        self.check()
+        self._native.proclaim(encode("value", value))
+
+
+class ReadLease(BaseLease):
+    """A reader's lease. It has no `token`, because a reader must not write."""
+
+    @property
+    def read_token(self) -> int:
+        """The reader's own token, for `Fence.install_read` and `Fence.admit_read`."""
+        return self._native.tokens[0][1]
+
+
+class Permit(BaseLease):
+    """One slot of a semaphore."""
+
+    @property
+    def slot(self) -> int:
+        """The number of the slot, from 0 to the limit minus 1."""
+        return self._native.slot
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is comparable only with those of the same slot."""
+        return self._native.tokens[0][1]
+
+    @property
+    def read_token(self) -> int | None:
+        """The token against exclusive holders of the name, or `None` with `slots_only`."""
+        return self._native.read_token
+
+
+class MultiLease(BaseLease):
+    """The leases of a multi-lock. It is valid only while all of them are."""
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        """The fencing token of each lock, in the order in which fences must be checked."""
+        return {decode(name): token for name, token in self._native.tokens}
+
+
+def _call_after(event: Operation[Any], function: Callable[[Any], object]) -> None:
+    """Pass the result of `event`, if it has one, to `function`, which may block."""
+
+    def start() -> None:
+        if (result := event.result()) is not None:
+            thread = threading.Thread(target=function, args=(result,), name="tenure-callback")
+            thread.daemon = True
+            try:
+                thread.start()
+            except RuntimeError:
+                logger.exception("cannot start a thread for on_lost or on_stopping")
+
+    watch(event, start)

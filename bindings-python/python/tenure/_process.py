@@ -1,0 +1,81 @@
+"""What each process needs once: its events passed to `logging`, and an orderly exit."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import os
+import sys
+import threading
+
+from . import _native
+from ._waiting import run
+
+logger = logging.getLogger("tenure")
+
+
+def prepare() -> None:
+    """Set this process up if it is new, and tell the native module what to log."""
+    if os.getpid() not in _processes:
+        new = _Process()
+        if _processes.setdefault(os.getpid(), new) is new:
+            new.start()
+    _native.log_debug_events(logger.isEnabledFor(logging.DEBUG))
+
+
+def flush_events(timeout: float) -> None:
+    """Log the queued events now, unless another thread is logging for more than `timeout`."""
+    process = _processes.get(os.getpid())
+    if process is not None:
+        process.flush(timeout)
+
+
+class _Process:
+    """Tenure's thread must never wait for the GIL, so it queues its events for a Python thread."""
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.events = _native.EventQueue()
+        self.logging = threading.RLock()
+        self.exiting = False
+
+    def start(self) -> None:
+        self.events.subscribe()
+        atexit.register(self.finish)
+        # A child of `multiprocessing` leaves by `os._exit`, which skips `atexit`.
+        if util := sys.modules.get("multiprocessing.util"):
+            util.Finalize(None, self.finish, exitpriority=0)
+        # No thread can start while the interpreter exits. Each release still flushes the events.
+        with contextlib.suppress(RuntimeError):
+            threading.Thread(target=self.serve, name="tenure-logging", daemon=True).start()
+
+    def serve(self) -> None:
+        while True:
+            run(self.events.ready())
+            with self.logging:
+                # A daemon thread that writes to stderr during finalisation aborts the process.
+                if self.exiting:
+                    return
+                self.flush(0)
+
+    def flush(self, timeout: float) -> None:
+        if not self.logging.acquire(timeout=timeout):
+            return
+        try:
+            for level, message, fields in self.events.take():
+                details = "".join(f" {key}={value}" for key, value in fields)
+                logger.log(level, "%s%s", message, details, extra={"tenure": dict(fields)})
+        finally:
+            self.logging.release()
+
+    def finish(self) -> None:
+        """Complete the releases that have begun. Leases that are still in use are left to lapse."""
+        if os.getpid() == self.pid:
+            _native.finish_releases()
+            self.exiting = True
+            self.flush(2)
+
+
+# By process ID, because some servers fork without running Python's hooks.
+_processes: dict[int, _Process] = {}

@@ -1,0 +1,79 @@
+"""What a store reports about itself and its locks."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+from typing import TYPE_CHECKING
+
+from ._arguments import decode
+
+if TYPE_CHECKING:
+    from ._native import RawGrant, RawStatus
+
+
+@dataclass(frozen=True)
+class Guarantees:
+    """What a store guarantees, as its self-check found. Later releases may add values."""
+
+    fencing: str
+    """`durable`, `lost_with_data` (tokens start again if the store loses its data) or `none`."""
+    tenancy: str
+    """`term` (a lease has a TTL) or `session` (it lasts as long as a connection)."""
+    failover: str
+    """`keeps` (every lease), `impossible` (there is one server) or `may_lose`."""
+    fairness: str
+    """`fifo` or `none`."""
+    sharing: str
+    """`queued` or `turnstile` if readers can share a lock, and otherwise `none`."""
+    findings: tuple[str, ...]
+    """Warnings about the server's settings or the address."""
+
+
+@dataclass(frozen=True)
+class Holder:
+    """One holder of a lock. A field is `None` if the store does not know it.
+
+    `host`, `pid`, `label` and `since` are what a holder with `identify` or `label` said about
+    itself. Nothing verifies them.
+    """
+
+    token: int | None
+    remaining: float | None
+    description: str | None
+    host: str | None = None
+    pid: int | None = None
+    label: str | None = None
+    since: datetime | None = None
+
+
+@dataclass(frozen=True)
+class LockStatus:
+    """A lock and its holders. It may be out of date when it arrives."""
+
+    name: str
+    shared: bool
+    holders: tuple[Holder, ...]
+
+    @property
+    def held(self) -> bool:
+        """Whether the lock has a holder."""
+        return bool(self.holders)
+
+
+def lock_status(raw: RawStatus) -> LockStatus:
+    """Convert a status from the native module."""
+    name, shared, grants = raw
+    return LockStatus(decode(name), shared, tuple(map(_holder, grants)))
+
+
+def _holder(raw: RawGrant) -> Holder:
+    token, remaining, description, info = raw
+    if info is None:
+        return Holder(token, remaining, description)
+    host, pid, label, unix_seconds = info
+    try:
+        since = datetime.fromtimestamp(0, timezone.utc) + timedelta(seconds=unix_seconds)
+    except OverflowError:
+        since = None
+    return Holder(token, remaining, description, host, pid, label, since)

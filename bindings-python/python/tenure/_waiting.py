@@ -1,0 +1,147 @@
+"""Waits for the native module's operations, from threads, asyncio tasks and greenlets.
+
+No thread of the native module ever calls Python. A waiting thread is parked without the GIL.
+Every other wait goes through one dispatcher thread, which the native module wakes by a socket.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import socket
+import threading
+from collections.abc import Callable
+from types import BuiltinFunctionType
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from . import _native
+
+if TYPE_CHECKING:
+    from ._native import Operation
+
+T = TypeVar("T")
+
+
+def run(operation: Operation[T]) -> T:
+    """Return the result of `operation`. An interrupted wait cancels it."""
+    try:
+        wait(operation)
+        return operation.result()
+    finally:
+        operation.cancel()
+
+
+async def run_async(operation: Operation[T]) -> T:
+    """Like `run`, for a task.
+
+    The result stays in the operation until the task has resumed, so a cancellation that races
+    with a grant releases the lease.
+    """
+    try:
+        await wait_async(operation)
+        return operation.result()
+    finally:
+        operation.cancel()
+
+
+def wait(operation: Operation[Any], timeout: float | None = None) -> bool:
+    """Wait for `operation`, and return whether it has completed."""
+    if isinstance(threading.get_ident, BuiltinFunctionType):
+        return operation.wait(timeout, threading.get_ident() == threading.main_thread().ident)
+    # gevent has replaced threads with greenlets, and parking one would stop them all.
+    done = threading.Event()
+    unwatch = watch(operation, done.set)
+    try:
+        return done.wait(None if timeout is None else min(timeout, threading.TIMEOUT_MAX))
+    finally:
+        unwatch()
+
+
+async def wait_async(operation: Operation[Any], timeout: float | None = None) -> bool:
+    """Like `wait`, for a task."""
+    loop = asyncio.get_running_loop()
+    outcome: asyncio.Future[bool] = loop.create_future()
+
+    def settle(completed: bool = True) -> None:
+        if not outcome.done():
+            outcome.set_result(completed)
+
+    unwatch = watch_in_loop(operation, loop, settle)
+    timer = None if timeout is None else loop.call_later(timeout, settle, False)
+    try:
+        return await outcome
+    finally:
+        unwatch()
+        if timer is not None:
+            timer.cancel()
+
+
+def watch(operation: Operation[Any], callback: Callable[[], None]) -> Callable[[], object]:
+    """Call `callback`, which must not block, once `operation` has completed.
+
+    Returns a function that ends the watch.
+    """
+    dispatcher = _dispatchers.get(os.getpid()) or _Dispatcher.start()
+    key = next(dispatcher.keys)
+    dispatcher.watches[key] = (operation, callback)
+    dispatcher.advance(key)
+    return lambda: dispatcher.watches.pop(key, None)
+
+
+def watch_in_loop(
+    operation: Operation[Any], loop: asyncio.AbstractEventLoop, callback: Callable[[], None]
+) -> Callable[[], object]:
+    """Like `watch`, with a callback that runs in `loop`."""
+
+    def schedule() -> None:
+        try:
+            loop.call_soon_threadsafe(callback)
+        except RuntimeError:  # The loop is closed, so nothing will take the result.
+            operation.cancel()
+
+    return watch(operation, schedule)
+
+
+class _Dispatcher:
+    """The watches of one process, and the thread that advances them."""
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.keys = itertools.count()
+        self.watches: dict[int, tuple[Operation[Any], Callable[[], None]]] = {}
+        self.reader, writer = socket.socketpair()
+        self.reader.settimeout(None)  # whatever `socket.setdefaulttimeout` says
+        writer.setblocking(False)
+        self.mailbox = _native.Mailbox(writer.detach())
+
+    @classmethod
+    def start(cls) -> _Dispatcher:
+        """Return this process's dispatcher. It takes no lock, which a fork could leave locked."""
+        new = cls()
+        threading.Thread(target=new.serve, name="tenure-dispatcher", daemon=True).start()
+        # If another thread was first, closing the mailbox ends the thread that was just started.
+        current = _dispatchers.setdefault(new.pid, new)
+        if current is not new:
+            del new.mailbox
+        return current
+
+    def serve(self) -> None:
+        with self.reader:
+            while self.reader.recv(1, socket.MSG_PEEK):
+                # A greenlet survives a fork. It must not consume its parent's wake-ups, and must
+                # not end either, because `threading` has forgotten it.
+                if os.getpid() != self.pid:
+                    threading.Event().wait()
+                self.reader.recv(64)
+                for key in self.mailbox.take():
+                    self.advance(key)
+
+    def advance(self, key: int) -> None:
+        watched = self.watches.get(key)
+        if watched and watched[0].poll(self.mailbox, key) and self.watches.pop(key, None):
+            watched[1]()
+
+
+# By process ID. A forked child starts its own, and leaves those of its ancestors alone.
+_dispatchers: dict[int, _Dispatcher] = {}

@@ -1,0 +1,20 @@
+//! Conversions between Python's plain values and Tenure's types.
+
+use std::{fmt::Debug, time::Duration};
+
+/// Converts seconds that Python has checked to be zero or more. Infinity becomes the maximum.
+pub(crate) fn duration(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+}
+
+/// Returns the name of an enum's variant in snake case. It also covers variants that are added later.
+pub(crate) fn variant_name(variant: impl Debug) -> String {
+    let mut name = String::new();
+    for letter in format!("{variant:?}").chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
+}

@@ -1,0 +1,46 @@
+//! Elections and their observers.
+
+use std::sync::Arc;
+
+use pyo3::prelude::*;
+use tenure::Leader;
+use tokio::sync::Mutex;
+
+use crate::{
+    lock::{Lock, Target},
+    operation::Operation,
+};
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct Election(pub(crate) tenure::Election);
+
+#[pymethods]
+impl Election {
+    fn candidate(&self, value: &[u8]) -> Lock {
+        Lock::new(Target::Candidate(self.0.clone(), value.to_vec()))
+    }
+
+    fn leader(&self) -> Operation {
+        let election = self.0.clone();
+        Operation::new(async move { Ok(election.leader().await?.map(to_tuple)) })
+    }
+
+    fn observe(&self) -> Observer {
+        Observer(Arc::new(Mutex::new(self.0.observe())))
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct Observer(Arc<Mutex<tenure::Observer>>);
+
+#[pymethods]
+impl Observer {
+    fn changed(&self) -> Operation {
+        let observer = Arc::clone(&self.0);
+        Operation::new(async move { Ok(observer.lock().await.changed().await.map(to_tuple)) })
+    }
+}
+
+fn to_tuple(leader: Leader) -> (u64, Vec<u8>) {
+    (leader.token.get(), leader.value)
+}

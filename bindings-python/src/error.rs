@@ -1,0 +1,77 @@
+//! Tenure's errors, on their way to the exceptions of `tenure._errors`.
+
+use std::fmt::Display;
+
+use pyo3::prelude::*;
+use tenure::{
+    AcquireError, ConnectError, EmptyName, ErrorKind, FenceError, LockError, StoreError, TurnError,
+};
+
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+/// An error that can be created without the GIL.
+pub(crate) struct Error {
+    kind: &'static str,
+    message: String,
+    code: Option<String>,
+}
+
+impl Error {
+    pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
+        Self { kind: kind.as_str(), message: message.to_string(), code: None }
+    }
+
+    pub(crate) fn already_done() -> Self {
+        let message = "the job has already run in this period".to_owned();
+        Self { kind: "already_done", message, code: None }
+    }
+
+    /// Names the lock in the message.
+    pub(crate) fn about(self, lock: &str) -> Self {
+        Self { message: format!("lock '{lock}': {}", self.message), ..self }
+    }
+}
+
+impl From<Error> for PyErr {
+    fn from(Error { kind, message, code }: Error) -> Self {
+        Python::attach(|py| {
+            let errors = py.import("tenure._errors");
+            let error = errors.and_then(|it| it.call_method1("store_error", (kind, message, code)));
+            error.map_or_else(|failure| failure, Self::from_value)
+        })
+    }
+}
+
+macro_rules! from_errors_with_a_code {
+    ($($source:ty),*) => {$(
+        impl From<$source> for Error {
+            fn from(error: $source) -> Self {
+                Self { code: error.code().map(str::to_owned), ..Self::new(error.kind(), &error) }
+            }
+        }
+    )*};
+}
+
+from_errors_with_a_code!(AcquireError, ConnectError, StoreError, TurnError);
+
+impl From<FenceError> for Error {
+    fn from(error: FenceError) -> Self {
+        if let FenceError::Store(error) = error {
+            error.into()
+        } else {
+            Self::new(error.kind(), error)
+        }
+    }
+}
+
+impl From<LockError> for Error {
+    fn from(error: LockError) -> Self {
+        Self::new(error.kind(), error)
+    }
+}
+
+impl From<EmptyName> for Error {
+    fn from(error: EmptyName) -> Self {
+        Self::new(ErrorKind::InvalidArgument, error)
+    }
+}

@@ -1,0 +1,150 @@
+//! Queues Tenure's `tracing` events until Python passes them to `logging`.
+
+use std::{
+    fmt::Debug,
+    mem, ptr,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, AtomicPtr, Ordering},
+    },
+};
+
+use pyo3::prelude::*;
+use tenure_support::locked;
+use tokio::sync::Notify;
+use tracing::{
+    Event, Level, Metadata, Subscriber,
+    field::{Field, Visit},
+    span,
+    subscriber::Interest,
+};
+
+use crate::operation::Operation;
+
+/// The most events that wait for Python. Further ones are only counted.
+const CAPACITY: usize = 10_000;
+
+/// The queue of this process. A forked child replaces it without taking its mutex.
+static CURRENT: AtomicPtr<Queue> = AtomicPtr::new(ptr::null_mut());
+static DEBUG: AtomicBool = AtomicBool::new(false);
+
+/// A level of `logging`, the message, and the other fields.
+type Record = (u8, String, Vec<(&'static str, String)>);
+
+#[pyfunction]
+pub(crate) fn log_debug_events(enabled: bool) {
+    DEBUG.store(enabled, Ordering::Relaxed);
+}
+
+/// The events of one process. Its memory is never freed.
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct EventQueue(&'static Queue);
+
+#[derive(Default)]
+struct Queue {
+    /// The records, and the number of those that did not fit.
+    records: Mutex<(Vec<Record>, usize)>,
+    added: Notify,
+}
+
+#[pymethods]
+impl EventQueue {
+    #[new]
+    fn new() -> Self {
+        Self(Box::leak(Box::default()))
+    }
+
+    /// Makes this the queue that receives events.
+    fn subscribe(&self) {
+        if CURRENT.swap(ptr::from_ref(self.0).cast_mut(), Ordering::AcqRel).is_null() {
+            // Nothing else in this library sets a subscriber.
+            drop(tracing::subscriber::set_global_default(ToQueue));
+        }
+    }
+
+    /// Waits for an event that was added since the last wait.
+    fn ready(&self) -> Operation {
+        let queue = self.0;
+        Operation::new(async move {
+            queue.added.notified().await;
+            Ok(None::<()>)
+        })
+    }
+
+    fn take(&self) -> Vec<Record> {
+        let (mut records, dropped) = mem::take(&mut *locked(&self.0.records));
+        if dropped > 0 {
+            let message = format!("{dropped} events were dropped, because logging was too slow");
+            records.push((python_level(Level::WARN), message, Vec::new()));
+        }
+        records
+    }
+}
+
+struct ToQueue;
+
+impl Subscriber for ToQueue {
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        if is_ours(metadata) { Interest::sometimes() } else { Interest::never() }
+    }
+
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        is_ours(metadata) && (*metadata.level() <= Level::INFO || DEBUG.load(Ordering::Relaxed))
+    }
+
+    fn event(&self, event: &Event<'_>) {
+        // SAFETY: the pointer is null, or comes from a `&'static Queue`.
+        let Some(queue) = (unsafe { CURRENT.load(Ordering::Acquire).as_ref() }) else { return };
+        let mut fields = Fields::default();
+        event.record(&mut fields);
+        let (records, dropped) = &mut *locked(&queue.records);
+        if records.len() < CAPACITY {
+            records.push((python_level(*event.metadata().level()), fields.message, fields.others));
+        } else {
+            *dropped += 1;
+        }
+        queue.added.notify_one();
+    }
+
+    // No span is enabled.
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        span::Id::from_u64(1)
+    }
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+    fn enter(&self, _: &span::Id) {}
+    fn exit(&self, _: &span::Id) {}
+}
+
+/// The events of the stores' client libraries are left out, because they may contain credentials.
+fn is_ours(metadata: &Metadata<'_>) -> bool {
+    metadata.is_event() && metadata.target().starts_with("tenure")
+}
+
+fn python_level(level: Level) -> u8 {
+    match level {
+        Level::ERROR => 40,
+        Level::WARN => 30,
+        Level::INFO => 20,
+        _ => 10,
+    }
+}
+
+#[derive(Default)]
+struct Fields {
+    message: String,
+    others: Vec<(&'static str, String)>,
+}
+
+impl Visit for Fields {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        self.record_debug(field, &format_args!("{value}"));
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
+        match field.name() {
+            "message" => self.message = format!("{value:?}"),
+            name => self.others.push((name, format!("{value:?}"))),
+        }
+    }
+}

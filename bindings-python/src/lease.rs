@@ -1,0 +1,167 @@
+//! A granted lease of any kind.
+
+use std::{
+    mem,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use pyo3::prelude::*;
+use tenure::{Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Token, Watch};
+use tenure_support::locked;
+
+use crate::{
+    convert::variant_name,
+    error::{Error, Result},
+    operation::Operation,
+};
+
+/// The reason for a loss, and its message.
+type Loss = (String, String);
+
+pub(crate) enum Grant {
+    /// One or more locks, and the period that a success completes.
+    Locks(MultiGuard, Option<Due>),
+    Leader(Leadership),
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct Lease {
+    /// `None` after the release. Only a fence check in progress has another reference.
+    grant: Mutex<Option<Arc<Grant>>>,
+    watch: Watch,
+    /// Whether the application has received the lease. Until then, dropping it releases it.
+    kept: AtomicBool,
+    /// The name and the token of each lock, sorted by name.
+    #[pyo3(get)]
+    tokens: Vec<(Vec<u8>, u64)>,
+    #[pyo3(get)]
+    slot: u32,
+    #[pyo3(get)]
+    read_token: Option<u64>,
+    #[pyo3(get)]
+    attempt_timeout: f64,
+}
+
+impl Lease {
+    pub(crate) fn new(grant: Grant, attempt_timeout: f64) -> Self {
+        let (watch, mut tokens, first) = match &grant {
+            Grant::Locks(guard, _) => {
+                let tokens = guard.holdings().iter().filter_map(|holding| {
+                    let token = holding.token().or_else(|| Some(holding.read_token()?.to_grant()));
+                    Some((holding.name().as_bytes().to_vec(), token.map(Token::get)?))
+                });
+                (guard.watch(), tokens.collect(), guard.holdings().first())
+            }
+            Grant::Leader(leader) => {
+                let token = (leader.name().as_bytes().to_vec(), leader.token().get());
+                (leader.watch(), vec![token], None)
+            }
+        };
+        tokens.sort();
+        Self {
+            slot: first.and_then(|holding| holding.slot()).unwrap_or_default(),
+            read_token: first.and_then(|holding| holding.read_token()).map(ReadToken::get),
+            grant: Mutex::new(Some(Arc::new(grant))),
+            kept: AtomicBool::new(false),
+            watch,
+            tokens,
+            attempt_timeout,
+        }
+    }
+
+    fn grant(&self) -> Result<Arc<Grant>> {
+        let released = || Error::new(ErrorKind::LeaseLost, "the lease has been released");
+        locked(&self.grant).clone().ok_or_else(released)
+    }
+}
+
+#[pymethods]
+impl Lease {
+    fn loss(&self) -> Option<Loss> {
+        self.watch.check().err().map(describe)
+    }
+
+    fn should_stop(&self) -> bool {
+        self.watch.should_stop()
+    }
+
+    fn remaining(&self) -> Option<f64> {
+        self.watch.remaining().map(|remaining| remaining.as_secs_f64())
+    }
+
+    /// Completes at the loss, or with `None` at the release.
+    fn lost(&self) -> Operation {
+        let watch = self.watch.clone();
+        Operation::new(async move { Ok(watch.lost().await.map(|reason| describe(reason.into()))) })
+    }
+
+    /// Completes with the seconds left when the work should stop, or with `None` at the release.
+    fn stopping(&self) -> Operation {
+        let watch = self.watch.clone();
+        Operation::new(async move {
+            Ok(watch.stopping().await.map(|stopping| stopping.remaining.as_secs_f64()))
+        })
+    }
+
+    fn fence(&self, install: bool) -> Result<Operation> {
+        let grant = self.grant()?;
+        Ok(Operation::new(async move {
+            match (&*grant, install) {
+                (Grant::Locks(guard, _), true) => guard.install_fence().await?,
+                (Grant::Locks(guard, _), false) => guard.check_fence().await?,
+                (Grant::Leader(leader), true) => leader.install_fence().await?,
+                (Grant::Leader(leader), false) => leader.check_fence().await?,
+            }
+            Ok(None::<()>)
+        }))
+    }
+
+    /// Records the period as done, if there is one.
+    fn record_done(&self) -> Result<Option<Operation>> {
+        let Grant::Locks(_, Some(due)) = &*self.grant()? else { return Ok(None) };
+        let finish = due.finish();
+        Ok(Some(Operation::new(async move { Ok(finish.await.map(|()| None::<()>)?) })))
+    }
+
+    fn proclaim(&self, value: &[u8]) -> Result<()> {
+        if let Grant::Leader(leader) = &*self.grant()? {
+            leader.proclaim(value);
+        }
+        Ok(())
+    }
+
+    fn keep(&self) {
+        self.kept.store(true, Ordering::Relaxed);
+    }
+
+    /// Begins the release, which goes on whether or not the result is awaited.
+    fn release(&self) -> Option<Operation> {
+        let grant = locked(&self.grant).take()?;
+        // If a fence check still has the grant, the end of that check releases it.
+        Some(match Arc::into_inner(grant)? {
+            Grant::Locks(guard, _) => confirmation(guard.release()),
+            Grant::Leader(leader) => confirmation(leader.resign()),
+        })
+    }
+}
+
+impl Drop for Lease {
+    /// The protected work may still run: in a daemon thread while the interpreter clears its
+    /// objects, or after an `acquire()` whose result was discarded.
+    fn drop(&mut self) {
+        if *self.kept.get_mut() && self.watch.check().is_ok() {
+            mem::forget(locked(&self.grant).take());
+        }
+    }
+}
+
+fn confirmation(release: impl Future<Output = tenure::Released> + Send + 'static) -> Operation {
+    Operation::new(async move { Ok(release.await.confirmed) })
+}
+
+fn describe(lost: Lost) -> Loss {
+    (variant_name(lost.reason), lost.to_string())
+}

@@ -1,0 +1,163 @@
+//! A connection to a store.
+
+use std::time::UNIX_EPOCH;
+
+use pyo3::{prelude::*, pybacked::PyBackedBytes, types::PyInt};
+use tenure::{
+    Client, ErrorKind, Grant, LockName, LockStatus, Member, MultiLock, ReadToken, Semaphore,
+    Store as _, Token,
+    admin::{self, BreakOutcome},
+};
+
+use crate::{
+    convert::variant_name,
+    election::Election,
+    error::{Error, Result},
+    lock::{Lock, Target},
+    operation::Operation,
+    settings::{Period, Settings},
+};
+
+#[pyfunction]
+pub(crate) fn connect(address: String) -> Operation {
+    Operation::new(async move { Ok(Store(tenure::connect(address).await?)) })
+}
+
+#[pyfunction]
+pub(crate) fn init(address: String) -> Operation {
+    Operation::new(async move { Ok(tenure::init(address).await.map(|()| None::<()>)?) })
+}
+
+#[pyfunction]
+pub(crate) fn schema(address: &str) -> Result<String> {
+    Ok(tenure::schema(address)?)
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct Store(Client);
+
+#[pymethods]
+impl Store {
+    fn guarantees(&self) -> ((String, String, String, String, String), Vec<String>) {
+        let given = self.0.guarantees();
+        let levels = (
+            variant_name(given.fencing),
+            variant_name(given.tenancy),
+            variant_name(given.failover),
+            variant_name(given.fairness),
+            variant_name(given.sharing),
+        );
+        (levels, given.findings.iter().map(ToString::to_string).collect())
+    }
+
+    fn lock(&self, name: &[u8], settings: &Settings, period: Option<&Period>) -> Result<Lock> {
+        let lock = settings.build(&self.0, name)?;
+        let Some(&Period(period)) = period else { return Ok(single(lock.into())) };
+        // Reports an invalid period, or a store without fences, before the first acquire.
+        drop(period.current(self.0.clone(), name)?);
+        Ok(Lock::new(Target::Job(lock, period)))
+    }
+
+    fn rwlock(&self, name: &[u8], settings: &Settings) -> Result<(Lock, Lock)> {
+        let lock = tenure::RwLock::from_lock(settings.build(&self.0, name)?)?;
+        Ok((single(lock.reader()), single(lock.writer())))
+    }
+
+    fn semaphore(
+        &self,
+        name: &[u8],
+        limit: &Bound<'_, PyInt>,
+        slots_only: bool,
+        settings: &Settings,
+    ) -> Result<Lock> {
+        let out_of_range = |_| {
+            let text = format!("limit must be from 1 to {}, not {limit}", Semaphore::MAX_LIMIT);
+            Error::new(ErrorKind::InvalidArgument, text)
+        };
+        let (lock, limit) =
+            (settings.build(&self.0, name)?, limit.extract().map_err(out_of_range)?);
+        let new = if slots_only { Semaphore::slots_only } else { Semaphore::from_lock };
+        Ok(single(new(lock, limit)?.into()))
+    }
+
+    fn multi_lock(&self, names: Vec<PyBackedBytes>, settings: &Settings) -> Result<Lock> {
+        let members = names.iter().map(|name| settings.build(&self.0, name));
+        Ok(Lock::new(Target::Locks(MultiLock::new(members.collect::<Result<Vec<_>>>()?)?)))
+    }
+
+    fn election(&self, name: &[u8], settings: &Settings) -> Result<Election> {
+        Ok(Election(tenure::Election::new(settings.build(&self.0, name)?)?))
+    }
+
+    fn fence(
+        &self,
+        name: &[u8],
+        token: &Bound<'_, PyInt>,
+        read: bool,
+        install: bool,
+    ) -> Result<Operation> {
+        let (store, name, token) = (self.0.clone(), LockName::new(name)?, to_token(token)?);
+        Ok(Operation::new(async move {
+            let text = "this store has no fences: check the token at the resource";
+            let fences = store.fences().ok_or_else(|| Error::new(ErrorKind::Unsupported, text))?;
+            let name = name.as_bytes();
+            match (read, install) {
+                (false, true) => fences.install(name, token),
+                (false, false) => fences.admit(name, token),
+                (true, true) => fences.install_read(name, ReadToken::from_grant(token)),
+                (true, false) => fences.admit_read(name, ReadToken::from_grant(token)),
+            }
+            .await?;
+            Ok(None::<()>)
+        }))
+    }
+
+    fn status(&self, name: &[u8]) -> Result<Operation> {
+        let (store, name) = (self.0.clone(), LockName::new(name)?);
+        Ok(Operation::new(async move { Ok(raw_status(admin::status(&store, &name).await?)) }))
+    }
+
+    fn list_page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Operation {
+        let (store, prefix, cursor) = (self.0.clone(), prefix.to_vec(), cursor.map(<[u8]>::to_vec));
+        Operation::new(async move {
+            let text = "this store cannot list its locks: ask for the status of each name";
+            let admin = store.admin().ok_or_else(|| Error::new(ErrorKind::Unsupported, text))?;
+            let page = admin.list(&prefix, cursor.as_deref()).await?;
+            Ok((page.locks.into_iter().map(raw_status).collect::<Vec<_>>(), page.next))
+        })
+    }
+
+    fn break_lock(&self, name: &[u8], token: &Bound<'_, PyInt>) -> Result<Operation> {
+        let (store, name, token) = (self.0.clone(), LockName::new(name)?, to_token(token)?);
+        Ok(Operation::new(async move {
+            let outcome = admin::break_lock(&store, &name, token).await?;
+            Ok(matches!(outcome, BreakOutcome::Freed { .. }))
+        }))
+    }
+}
+
+fn single(member: Member) -> Lock {
+    Lock::new(Target::Locks(member.into()))
+}
+
+fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
+    number.extract().ok().and_then(Token::new).ok_or_else(|| {
+        let text = format!("a token must be from 1 to {}, not {number}", Token::MAX);
+        Error::new(ErrorKind::InvalidArgument, text)
+    })
+}
+
+type RawHolderInfo = (String, u32, Option<String>, f64);
+type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>);
+
+fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>) {
+    let grants =
+        status.grants.into_iter().map(|Grant { token, remaining, holder, info, .. }| {
+            let info = info.map(|info| {
+                let since = info.since.duration_since(UNIX_EPOCH).unwrap_or_default();
+                (info.host, info.pid, info.label, since.as_secs_f64())
+            });
+            (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
+        });
+    (status.name.as_bytes().to_vec(), status.shared, grants.collect())
+}

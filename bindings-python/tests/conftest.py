@@ -1,0 +1,87 @@
+"""`cargo xtask test python` runs these tests, and provides the command and PostgreSQL."""
+
+import contextlib
+import os
+import uuid
+
+import pytest
+import redis
+
+import tenure
+from support import PASSWORD, Redis
+
+
+def provided(variable):
+    assert variable in os.environ, f"{variable} is not set: run `cargo xtask test python`"
+    return os.environ[variable]
+
+
+@pytest.fixture(scope="session")
+def command():
+    return provided("TENURE_TEST_COMMAND")
+
+
+@pytest.fixture(scope="session")
+def postgres_url():
+    url = provided("TENURE_TEST_POSTGRES_URL")
+    tenure.init(url)
+    return url
+
+
+@pytest.fixture(scope="session")
+def redis_server(tmp_path_factory):
+    server = Redis(tmp_path_factory.mktemp("redis"))
+    yield server
+    server.stop()
+
+
+@pytest.fixture
+def redis_url(redis_server):
+    return redis_server.url
+
+
+@pytest.fixture
+def redis_client(redis_server):
+    with redis.Redis("127.0.0.1", redis_server.port, password=PASSWORD) as client:
+        yield client
+
+
+@pytest.fixture
+def redis_store(redis_url):
+    return tenure.connect(redis_url)
+
+
+@pytest.fixture
+def redlock_url(tmp_path_factory):
+    with contextlib.ExitStack() as stack:
+        hosts = []
+        for _ in range(3):
+            server = Redis(tmp_path_factory.mktemp("redlock"))
+            stack.callback(server.stop)
+            hosts.append(f"127.0.0.1:{server.port}")
+        yield f"redlock://:{PASSWORD}@{','.join(hosts)}"
+
+
+@pytest.fixture
+def folder_url(tmp_path):
+    return str(tmp_path / "locks")
+
+
+@pytest.fixture(params=["folder", "redis", "postgres"])
+def address(request):
+    return request.getfixturevalue(f"{request.param}_url")
+
+
+@pytest.fixture
+def store(address):
+    return tenure.connect(address)
+
+
+@pytest.fixture
+def name():
+    return f"test-{uuid.uuid4()}"
+
+
+@pytest.fixture
+def memory(name):
+    return tenure.connect(f"memory://{name}")

@@ -1,0 +1,27 @@
+"""What a type checker must infer, and reject, in a user's code. mypy checks it; it never runs."""
+
+from datetime import timedelta
+
+from typing_extensions import assert_type
+
+import tenure
+
+store = tenure.connect("memory://types")
+
+
+@store.lock("job", ttl=timedelta(seconds=30), on_lost=lambda error: print(error))
+def job(number: int) -> str:
+    return str(number)
+
+
+async def main() -> None:
+    assert_type(job(1), str)
+    job("1")  # type: ignore[arg-type]
+    store.lock("job", ttl="30s")  # type: ignore[arg-type]
+    store.lock("job", expire=30)  # type: ignore[call-arg]
+    async with store.lock("job") as lease:
+        assert_type(lease.token, int)
+    with store.rwlock("job").read as reader:
+        print(reader.token)  # type: ignore[attr-defined]
+    with store.semaphore("job", 4) as permit:
+        assert_type(permit.slot, int)
