@@ -28,7 +28,7 @@ pub async fn list_all(store: &impl Store, prefix: &[u8]) -> Vec<LockStatus> {
 /// Checks that only the records of current grants and of the latest one remain, and that pruning
 /// removes them. `count` counts the rows of the table of holders.
 pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() -> i64) {
-    let (admin, lock, other) = (store.admin().unwrap(), name("piles"), name("other"));
+    let (admin, lock, other) = (store.admin().unwrap(), name("piles"), name("piles-other"));
     let labels = async |lock| {
         let grants = admin.status(lock).await.unwrap().grants;
         grants.into_iter().map(|grant| grant.info.unwrap().label.unwrap()).collect::<Vec<_>>()

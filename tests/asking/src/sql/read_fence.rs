@@ -22,9 +22,9 @@ pub async fn follows_the_shared_fence(fences: &dyn Fences) {
                 "i" => (model.install_read(reader), fences.install_read(resource, reader).await),
                 _ => (model.admit_read(reader), fences.admit_read(resource, reader).await),
             };
-            let verdict = verdict.map_err(|error| match error {
-                FenceError::Stale(stale) => stale,
-                other => panic!("{other}"),
+            let verdict = verdict.map_err(|error| {
+                let FenceError::Stale(stale) = error else { panic!("{error}") };
+                stale
             });
             assert_eq!(verdict, expected, "step {index} of {history}");
         }

@@ -132,19 +132,21 @@ async fn execute(store: &impl Store, lock: &str, request: &[&str]) -> String {
         "release" => RequestKind::Release { nonce: nonce() },
         _ => {
             let token = token(request[1].parse().unwrap());
-            return match store.admin().unwrap().break_lock(&name(lock), token).await.unwrap() {
-                BreakOutcome::Freed { remaining: Some(left) } if left > TERM => "removed".into(),
-                BreakOutcome::NotHeld => "gone".into(),
+            return match store.admin().unwrap().break_lock(&name(lock), token).await {
+                Ok(BreakOutcome::Freed { remaining: Some(left) }) if left > TERM => {
+                    "removed".into()
+                }
+                Ok(BreakOutcome::NotHeld) => "gone".into(),
                 other => format!("{other:?}"),
             };
         }
     };
-    match ask(&store.shared().unwrap(), &name(lock), request).await.unwrap() {
-        Reply::Granted { token, .. } => format!("granted {token}"),
-        Reply::Busy { .. } => "busy".into(),
-        Reply::Renewed { .. } => "renewed".into(),
-        Reply::Released => "removed".into(),
-        Reply::Gone => "gone".into(),
+    match ask(&store.shared().unwrap(), &name(lock), request).await {
+        Ok(Reply::Granted { token, .. }) => format!("granted {token}"),
+        Ok(Reply::Busy { .. }) => "busy".into(),
+        Ok(Reply::Renewed { .. }) => "renewed".into(),
+        Ok(Reply::Released) => "removed".into(),
+        Ok(Reply::Gone) => "gone".into(),
         other => format!("{other:?}"),
     }
 }

@@ -60,7 +60,12 @@ async fn delayed(
     let cells = values.iter().map(|value| match value {
         Value::Int(number) => Cell::Integer(*number),
         Value::Bytes(bytes) => Cell::Text(bytes),
-        _ => Cell::Null,
+        Value::NULL
+        | Value::UInt(_)
+        | Value::Float(_)
+        | Value::Double(_)
+        | Value::Date(..)
+        | Value::Time(..) => Cell::Null,
     });
     let decision = operation.decide(&cells.collect::<Vec<_>>(), &mut buffer).unwrap();
     meanwhile().await;
