@@ -5,7 +5,8 @@ import sys
 # Somebody else has the lock.
 BUSY = 75
 
-PLACE, LOCK, SECONDS, PATIENCE = sys.argv[1:]
+PLACE, LOCK, SECONDS, PATIENCE, MODE = sys.argv[1:]
+READS = MODE == "read"
 MAY_WAIT = PATIENCE == "wait"
 
 

@@ -1,11 +1,14 @@
-use std::{env, path::Path, process::Command, time::Duration};
+use std::{env, path::Path, process::Command};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tempfile::TempDir;
 use tenure_dialects::{mysql::UserLock, sql::Key};
 use tenure_servers::{Server, etcd, mariadb, postgres, redis, url, zookeeper};
 
-use crate::{attempt::Attempt, scenarios::Meeting};
+use crate::{
+    attempt::Attempt,
+    scenarios::{Client, Meeting},
+};
 
 /// Somebody else's lock, and where Tenure meets it.
 pub(crate) struct Opponent {
@@ -16,17 +19,32 @@ pub(crate) struct Opponent {
     pub(crate) dies: bool,
     /// Whether it is a leader, and so is Tenure.
     pub(crate) leads: bool,
+    pub(crate) readers: Readers,
     /// Starts the servers.
     pub(crate) start: fn() -> Result<Ground>,
-    /// Its program; place, lock, seconds and patience follow.
+    /// Its program; place, lock, seconds, patience and mode follow.
     program: fn() -> Result<Command>,
     /// What it calls the lock that Tenure knows by this name.
     lock: fn(&str) -> String,
 }
 
+/// How an opponent relates to Tenure's readers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Readers {
+    /// Tenure has none there.
+    None,
+    /// It has only an exclusive lock.
+    Excludes,
+    /// It has readers too. Tenure's join them, but they wait for Tenure's.
+    WaitsForReaders,
+    /// Its readers and Tenure's join each other.
+    Shares,
+}
+
 pub(crate) const OPPONENTS: &[Opponent] = &[
     Opponent {
         name: "redis_py",
+        readers: Readers::Excludes,
         expires: true,
         dies: true,
         leads: false,
@@ -36,6 +54,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "redlock",
+        readers: Readers::None,
         expires: true,
         dies: true,
         leads: false,
@@ -48,6 +67,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "etcdctl",
+        readers: Readers::Excludes,
         expires: false,
         dies: true,
         leads: false,
@@ -57,6 +77,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "etcdctl_elect",
+        readers: Readers::None,
         expires: false,
         // Its lease is one of a minute, whatever it is told.
         dies: false,
@@ -67,6 +88,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "kazoo",
+        readers: Readers::WaitsForReaders,
         expires: false,
         dies: true,
         leads: false,
@@ -76,24 +98,37 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "curator",
+        readers: Readers::Excludes,
         expires: false,
         dies: true,
         leads: false,
         start: || Ground::of("zookeeper", "", vec![zookeeper::start(&[])?]),
-        program: || java("Curator.java"),
+        program: || Ok(java(&[], "Curator.java")),
+        lock: |name| format!("/{name}"),
+    },
+    Opponent {
+        name: "curator_rw",
+        readers: Readers::Shares,
+        expires: false,
+        dies: true,
+        leads: false,
+        start: || Ground::of("zookeeper", "?layout=curator-rw", vec![zookeeper::start(&[])?]),
+        program: || Ok(java(&["-Drw=true"], "Curator.java")),
         lock: |name| format!("/{name}"),
     },
     Opponent {
         name: "curator_latch",
+        readers: Readers::None,
         expires: false,
         dies: true,
         leads: true,
         start: || Ground::of("zookeeper", "?layout=latch", vec![zookeeper::start(&[])?]),
-        program: || java("Latch.java"),
+        program: || Ok(java(&[], "Latch.java")),
         lock: |name| format!("/{name}"),
     },
     Opponent {
         name: "psycopg",
+        readers: Readers::Shares,
         expires: false,
         dies: true,
         leads: false,
@@ -103,6 +138,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "pymysql",
+        readers: Readers::None,
         expires: false,
         dies: true,
         leads: false,
@@ -112,6 +148,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "flock",
+        readers: Readers::Shares,
         expires: false,
         dies: true,
         leads: false,
@@ -188,23 +225,33 @@ impl Opponent {
                     }
                 }
             }),
-            us: Box::new(move |term, waits| {
-                let mut run = ground.tenure()?;
-                // A candidate cannot but wait; whoever is not to wait asks for the leader's lock.
-                run.arg(if self.leads && waits { "elect" } else { "run" });
-                run.args(["--quiet", "--store", &ground.store, "--ttl"]);
-                run.arg(format!("{}s", term.as_secs()));
-                run.args((!waits).then_some("--no-wait"));
-                run.args([&name, "--", "sh", "-c", "echo held $TENURE_TOKEN; cat"]);
-                Attempt::start(run)
-            }),
-            them: Box::new(move |term: Duration, waits| {
-                let mut program = (self.program)()?;
-                program.args([&ground.place, &lock, &term.as_secs().to_string()]);
-                program.arg(if waits { "wait" } else { "once" });
-                Attempt::start(program)
-            }),
+            us: self.us(ground, name.clone(), false),
+            our_reader: self.us(ground, name, true),
+            them: self.them(ground, lock.clone(), "write"),
+            their_reader: self.them(ground, lock, "read"),
         }
+    }
+
+    fn us<'a>(&'a self, ground: &'a Ground, name: String, reads: bool) -> Client<'a> {
+        Box::new(move |term, waits| {
+            let mut run = ground.tenure()?;
+            // A candidate always waits, so a client that must not wait asks for the leader's lock.
+            run.arg(if self.leads && waits { "elect" } else { "run" });
+            run.args(["--quiet", "--store", &ground.store, "--ttl"]);
+            run.arg(format!("{}s", term.as_secs()));
+            run.args((!waits).then_some("--no-wait")).args(reads.then_some("--shared"));
+            run.args([&name, "--", "sh", "-c", "echo held $TENURE_TOKEN $TENURE_READ_TOKEN; cat"]);
+            Attempt::start(run)
+        })
+    }
+
+    fn them<'a>(&'a self, ground: &'a Ground, lock: String, mode: &'a str) -> Client<'a> {
+        Box::new(move |term, waits| {
+            let mut program = (self.program)()?;
+            program.args([&ground.place, &lock, &term.as_secs().to_string()]);
+            program.args([if waits { "wait" } else { "once" }, mode]);
+            Attempt::start(program)
+        })
     }
 }
 
@@ -212,10 +259,10 @@ fn python(program: &str) -> Result<Command> {
     Ok(with(variable("TENURE_PYTHON")?, program))
 }
 
-fn java(program: &str) -> Result<Command> {
+fn java(options: &[&str], program: &str) -> Command {
     let mut java = Command::new("java");
-    java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", CURATOR]);
-    Ok(with(java, program))
+    java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", CURATOR]).args(options);
+    with(java, program)
 }
 
 fn variable(name: &str) -> Result<Command> {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::{
     attempt::{Attempt, Holding},
-    opponents::Opponent,
+    opponents::{Opponent, Readers},
 };
 
 /// Long enough to outlast every scenario that does not wait for its end.
@@ -33,12 +33,39 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         run: expires_and_frees_nothing,
     },
     Scenario { name: "is_seen_to_lead", is_for: |opponent| opponent.leads, run: is_seen_to_lead },
+    Scenario {
+        name: "keeps_a_reader_out",
+        is_for: |opponent| opponent.readers >= Readers::Excludes,
+        run: |meeting| hand_over(&meeting.them, &meeting.our_reader),
+    },
+    Scenario {
+        name: "waits_for_every_reader",
+        is_for: |opponent| opponent.readers >= Readers::Excludes,
+        run: waits_for_every_reader,
+    },
+    Scenario {
+        name: "its_reader_keeps_a_writer_out",
+        is_for: |opponent| opponent.readers >= Readers::WaitsForReaders,
+        run: |meeting| hand_over(&meeting.their_reader, &meeting.us),
+    },
+    Scenario {
+        name: "its_reader_lets_a_reader_in",
+        is_for: |opponent| opponent.readers >= Readers::WaitsForReaders,
+        run: |meeting| share(&meeting.their_reader, &meeting.our_reader),
+    },
+    Scenario {
+        name: "its_reader_joins_a_reader",
+        is_for: |opponent| opponent.readers == Readers::Shares,
+        run: |meeting| share(&meeting.our_reader, &meeting.their_reader),
+    },
 ];
 
 /// Two that are after one lock.
 pub(crate) struct Meeting<'a> {
     pub(crate) us: Client<'a>,
     pub(crate) them: Client<'a>,
+    pub(crate) our_reader: Client<'a>,
+    pub(crate) their_reader: Client<'a>,
     /// What `tenure leader` says, unless nobody leads.
     pub(crate) leader: Box<dyn Fn() -> Result<Option<String>> + 'a>,
 }
@@ -89,6 +116,22 @@ fn is_seen_to_lead(Meeting { them, leader, .. }: &Meeting<'_>) -> Result<()> {
     let seen = leader()?;
     ensure!(seen.is_none(), "it still leads: {seen:?}");
     Ok(())
+}
+
+fn waits_for_every_reader(Meeting { our_reader, them, .. }: &Meeting<'_>) -> Result<()> {
+    let (first, second) = (our_reader(LONG, true)?.held()?, our_reader(LONG, false)?.held()?);
+    ensure!(token(&first)? < token(&second)?, "the second reader's token is not higher");
+    first.give_back()?;
+    them(LONG, false)?.busy()?;
+    second.give_back()?;
+    hand_over(our_reader, them)
+}
+
+/// While `one` has it, `other` gets it without waiting.
+fn share(one: &Client<'_>, other: &Client<'_>) -> Result<()> {
+    let holder = one(LONG, true)?.held()?;
+    other(LONG, false)?.held()?.give_back()?;
+    holder.give_back()
 }
 
 /// While `one` has it, `other` does not get it; then it does, and `one` does not.
