@@ -23,6 +23,7 @@ mod model;
 mod mutants;
 mod package;
 mod portability;
+mod python;
 mod readme;
 mod report;
 mod sabotage;
@@ -44,11 +45,11 @@ cargo xtask COMMAND
 Test tiers
   test                    the quick tests; needs only Rust
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
-                          zookeeper, azure-blob, cosmos), or protocol, c, wasm or embedded
+                          zookeeper, azure-blob, cosmos), or protocol, c, python, wasm or embedded
   ci                      lints, simulation, every store and every binding
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
                           chaos, crowd, elections, compat, package, store-mutants, examples,
-                          c, portability
+                          c, wheel, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`

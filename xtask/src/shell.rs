@@ -75,13 +75,14 @@ pub(crate) fn share_one_build() {
     SHARED_BUILD.store(true, Ordering::Relaxed);
 }
 
+/// Returns whether [`share_one_build`] was called.
+pub(crate) fn is_build_shared() -> bool {
+    SHARED_BUILD.load(Ordering::Relaxed)
+}
+
 /// Returns the cargo arguments that select packages: `own`, unless the build is shared.
 pub(crate) fn selection(own: &[String]) -> Vec<String> {
-    if SHARED_BUILD.load(Ordering::Relaxed) {
-        WORKSPACE.map(String::from).into()
-    } else {
-        own.into()
-    }
+    if is_build_shared() { WORKSPACE.map(String::from).into() } else { own.into() }
 }
 
 /// Builds these programs of ours into `target/debug`.
@@ -97,7 +98,7 @@ pub(crate) fn build(programs: &[&str]) -> Result<()> {
     }
     let mut build = cargo(["build", "--quiet", "--locked"]);
     build.args(selection(&own));
-    if SHARED_BUILD.load(Ordering::Relaxed) {
+    if is_build_shared() {
         // An example brings in the features that the tests enable.
         build.args(["--example", "nightly"]);
     }

@@ -6,7 +6,7 @@ use crate::{
     behaviour, bench, c, chaos, check, compat,
     cross::{self, Compiler},
     crowd, determinism, elections, examples, firmware, fuzz, interop, model, package, portability,
-    readme,
+    python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -47,6 +47,7 @@ Not run, because they need more than Rust or take longer:
                                etcd, zookeeper, azure-blob, cosmos
   cargo xtask test protocol    more simulation, the model checker and the mutants (needs only Rust)
   cargo xtask test c           the C libraries
+  cargo xtask test python      the Python package
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
   cargo xtask ci               lints, every store and every binding
@@ -95,6 +96,7 @@ pub(crate) fn part(name: &str) -> Result<()> {
             report.tests("tests: the C libraries", &mut cargo_test(&crates));
             c::steps(report, c::CALLS);
         }),
+        "python" => Box::new(python::steps),
         "wasm" => Box::new(wasm::steps),
         "embedded" => Box::new(|report| {
             report.tests("tests: tenure-embassy", &mut cargo_test(&["--package=tenure-embassy"]));
@@ -104,7 +106,8 @@ pub(crate) fn part(name: &str) -> Result<()> {
             let store = behaviour::store_of(name).with_context(|| {
                 let stores = behaviour::STORES.join(", ");
                 format!(
-                    "unknown part `{name}`; the parts are {stores}, protocol, c, wasm, embedded"
+                    "unknown part `{name}`; the parts are {stores}, protocol, c, python, wasm, \
+                     embedded"
                 )
             })?;
             Box::new(|report| behaviour::store_steps(report, store))
@@ -124,7 +127,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 16] = [
+const LONG: [(&str, Steps); 17] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -141,6 +144,7 @@ const LONG: [(&str, Steps); 16] = [
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
+    ("wheel", |report, _| python::install_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("c", |report, _| c::long_steps(report)),
     ("portability", |report, _| portability::steps(report)),
@@ -193,6 +197,7 @@ fn ci_steps(report: &mut Report, length: Length) {
     );
     firmware::steps(report, compiler);
     c::steps(report, length.c_calls);
+    python::steps(report);
     wasm::steps(report);
 }
 

@@ -7,6 +7,7 @@ use std::{fs, process::Command};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
+    python,
     report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
@@ -25,6 +26,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("overload", |figures| as_text(figures, |text| on_server("postgres", "overload", text))),
     ("released", released::compare),
     ("javascript", in_node),
+    ("python", in_python),
     ("contended", contended),
 ];
 
@@ -89,6 +91,14 @@ fn in_node(printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_redis, url) = servers::start("redis")?;
     record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
+}
+
+/// The wheel and two other libraries, on one Redis.
+fn in_python(printed: &mut String) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut bench = python::benchmark(folder.path())?;
+    let (_redis, url) = servers::start("redis")?;
+    record(bench.arg(url), printed)
 }
 
 /// One lock goes round on each server.

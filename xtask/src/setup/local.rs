@@ -10,7 +10,8 @@ use anyhow::{Result, ensure};
 use crate::shell::{self, cargo, command, root, succeeds, tools};
 
 /// The folders whose `requirements.txt` make up the Python environment.
-const REQUIREMENTS: [&str; 2] = ["tests/interop", "adapters/dialects/tests"];
+const REQUIREMENTS: [&str; 3] =
+    ["bindings-python/tests", "tests/interop", "adapters/dialects/tests"];
 
 /// Returns the Python that has the tests' packages, or says how to install it.
 pub(crate) fn python() -> Result<PathBuf> {

@@ -35,7 +35,7 @@ enum Need {
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 11] = [
+const CI: [&str; 12] = [
     "redis",
     "postgres",
     "mysql",
@@ -45,6 +45,7 @@ const CI: [&str; 11] = [
     "zookeeper",
     "cosmos",
     "c",
+    "python",
     "wasm",
     "embedded",
 ];
@@ -72,6 +73,9 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
         "azure-blob" | "cosmos" => vec![System(NODE), Npm(NpmTree::Servers)],
         "c" => all(&["redis", "postgres", "mysql", "etcd"], &[System(C_TOOLS)])?,
+        "python" => {
+            all(&["redis", "postgres"], &[System(system::OPENSSL_COMMAND), System(PYTHON), Python])?
+        }
         "wasm" => all(
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],

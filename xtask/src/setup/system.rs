@@ -32,6 +32,7 @@ pub(super) const CURATOR: &[Package] = &[
 ];
 pub(super) const OPENSSL: &[Package] =
     &[("pkg-config", Runs("pkg-config", VERSION)), ("libssl-dev", Library("openssl"))];
+pub(super) const OPENSSL_COMMAND: &[Package] = &[("openssl", Runs("openssl", &["version"]))];
 pub(super) const PYTHON: &[Package] =
     &[("python3-venv", Runs("python3", &["-c", "import ensurepip, venv"]))];
 pub(super) const NODE: &[Package] =

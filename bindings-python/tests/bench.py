@@ -1,0 +1,113 @@
+"""Tenure beside redis-py's `Lock` and python-redis-lock: `bench.py REDIS_URL [ROUNDS SECONDS]`.
+
+Prints Markdown, and fails if Tenure misses an aim.
+"""
+
+import asyncio
+import multiprocessing
+import platform
+import statistics
+import sys
+import time
+import uuid
+from importlib.metadata import version
+
+import redis
+import redis_lock
+
+import tenure
+
+PROCESSES, TTL = 8, 30
+OURS = "Tenure"
+PEERS = (
+    f"redis-py {version('redis')} `Lock`",
+    f"python-redis-lock {version('python-redis-lock')}",
+)
+
+
+def in_a_thread(lock):
+    def take_turns(end):
+        grants = []
+        while time.monotonic() < end:
+            with lock:
+                grants.append(time.monotonic())
+        return grants
+
+    return take_turns
+
+
+def in_a_task(lock):
+    async def take_turns(end):
+        grants = []
+        while time.monotonic() < end:
+            async with lock:
+                grants.append(time.monotonic())
+        return grants
+
+    return lambda end: asyncio.run(take_turns(end))
+
+
+# Each connects, and returns a function that takes turns until a time and lists its grants.
+CONTENDERS = {
+    OURS: lambda url, name: in_a_thread(tenure.connect(url).lock(name, ttl=TTL)),
+    "Tenure, fair queue": lambda url, name: in_a_thread(
+        tenure.connect(f"{url}?queue=fair").lock(name, ttl=TTL)
+    ),
+    "Tenure, asyncio": lambda url, name: in_a_task(tenure.connect(url).lock(name, ttl=TTL)),
+    PEERS[0]: lambda url, name: in_a_thread(redis.from_url(url).lock(name, timeout=TTL)),
+    PEERS[1]: lambda url, name: in_a_thread(redis_lock.Lock(redis.from_url(url), name, TTL)),
+}
+
+
+def client(contender, url, name, seconds, start, results):
+    take_turns = CONTENDERS[contender](url, name)
+    take_turns(time.monotonic() + 0.05)
+    start.wait(60)
+    end = time.monotonic() + seconds
+    results.put([granted for granted in take_turns(end) if granted < end])
+
+
+def holders(contender, url, processes, seconds):
+    """Return which process got each grant of one lock, in order."""
+    context = multiprocessing.get_context("fork")
+    start, results = context.Barrier(processes), context.Queue()
+    arguments = (contender, url, f"bench-{uuid.uuid4()}", seconds, start, results)
+    clients = [context.Process(target=client, args=arguments) for _ in range(processes)]
+    for each in clients:
+        each.start()
+    grants = [(at, who) for who in range(processes) for at in results.get(timeout=seconds + 60)]
+    for each in clients:
+        each.join()
+    return [who for _, who in sorted(grants)]
+
+
+def main(url, rounds="5", seconds="2"):
+    rounds, seconds = int(rounds), float(seconds)
+    samples = {contender: ([], []) for contender in CONTENDERS}
+    for _ in range(rounds):
+        for contender, (pairs, hand_offs) in samples.items():
+            pairs.append(len(holders(contender, url, 1, seconds)) / seconds)
+            order = holders(contender, url, PROCESSES, seconds)
+            hand_offs.append(sum(a != b for a, b in zip(order, order[1:])) / seconds)
+    medians = {name: list(map(statistics.median, both)) for name, both in samples.items()}
+    best = [max(medians[peer][column] for peer in PEERS) for column in (0, 1)]
+
+    title = f"CPython {platform.python_version()}"
+    print(f"| {title} | pairs/s | of the faster peer | hand-offs/s | of the faster peer |")
+    print("|---|---|---|---|---|")
+    for name, figures in medians.items():
+        cells = [f"{figure:.0f} | {figure / peer:.2f}" for figure, peer in zip(figures, best)]
+        print(f"| {name} | {' | '.join(cells)} |")
+    pairs, hand_offs = (figure / peer for figure, peer in zip(medians[OURS], best))
+    aims = [
+        ("Pairs/s", pairs, "more than 1", pairs > 1),
+        ("Hand-offs/s", hand_offs, "at least 1.5", hand_offs >= 1.5),
+    ]
+    print("\n| Tenure, of the faster peer | measured | aim | |\n|---|---|---|---|")
+    for what, ratio, aim, met in aims:
+        print(f"| {what} | {ratio:.2f} | {aim} | {'met' if met else 'missed'} |")
+    return all(met for *_, met in aims)
+
+
+if __name__ == "__main__":
+    sys.exit(not main(*sys.argv[1:]))
