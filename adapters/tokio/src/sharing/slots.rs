@@ -1,18 +1,24 @@
 use std::{
+    future::poll_fn,
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering},
     },
+    task::Poll,
     time::Duration,
 };
 
 use futures_util::future::select_all;
 use tenure_core::{Wait, Waiting};
-use tokio::time::timeout;
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 
 use super::lease;
 use crate::{
     context::{Contended, LockContext, Options},
+    driver::Driver,
     error::{AcquireError, LockError},
     guard::Guard,
     request,
@@ -21,6 +27,9 @@ use crate::{
 /// With more slots than this, waiting for all of them is too costly to do without need.
 const FEW: u32 = 8;
 
+/// For how many shortest polls a caller waits at the slots before it joins the queue.
+const BRIEF_POLLS: u32 = 5;
+
 const NO_SLOT: u32 = u32::MAX;
 
 /// The slots of a semaphore: one ordinary lock each (S38).
@@ -28,7 +37,7 @@ pub(super) struct Slots {
     lock: Arc<LockContext>,
     slots: Vec<(u32, Arc<LockContext>)>,
     limit: u32,
-    /// Only its holder waits for a slot, so the load on the store does not grow with the waiters.
+    /// Only its holder waits long for a slot, so the load on the store does not grow with the waiters.
     queue: Arc<LockContext>,
     /// The slot that was granted last. A caller that acquires in a loop has just freed it.
     last: AtomicU32,
@@ -79,6 +88,13 @@ impl Slots {
     async fn find(&self, first: u32, wait: Wait) -> Found {
         let time_left = lease::time_left(&self.lock, wait);
         let once = time_left == Some(Duration::ZERO);
+        let wakes = matches!(self.lock.config.waiting(), Waiting::PollAndWatch | Waiting::Queue);
+        if wakes && self.limit <= FEW && !once {
+            return match self.wait_briefly(first, wait).await {
+                Some(found) => found,
+                None => self.wait_in_queue(first, wait).await,
+            };
+        }
         let mut contended = false;
         let found = if once {
             self.try_each(first, &mut contended).await
@@ -95,6 +111,42 @@ impl Slots {
         }
         // The queue's machine retries after a failure, or reports it if it is permanent.
         if once || found.is_ok() { found } else { self.wait_in_queue(first, wait).await }
+    }
+
+    /// Asks for one slot after another, and goes on waiting for those that are taken. Returns `None`
+    /// a moment after all have refused. This spares a short wait the requests of the queue.
+    async fn wait_briefly(&self, first: u32, wait: Wait) -> Option<Found> {
+        let (answered, full) = (&AtomicU32::new(0), &Notify::new());
+        let mut waits = Vec::new();
+        for (number, slot) in self.starting_at(first) {
+            waits.push(Box::pin(async move {
+                let driver = Driver::start(slot, wait, None)?;
+                driver.answered().await;
+                if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.limit {
+                    full.notify_one();
+                }
+                let token = driver.granted().await?;
+                Ok((*number, Guard::new(driver, token)))
+            }));
+        }
+        let any = poll_fn(|cx| {
+            (0..)
+                .zip(&mut waits)
+                .take_while(|(position, _)| *position <= answered.load(Ordering::Relaxed))
+                .map(|(_, waiting)| waiting.as_mut().poll(cx))
+                .find(Poll::is_ready)
+                .unwrap_or(Poll::Pending)
+        });
+        let moment = async {
+            full.notified().await;
+            self.lock.notify_contended(Contended::default());
+            sleep(self.lock.config.poll_pause().0.saturating_mul(BRIEF_POLLS)).await;
+        };
+        tokio::select! {
+            biased;
+            found = any => Some(found),
+            () = moment => None,
+        }
     }
 
     /// Tries the slots, unless that would overtake a waiter who has no chance to compete.
@@ -121,7 +173,11 @@ impl Slots {
 
     /// Waits for all slots at once, each in the store's own way, so any release wakes the caller.
     async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
-        let _turn = lease::acquire(&self.queue, wait).await?;
+        let _turn = tokio::select! {
+            biased;
+            turn = lease::acquire(&self.queue, wait) => turn?,
+            found = self.try_now_and_then(first) => return Ok(found),
+        };
         // If many slots are free, the waits below would take them all for a moment.
         if self.limit > FEW {
             let time_left = lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
@@ -134,6 +190,16 @@ impl Slots {
             waits.push(Box::pin(async move { Ok((*number, lease::acquire(slot, wait).await?)) }));
         }
         select_all(waits).await.0
+    }
+
+    /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.
+    async fn try_now_and_then(&self, first: u32) -> (u32, Guard) {
+        loop {
+            sleep(self.lock.config.term()).await;
+            if let Ok(found) = self.try_each(first, &mut false).await {
+                return found;
+            }
+        }
     }
 
     fn starting_at(&self, first: u32) -> impl Iterator<Item = &(u32, Arc<LockContext>)> + Send {

@@ -20,6 +20,7 @@ mod queue;
 mod release;
 mod runtime;
 mod scoped;
+mod sharing;
 mod store;
 mod time;
 mod time_limit;

@@ -39,7 +39,7 @@ cases![
     waiting_readers_all_follow_a_writer,
     #[needs(Readers)]
     no_reader_ever_meets_a_writer,
-    #[needs(Readers)]
+    #[needs(Readers, Term)]
     a_reader_is_renewed,
     #[needs(Readers, Process)]
     a_dead_reader_costs_only_its_own_ttl,
