@@ -75,12 +75,14 @@ fn report(url: &str, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Forks while it holds the lock. The child uses the same store and lock, and drops the guard.
+/// Forks while it holds a lock and a permit. The child uses the same ones, and drops the guards.
 fn fork(url: &str, name: &str) -> Result<()> {
     let store = blocking::connect(url)?;
     let lock = |name| blocking::Lock::builder(store.clone(), name).term(SHORT_TERM).build();
     let (parents, childs) = (lock(name.to_owned())?, lock(format!("{name}-child"))?);
     let guard = parents.acquire()?;
+    let permits = blocking::Semaphore::from_lock(lock(format!("{name}-permits"))?, 2)?;
+    let permit = permits.acquire()?;
 
     // SAFETY: the child uses only the allocator, standard error and Tenure, which is under test.
     let child = unsafe { libc::fork() };
@@ -89,10 +91,14 @@ fn fork(url: &str, name: &str) -> Result<()> {
         ensure!(guard.held().is_none() && guard.wait_lost() == LossReason::Forked);
         ensure!(guard.cancellation_token().is_cancelled());
         ensure!(!guard.release().confirmed);
+        ensure!(permit.held().is_none() && permit.cancellation_token().is_cancelled());
+        let own_permit = permits.acquire_timeout(LONG_TERM / 10)?;
+        ensure!(own_permit.slot() != permit.slot() && !permit.release().confirmed);
         let own = childs.acquire_timeout(LONG_TERM / 10)?;
         ensure!(parents.try_acquire().is_err_and(|error| error.kind() == ErrorKind::Busy));
         sleep(SHORT_TERM + SHORT_TERM / 4);
         own.check()?;
+        own_permit.check()?;
         // The exit completes this release.
         drop(own.into_async());
         return Ok(());
@@ -102,6 +108,7 @@ fn fork(url: &str, name: &str) -> Result<()> {
     // SAFETY: `status` is valid for a write.
     ensure!(unsafe { libc::waitpid(child, &raw mut status, 0) } == child && status == 0);
     guard.check()?;
+    permit.check()?;
     ensure!(childs.try_acquire()?.release().confirmed && guard.release().confirmed);
     Ok(())
 }
