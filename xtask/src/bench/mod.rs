@@ -28,6 +28,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("javascript", in_node),
     ("python", in_python),
     ("contended", contended),
+    ("sharing", sharing),
 ];
 
 /// Runs the named benchmarks, or all.
@@ -114,6 +115,17 @@ fn contended(printed: &mut String) -> Result<()> {
         running.push(server);
     }
     record(&mut bench, printed)
+}
+
+/// Semaphores and reader-writer locks, beside redis-semaphore and Curator.
+fn sharing(printed: &mut String) -> Result<()> {
+    setup::require("ci")?;
+    let (redis, _) = servers::start("redis")?;
+    let (zookeeper, _) = servers::start("zookeeper")?;
+    let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package", "tenure-bench"]);
+    bench.args(["--bin", "sharing", "--"]);
+    bench.args([redis.port(), zookeeper.port()].map(|port| port.to_string()));
+    record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
 
 /// Keeps the figures also where they miss their aim.

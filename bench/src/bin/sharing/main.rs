@@ -1,0 +1,119 @@
+//! Semaphores and reader-writer locks under contention, beside npm `redis-semaphore` and Apache
+//! Curator. Prints tables in Markdown, and fails if a figure misses its aim.
+//!
+//! Usage: `sharing REDIS_PORT ZOOKEEPER_PORT [--quick]`, with servers on 127.0.0.1. `--quick` makes
+//! one short round, to check that the benchmark works.
+
+#[path = "../contended/aims.rs"]
+mod aims;
+mod ours;
+mod peers;
+mod turns;
+mod workload;
+
+use std::{env, time::Duration};
+
+use anyhow::{Result, bail};
+
+use crate::{
+    aims::Aims,
+    peers::Peer,
+    turns::{Outcome, percentile},
+    workload::{Clients, Kind, Workload},
+};
+
+const CLIENTS: usize = 8;
+const MS: Duration = Duration::from_millis(1);
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let (redis, zookeeper, rounds, duration) = match &arguments[..] {
+        [redis, zookeeper] => (redis, zookeeper, 3, 5_000 * MS),
+        [redis, zookeeper, quick] if quick == "--quick" => (redis, zookeeper, 1, 1_000 * MS),
+        _ => bail!("usage: sharing REDIS_PORT ZOOKEEPER_PORT [--quick]"),
+    };
+    let redis = Server { name: "Redis", scheme: "redis", port: redis.parse()?, rounds };
+    let zookeeper =
+        Server { name: "ZooKeeper", scheme: "zookeeper", port: zookeeper.parse()?, rounds };
+    let all = |kind, pause| Workload {
+        clients: vec![Clients { count: CLIENTS, kind, hold: MS, pause }],
+        duration,
+    };
+    let (paused, unpaused) = (all(Kind::Permit, MS), all(Kind::Permit, Duration::ZERO));
+    let mixed = all(Kind::Mixed, MS);
+    let hold = 50 * MS;
+    let readers = Clients { count: CLIENTS - 1, kind: Kind::Read, hold, pause: Duration::ZERO };
+    let writer = Clients { count: 1, kind: Kind::Write, hold: MS, pause: 70 * MS };
+    let stream = Workload { clients: vec![readers, writer], duration };
+
+    let mut aims = Aims::default();
+    println!("| workload | library | grants/s | p50 wait | p99 wait | most/least |");
+    println!("|---|---|---|---|---|---|");
+    for (aim, name, workload, server, peer) in [
+        ("Semaphore, times redis-semaphore's rate", "Semaphore", &paused, &redis, &peers::NPM),
+        ("The same without a pause", "Semaphore, no pause", &unpaused, &redis, &peers::NPM),
+        ("Semaphore, times Curator's rate", "Semaphore", &paused, &zookeeper, &peers::CURATOR),
+        (
+            "Readers and writers, times Curator's rate",
+            "Readers and writers",
+            &mixed,
+            &zookeeper,
+            &peers::CURATOR,
+        ),
+    ] {
+        aims.at_least(aim, server.beside(peer, name, workload)?, 1.0);
+    }
+    row("Readers and writers", "Tenure, Redis", &redis.alone(&mixed)?);
+    for (aim, server) in [
+        ("Redis: a writer's extra wait, in readers' holds", &redis),
+        ("ZooKeeper: a writer's extra wait, in readers' holds", &zookeeper),
+    ] {
+        let extra = median(&server.alone(&stream)?, |outcome| outcome.writers_extra_wait);
+        aims.at_most(aim, extra / hold.as_secs_f64(), 0.25);
+    }
+    aims.judge()
+}
+
+struct Server {
+    name: &'static str,
+    scheme: &'static str,
+    port: u16,
+    rounds: usize,
+}
+
+impl Server {
+    /// Lets Tenure and `peer` take turns, prints both, and returns the median ratio of their rates.
+    fn beside(&self, peer: &Peer, name: &str, workload: &Workload) -> Result<f64> {
+        let (mut ours, mut theirs, mut ratios) = (vec![], vec![], vec![]);
+        for _ in 0..self.rounds {
+            let our = self.ours(workload)?;
+            let their = Outcome::of(workload, peer.run(self.port, workload)?)?;
+            // A peer that got no grant shows a broken run, and must not count as beaten.
+            ratios.push(if their.rate > 0.0 { our.rate / their.rate } else { f64::NAN });
+            ours.push(our);
+            theirs.push(their);
+        }
+        row(name, &format!("Tenure, {}", self.name), &ours);
+        row(name, peer.name, &theirs);
+        Ok(percentile(ratios, 50))
+    }
+
+    fn alone(&self, workload: &Workload) -> Result<Vec<Outcome>> {
+        (0..self.rounds).map(|_| self.ours(workload)).collect()
+    }
+
+    fn ours(&self, workload: &Workload) -> Result<Outcome> {
+        let url = format!("{}://127.0.0.1:{}", self.scheme, self.port);
+        Outcome::of(workload, ours::run(&url, workload)?)
+    }
+}
+
+fn row(workload: &str, library: &str, outcomes: &[Outcome]) {
+    let (rate, spread) = (median(outcomes, |it| it.rate), median(outcomes, |it| it.spread));
+    let (p50, p99) = (median(outcomes, |it| it.p50) * 1e3, median(outcomes, |it| it.p99) * 1e3);
+    println!("| {workload} | {library} | {rate:.0} | {p50:.1} ms | {p99:.1} ms | {spread:.2} |");
+}
+
+fn median(outcomes: &[Outcome], figure: fn(&Outcome) -> f64) -> f64 {
+    percentile(outcomes.iter().map(figure).collect(), 50)
+}

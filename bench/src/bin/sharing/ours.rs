@@ -1,0 +1,82 @@
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, ensure};
+use futures_util::future::try_join_all;
+use tenure::{Lock, MultiGuard, RwLock, Semaphore, redis::RedisStore, zookeeper::ZooKeeperStore};
+use tokio::{runtime::Builder, spawn, task::spawn_blocking};
+
+use crate::{
+    turns::Turn,
+    workload::{Clients, Kind, LIMIT, WRITE_EVERY, Workload},
+};
+
+const NAME: &str = "bench-sharing";
+
+/// Runs `workload` with Tenure.
+pub(crate) fn run(url: &str, workload: &Workload) -> Result<Vec<Turn>> {
+    Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let mut connected = Vec::new();
+        for clients in &workload.clients {
+            for _ in 0..clients.count {
+                let lock = if url.starts_with("redis") {
+                    Lock::new(RedisStore::connect(url).await?, NAME)?
+                } else {
+                    Lock::new(ZooKeeperStore::connect(url).await?, NAME)?
+                };
+                connected.push((lock, *clients));
+            }
+        }
+        #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
+        let start = Instant::now();
+        let running = connected.into_iter().enumerate().map(|(client, (lock, plan))| {
+            spawn(take_turns(client, lock, plan, start, 2 * workload.duration))
+        });
+        let turns: Result<Vec<_>> = try_join_all(running).await?.into_iter().collect();
+        // The releases of dropped guards end before the runtime does.
+        sleep(Duration::from_millis(200)).await?;
+        Ok(turns?.concat())
+    })
+}
+
+async fn take_turns(
+    client: usize,
+    lock: Lock,
+    plan: Clients,
+    start: Instant,
+    duration: Duration,
+) -> Result<Vec<Turn>> {
+    let (shared, permits) = (RwLock::from_lock(lock.clone())?, Semaphore::from_lock(lock, LIMIT)?);
+    let (now, mut turns) = (|| start.elapsed().as_secs_f64(), Vec::new());
+    while start.elapsed() < duration {
+        let round = client + turns.len();
+        let writes = plan.kind == Kind::Write
+            || plan.kind == Kind::Mixed && round.is_multiple_of(WRITE_EVERY);
+        let asked = now();
+        let guard: MultiGuard = if plan.kind == Kind::Permit {
+            permits.acquire().await?.into()
+        } else if writes {
+            shared.write().await?.into()
+        } else {
+            shared.read().await?.into()
+        };
+        let granted = now();
+        // Readers differ in their holds, or they would all leave together and let any writer in.
+        let part = if plan.kind == Kind::Read { (10 - round % 4) as f64 / 10.0 } else { 1.0 };
+        sleep(plan.hold.mul_f64(part)).await?;
+        turns.push(Turn { client, writes, asked, granted, ended: now() });
+        ensure!(guard.release().await.confirmed, "a release was not confirmed");
+        sleep(plan.pause).await?;
+    }
+    Ok(turns)
+}
+
+/// Sleeps as exactly as the peers do. tokio's timer would make 1 ms about twice as long.
+async fn sleep(duration: Duration) -> Result<()> {
+    if !duration.is_zero() {
+        spawn_blocking(move || thread::sleep(duration)).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,59 @@
+use std::process::{Command, Stdio};
+
+use anyhow::{Result, bail, ensure};
+
+use crate::{
+    turns::Turn,
+    workload::{Kind, LIMIT, WRITE_EVERY, Workload},
+};
+
+/// Another project's library, and its program in `bench/peers`.
+pub(crate) struct Peer {
+    pub(crate) name: &'static str,
+    interpreter: &'static str,
+    options: &'static [&'static str],
+    program: &'static str,
+}
+
+pub(crate) const NPM: Peer =
+    Peer { name: "npm redis-semaphore", interpreter: "node", options: &[], program: "sharing.cjs" };
+
+pub(crate) const CURATOR: Peer = Peer {
+    name: "Curator",
+    interpreter: "java",
+    options: &["-cp", "/usr/share/java/curator-recipes.jar:/usr/share/java/slf4j-nop.jar"],
+    program: "Sharing.java",
+};
+
+impl Peer {
+    /// Runs a workload whose clients are all alike. The program prints one line for each turn.
+    pub(crate) fn run(&self, port: u16, workload: &Workload) -> Result<Vec<Turn>> {
+        let [clients] = workload.clients[..] else { bail!("a peer runs one kind of client") };
+        let limit = if clients.kind == Kind::Permit { LIMIT } else { 0 };
+        let times = [clients.hold, clients.pause, 2 * workload.duration];
+        let output = Command::new(self.interpreter)
+            .args(self.options)
+            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/peers/").to_owned() + self.program)
+            .args(
+                [port.into(), clients.count, limit as usize, WRITE_EVERY].map(|it| it.to_string()),
+            )
+            .args(times.map(|time| time.as_millis().to_string()))
+            .stderr(Stdio::inherit())
+            .output()?;
+        ensure!(output.status.success(), "{}: {}", self.name, output.status);
+        str::from_utf8(&output.stdout)?.lines().map(turn).collect()
+    }
+}
+
+fn turn(line: &str) -> Result<Turn> {
+    let [client, writes, asked, granted, ended] = line.split(' ').collect::<Vec<_>>()[..] else {
+        bail!("not a turn: {line:?}")
+    };
+    Ok(Turn {
+        client: client.parse()?,
+        writes: writes.parse()?,
+        asked: asked.parse()?,
+        granted: granted.parse()?,
+        ended: ended.parse()?,
+    })
+}

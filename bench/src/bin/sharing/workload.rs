@@ -1,0 +1,30 @@
+use std::time::Duration;
+
+/// The limit of every semaphore.
+pub(crate) const LIMIT: u32 = 3;
+
+/// In a mixed workload, one turn of this many is a write.
+pub(crate) const WRITE_EVERY: usize = 10;
+
+/// Clients that each have a connection, and acquire, hold, release and pause in a loop.
+pub(crate) struct Workload {
+    pub(crate) clients: Vec<Clients>,
+    /// How long it is measured, after running as long to warm up.
+    pub(crate) duration: Duration,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Clients {
+    pub(crate) count: usize,
+    pub(crate) kind: Kind,
+    pub(crate) hold: Duration,
+    pub(crate) pause: Duration,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Permit,
+    Read,
+    Write,
+    Mixed,
+}
