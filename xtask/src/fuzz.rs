@@ -17,7 +17,7 @@ use crate::{
     shell::{command, root, run, success, target},
 };
 
-const TARGETS: [&str; 15] = [
+const TARGETS: [&str; 16] = [
     "lease",
     "quorum",
     "election",
@@ -33,6 +33,7 @@ const TARGETS: [&str; 15] = [
     "record",
     "sql",
     "zookeeper",
+    "readers",
 ];
 
 /// What a target may keep in the repository.

@@ -26,6 +26,7 @@ mod json;
 pub mod lease;
 mod order;
 pub mod quorum;
+mod readers;
 mod record;
 mod resp;
 mod script;
@@ -45,7 +46,7 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 15] = [
+pub const TARGETS: [Target; 16] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
@@ -61,6 +62,7 @@ pub const TARGETS: [Target; 15] = [
     Target { name: "record", run: record::target },
     Target { name: "sql", run: sql::target },
     Target { name: "zookeeper", run: zookeeper::target },
+    Target { name: "readers", run: readers::target },
 ];
 
 /// Runs the target of this name.

@@ -1,0 +1,98 @@
+use std::time::Duration;
+
+use tenure_core::{Nonce, Token};
+use tenure_dialects::readers::{
+    MAX_EXPIRY, MAX_LEN, MAX_READERS, Outcome, PREFIX, ReaderList, Request,
+};
+
+use crate::source::Source;
+
+/// A reader's nonce, token and expiry.
+type Entry = (Nonce, Token, u64);
+
+/// The first line is a stored value, and the rest are requests. The value decodes only if it is
+/// canonical, and each request changes only its own entry (S35).
+pub(crate) fn target(bytes: &[u8]) {
+    let mut lines = bytes.splitn(2, |&byte| byte == b'\n');
+    let stored = lines.next().unwrap_or_default();
+    let mut source = Source::new(lines.next().unwrap_or_default());
+    let mut list = ReaderList::new(0);
+    if let Ok(decoded) = ReaderList::decode(stored, 0) {
+        assert_eq!(decoded.to_string().as_bytes(), stored);
+        list = decoded;
+    }
+    let (mut model, mut now) = (entries(&list), 0_u64);
+    while !source.is_empty() {
+        now = now.saturating_add(u64::from(source.below(4)).pow(3));
+        model.retain(|&(.., expiry)| expiry > now);
+        let text = list.to_string();
+        assert!(text.starts_with(PREFIX) && text.len() <= MAX_LEN);
+        list = ReaderList::decode(text.as_bytes(), now).expect("an encoded list decodes");
+        for request in requests(&mut source, &model) {
+            let before = model.clone();
+            let outcome = list.apply(request);
+            assert_eq!(outcome, apply(&mut model, request, now), "{request:?} on {before:?}");
+            assert!(outcome.changed() || model == before);
+        }
+        assert_eq!(entries(&list), model);
+        assert_eq!(list.expires_at(), model.iter().map(|&(.., expiry)| expiry).max());
+    }
+}
+
+fn entries(list: &ReaderList) -> Vec<Entry> {
+    list.readers().map(|reader| (reader.nonce, reader.token, reader.expires_at)).collect()
+}
+
+/// Returns one request, or enough acquires to come near the limit.
+fn requests(source: &mut Source<'_>, model: &[Entry]) -> Vec<Request> {
+    let (nonce, token) = match model.get(usize::from(source.any::<u8>())) {
+        Some(&(nonce, token, _)) => (nonce, token),
+        None => (Nonce::from_bytes([source.any(); 16]), source.token()),
+    };
+    let term = if source.one_in(8) {
+        source.span()
+    } else {
+        Duration::from_micros(source.any::<u8>().into())
+    };
+    let acquire = |nonce| Request::Acquire { nonce, term, next_token: token };
+    match source.below(9) {
+        0..=2 => vec![acquire(nonce)],
+        3..=5 => vec![Request::Renew { nonce, term }],
+        6 => vec![Request::Release { nonce }],
+        7 => vec![Request::Break { token }],
+        _ => (0..127).map(|byte| acquire(Nonce::from_bytes([byte; 16]))).collect(),
+    }
+}
+
+/// The reference model.
+fn apply(model: &mut Vec<Entry>, request: Request, now: u64) -> Outcome {
+    let end =
+        |term: Duration| (u128::from(now) + term.as_micros()).clamp(1, MAX_EXPIRY.into()) as u64;
+    let position = model.iter().position(|entry| match request {
+        Request::Acquire { nonce, .. }
+        | Request::Renew { nonce, .. }
+        | Request::Release { nonce } => entry.0 == nonce,
+        Request::Break { token } => entry.1 == token,
+        _ => unreachable!("{request:?} is not generated"),
+    });
+    match (request, position) {
+        (Request::Acquire { .. }, Some(own)) => Outcome::Listed { token: model[own].1 },
+        (Request::Acquire { .. }, None) if model.len() == MAX_READERS => {
+            let first = model.iter().map(|entry| entry.2).min().unwrap_or(now);
+            Outcome::Full { retry_after: Duration::from_micros(first - now) }
+        }
+        (Request::Acquire { nonce, term, next_token }, None) => {
+            model.push((nonce, next_token, end(term)));
+            Outcome::Joined { token: next_token }
+        }
+        (_, None) => Outcome::Gone,
+        (Request::Renew { term, .. }, Some(own)) => {
+            model[own].2 = model[own].2.max(end(term));
+            Outcome::Renewed
+        }
+        (_, Some(own)) => {
+            model.remove(own);
+            Outcome::Removed
+        }
+    }
+}
