@@ -11,6 +11,8 @@ pub(super) type Tick = NonZeroU64;
 /// Their time is tokio's, which tests can pause, plus the time that the machine was suspended.
 pub(super) struct Timers<J> {
     entries: BTreeSet<Timer<J>>,
+    /// How many timers have been set.
+    count: u64,
     origin: Instant,
     suspended: Duration,
     /// tokio's time and the system's, when they were last compared.
@@ -21,7 +23,7 @@ impl<J> Timers<J> {
     pub(super) fn new() -> Self {
         let origin = Instant::now();
         let compared = (origin, SystemClock::default().now());
-        Self { entries: BTreeSet::new(), origin, suspended: Duration::ZERO, compared }
+        Self { entries: BTreeSet::new(), count: 0, origin, suspended: Duration::ZERO, compared }
     }
 
     /// Returns the tick that is `delay` from now.
@@ -31,11 +33,12 @@ impl<J> Timers<J> {
     }
 
     pub(super) fn insert(&mut self, tick: Tick, job: &Arc<J>) {
-        self.entries.insert(Timer { tick, job: Arc::clone(job) });
+        self.count += 1;
+        self.entries.insert(Timer { tick, number: self.count, job: Arc::clone(job) });
     }
 
     pub(super) fn remove(&mut self, tick: Tick, job: &Arc<J>) {
-        self.entries.remove(&Timer { tick, job: Arc::clone(job) });
+        self.entries.remove(&Timer { tick, number: 0, job: Arc::clone(job) });
     }
 
     /// Returns the time until the first timer.
@@ -44,15 +47,18 @@ impl<J> Timers<J> {
         Some(Duration::from_micros(first.saturating_sub(self.after(Duration::ZERO).get())))
     }
 
-    /// Removes up to `limit` timers that are due, earliest first.
+    /// Removes up to `limit` timers that are due, earliest first. Simultaneous ones come in the order
+    /// in which they were set, so that a simulation does not depend on addresses.
     pub(super) fn take_due(&mut self, limit: usize) -> Vec<(Tick, Arc<J>)> {
         self.detect_suspend();
         let now = self.after(Duration::ZERO);
         let mut next = || {
             self.entries.first().filter(|first| first.tick <= now)?;
-            self.entries.pop_first().map(|timer| (timer.tick, timer.job))
+            self.entries.pop_first()
         };
-        (0..limit).map_while(|_| next()).collect()
+        let mut due: Vec<_> = (0..limit).map_while(|_| next()).collect();
+        due.sort_unstable_by_key(|timer| (timer.tick, timer.number));
+        due.into_iter().map(|timer| (timer.tick, timer.job)).collect()
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Arc<J>> {
@@ -74,6 +80,8 @@ impl<J> Timers<J> {
 
 struct Timer<J> {
     tick: Tick,
+    /// Its position among all timers that were set. It is no part of the timer's identity.
+    number: u64,
     job: Arc<J>,
 }
 
