@@ -7,7 +7,7 @@ use crate::{
     shell::{build, command, target},
 };
 
-/// Passes the arguments on: `[--store NAME] [--seed N] [--seconds N]`.
+/// Passes the arguments on: `[sharing] [--store NAME] [--seed N] [--seconds N]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     report::of(|report| steps(report, args))
 }
@@ -16,5 +16,6 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("chaos: what it needs", || build(&["tenure-chaos"]));
     let mut chaos = command(target().join("debug/tenure-chaos"));
-    report.tests("chaos: writers under faults", chaos.args(args));
+    let who = if args.first() == Some(&"sharing") { "readers and writers" } else { "writers" };
+    report.tests(&format!("chaos: {who} under faults"), chaos.args(args));
 }

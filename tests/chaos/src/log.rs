@@ -32,6 +32,10 @@ pub(crate) enum Act {
     /// It is about to write, and may have written from now on.
     Writes,
     Wrote,
+    /// A reader read the same value twice.
+    Read,
+    /// A reader read two different values, and was not rejected.
+    Torn,
     /// A fence refused its token.
     Refused,
     /// There was no answer, or an error.
@@ -42,12 +46,14 @@ pub(crate) enum Act {
     Ends,
 }
 
-const ACTS: [Act; 9] = [
+const ACTS: [Act; 11] = [
     Act::Waits,
     Act::Holds,
     Act::Valid,
     Act::Writes,
     Act::Wrote,
+    Act::Read,
+    Act::Torn,
     Act::Refused,
     Act::Failed,
     Act::Stops,

@@ -18,6 +18,7 @@ mod log;
 mod picture;
 mod registers;
 mod run;
+mod sharing;
 mod stores;
 mod trials;
 mod verdict;
@@ -45,7 +46,11 @@ fn main() -> ExitCode {
         }
         Some((first, args)) if first == elections::ROLE => elections::main(args),
         Some((first, args)) if first == crowd::ROLE => crowd::main(args),
-        _ => try_out(&args),
+        Some((first, job)) if first == sharing::WORKER => sharing::work(job),
+        Some((first, args)) if first == sharing::ROLE => {
+            try_out(args, sharing::covers, sharing::run)
+        }
+        _ => try_out(&args, |_| true, run::run),
     };
     outcome.unwrap_or_else(|error| {
         eprintln!("chaos: {error:#}");
@@ -54,7 +59,11 @@ fn main() -> ExitCode {
 }
 
 /// Arguments: `[--store NAME] [--seed N] [--seconds N]`.
-fn try_out(args: &[String]) -> Result<ExitCode> {
+fn try_out<F: Future<Output = Result<()>> + 'static>(
+    args: &[String],
+    covers: fn(&str) -> bool,
+    run: fn(Plan) -> F,
+) -> Result<ExitCode> {
     let (mut only, mut seed, mut seconds) = (None, fastrand::u64(..1_000_000), 15);
     for pair in args.chunks(2) {
         let [option, value] = pair else { bail!("{} needs a value", pair.concat()) };
@@ -65,11 +74,11 @@ fn try_out(args: &[String]) -> Result<ExitCode> {
             _ => bail!("[--store NAME] [--seed N] [--seconds N]"),
         }
     }
-    let stores = trials::choose(only, |_| true)?;
+    let stores = trials::choose(only, covers)?;
     println!("seed {seed}");
 
     let server = postgres::start(&[("max_connections", "400")])?;
     let resource = server.port();
     Runtime::new()?.block_on(registers::postgres::prepare(resource))?;
-    Ok(trials::run(stores, AT_ONCE, move |store| run::run(Plan { store, seed, seconds, resource })))
+    Ok(trials::run(stores, AT_ONCE, move |store| run(Plan { store, seed, seconds, resource })))
 }

@@ -91,7 +91,14 @@ pub(crate) fn draw(
             }
             Act::Wrote => bar(&mut front, left, top + 14.0, 1.5, 10.0, wrote)?,
             Act::Refused => bar(&mut front, left - 2.0, top + 16.0, 5.0, 6.0, refused)?,
-            Act::Waits | Act::Valid | Act::Writes | Act::Failed | Act::Stops | Act::Ends => {}
+            Act::Waits
+            | Act::Valid
+            | Act::Read
+            | Act::Torn
+            | Act::Writes
+            | Act::Failed
+            | Act::Stops
+            | Act::Ends => {}
         }
     }
 

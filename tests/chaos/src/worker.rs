@@ -29,7 +29,7 @@ use crate::{
 pub(crate) const ROLE: &str = "work";
 
 /// What a worker's register may take for an answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The registers that a holder writes to, by name.
 pub(crate) type Desk = Vec<(&'static str, Box<dyn Register>)>;
@@ -72,7 +72,7 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
 }
 
 /// Does what a careful program does, and a little more slowly.
-async fn hold(guard: Guard, desk: &mut Desk, turn: &str, stops: &AtomicBool) {
+pub(crate) async fn hold(guard: Guard, desk: &mut Desk, turn: &str, stops: &AtomicBool) {
     let token = guard.token();
     let event = |act, register: &str| Event::now(act, register, format_args!("{token}.{turn}"));
     let say = |act, register: &str| println!("{}", event(act, register));
@@ -139,7 +139,7 @@ async fn write(
 
 /// A line on the standard input tells it to stop itself before its next write. It ends with whoever
 /// started it.
-fn listen() -> Arc<AtomicBool> {
+pub(crate) fn listen() -> Arc<AtomicBool> {
     let stops = Arc::<AtomicBool>::default();
     let told = Arc::clone(&stops);
     thread::spawn(move || {
