@@ -62,6 +62,7 @@ Single steps
                           the behaviour suite on every store, on one, or on a current server
                           (mysql-9, postgres-18, redis-8, valkey-9)
   sim [ARGS]              the simulator (`sim --help`)
+  sim-sharing [ARGS]      the simulator of reader-writer locks, semaphores and multi-locks
   model [ARGS]            the model checker (`model --help`)
   sabotage [NAME…]        check that the simulator detects each listed mutant, or the named ones
   store-mutants [STORE [TEXT]]
@@ -73,6 +74,8 @@ Single steps
                           fuzz all targets or one; `fuzz --minimise` updates the corpus
   chaos [--store NAME] [--seed N] [--seconds N]
                           writers under a lock with injected faults; draws target/chaos/NAME.svg
+  chaos sharing [--store NAME] [--seed N] [--seconds N]
+                          readers and writers under the same faults, on Redis, PostgreSQL and etcd
   crowd [--store NAME] [--seed N]
                           500 waiters, a tenth of them killed; counts what they leave behind
   elections [--store NAME] [--rounds N]
@@ -120,6 +123,7 @@ fn main() -> ExitCode {
             report::of(|report| cross::steps(report, cross::Compiler::Distribution))
         }
         ["sim", args @ ..] => sim::run_with(args),
+        ["sim-sharing", args @ ..] => sim::sharing_with(args),
         ["sabotage", names @ ..] => sabotage::run(names),
         ["store-mutants", args @ ..] => store_mutants::run_with(args),
         ["model", args @ ..] => model::run_with(args),

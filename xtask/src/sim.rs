@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::{
     report::Report,
-    shell::{cargo, run},
+    shell::{build, cargo, command, run, target},
 };
 
 /// Passes the arguments on to it.
@@ -16,4 +16,16 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
 pub(crate) fn step(report: &mut Report, seeds: u32) {
     report
         .step(&format!("simulation: {seeds} seeds"), || run_with(&["--seeds", &seeds.to_string()]));
+}
+
+/// Passes the arguments on to the simulator of shared locks, semaphores and multi-locks.
+pub(crate) fn sharing_with(args: &[&str]) -> Result<()> {
+    build(&["tenure-sim-sharing"])?;
+    run(command(target().join("debug/tenure-sim-sharing")).args(args))
+}
+
+/// Runs that many of its seeds.
+pub(crate) fn sharing_step(report: &mut Report, seeds: u32) {
+    let name = format!("simulation of shared locks: {seeds} seeds");
+    report.step(&name, || sharing_with(&["--seeds", &seeds.to_string()]));
 }

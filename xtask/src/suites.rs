@@ -139,7 +139,10 @@ const LONG: [(&str, Steps); 17] = [
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
     ("interop", |report, _| interop::steps(report)),
-    ("chaos", |report, length| chaos::steps(report, &["--seconds", length.chaos_seconds])),
+    ("chaos", |report, length| {
+        chaos::steps(report, &["--seconds", length.chaos_seconds]);
+        chaos::steps(report, &["sharing", "--seconds", length.chaos_seconds]);
+    }),
     ("crowd", |report, _| crowd::steps(report, &[])),
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
     ("compat", |report, _| compat::steps(report)),
@@ -190,6 +193,7 @@ fn ci_steps(report: &mut Report, length: Length) {
         |report| {
             check::lints(report);
             sim::step(report, length.seeds);
+            sim::sharing_step(report, length.seeds / 50);
             cross::steps(report, compiler);
             determinism::step(report, compiler);
             report.step("build: the WebAssembly modules", wasm::compile);
@@ -202,7 +206,7 @@ fn ci_steps(report: &mut Report, length: Length) {
 }
 
 fn protocol(report: &mut Report) {
-    let crates = ["core", "sim", "model", "vectors", "fuzz-replay"];
+    let crates = ["core", "sim", "sim-sharing", "model", "vectors", "fuzz-replay"];
     let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
     report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
     let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail};
 
 use super::{
     manifest,
-    mutant::Mutant,
+    mutant::{Mutant, Simulator},
     weave::{at_run_time, weave},
 };
 use crate::shell::{cargo, root, run, target};
@@ -16,29 +16,50 @@ use crate::shell::{cargo, root, run, target};
 /// What is copied: the machines and what judges them.
 const MEMBERS: [&str; 3] = ["core", "adapters/dialects", "tests/sim"];
 
-/// A small workspace with every mutant in it, built.
+/// What is copied for the simulator of shared locks.
+const SHARING_MEMBERS: [&str; 6] = [
+    "core",
+    "adapters/dialects",
+    "adapters/store",
+    "adapters/support",
+    "adapters/tokio",
+    "tests/sim-sharing",
+];
+
+/// The file that both simulators compile.
+const RANDOM: &str = "tests/sim/src/random.rs";
+
+/// A small workspace with one simulator and all of its mutants.
 pub(super) struct Copy {
     folder: PathBuf,
+    pub(super) simulator: Simulator,
 }
 
 impl Copy {
     /// Not built yet.
-    pub(super) fn prepare(mutants: &[Mutant]) -> Result<Self> {
-        let copy = Self { folder: target().join("sabotage") };
-        copy.write(mutants)?;
+    pub(super) fn prepare(simulator: Simulator, mutants: &[Mutant]) -> Result<Self> {
+        let folder = match simulator {
+            Simulator::Machines => "sabotage",
+            Simulator::Sharing => "sabotage-sharing",
+        };
+        let copy = Self { folder: target().join(folder), simulator };
+        let own: Vec<_> = mutants.iter().filter(|one| one.simulator == simulator).collect();
+        copy.write(&own)?;
         Ok(copy)
     }
 
-    pub(super) fn build(mutants: &[Mutant]) -> Result<Self> {
-        let copy = Self::prepare(mutants)?;
-        run(&mut copy.cargo(["build", "--quiet", "--package", "tenure-sim"]))?;
-        run(copy.tests().args(["--quiet", "--no-run"]))?;
+    pub(super) fn build(simulator: Simulator, mutants: &[Mutant]) -> Result<Self> {
+        let copy = Self::prepare(simulator, mutants)?;
+        run(&mut copy.cargo(["build", "--quiet", "--package", copy.package()]))?;
+        if simulator == Simulator::Machines {
+            run(copy.tests().args(["--quiet", "--no-run"]))?;
+        }
         Ok(copy)
     }
 
     /// The simulator, for more arguments.
     pub(super) fn sim(&self) -> Command {
-        Command::new(self.folder.join("target/debug/tenure-sim"))
+        Command::new(self.folder.join("target/debug").join(self.package()))
     }
 
     /// The core's own tests, for more arguments.
@@ -54,9 +75,20 @@ impl Copy {
         cargo
     }
 
-    fn write(&self, mutants: &[Mutant]) -> Result<()> {
-        let mut files = Vec::new();
-        for member in MEMBERS {
+    const fn package(&self) -> &'static str {
+        match self.simulator {
+            Simulator::Machines => "tenure-sim",
+            Simulator::Sharing => "tenure-sim-sharing",
+        }
+    }
+
+    fn write(&self, mutants: &[&Mutant]) -> Result<()> {
+        let machines = self.simulator == Simulator::Machines;
+        let (members, mut files) = match self.simulator {
+            Simulator::Machines => (&MEMBERS[..], Vec::new()),
+            Simulator::Sharing => (&SHARING_MEMBERS[..], vec![PathBuf::from(RANDOM)]),
+        };
+        for member in members {
             files_below(root(), Path::new(member), &mut files)?;
             self.remove_what_is_gone(Path::new(member))?;
         }
@@ -66,14 +98,19 @@ impl Copy {
         for file in &files {
             let text = fs::read_to_string(root().join(file))
                 .with_context(|| file.display().to_string())?;
-            let here: Vec<_> = mutants.iter().filter(|one| one.file == *file).collect();
-            let text = weave(&text, &here)?;
-            let text = if file.starts_with("core/src") { at_run_time(&text) } else { text };
+            let here: Vec<_> = mutants.iter().copied().filter(|one| one.file == *file).collect();
+            let mut text = weave(&text, &here)?;
+            if machines && file.starts_with("core/src") {
+                text = at_run_time(&text);
+            }
+            if file == Path::new("adapters/tokio/Cargo.toml") {
+                text = manifest::without_stores(&text)?;
+            }
             let manifest = file.ends_with("Cargo.toml");
             self.put(file, &if manifest { manifest::with_switch(&text)? } else { text })?;
         }
         let workspace = fs::read_to_string(root().join("Cargo.toml"))?;
-        self.put(Path::new("Cargo.toml"), &manifest::of_workspace(&workspace, &MEMBERS)?)?;
+        self.put(Path::new("Cargo.toml"), &manifest::of_workspace(&workspace, members)?)?;
         self.put(Path::new("Cargo.lock"), &fs::read_to_string(root().join("Cargo.lock"))?)?;
         self.put(&Path::new(manifest::SWITCH).join("Cargo.toml"), manifest::OF_SWITCH)?;
         let switch = include_str!("../../../tests/sabotage/switch.rs");

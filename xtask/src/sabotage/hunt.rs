@@ -5,7 +5,10 @@ use std::{
 
 use anyhow::{Result, bail};
 
-use super::{copy::Copy, mutant::Mutant};
+use super::{
+    copy::Copy,
+    mutant::{Mutant, Simulator},
+};
 use crate::shell::run;
 
 /// Seeds that a mutant may take.
@@ -13,6 +16,9 @@ const SEEDS: u64 = 20_000;
 
 /// Seeds that must pass with no mutant chosen.
 const CONTROL: u64 = 2_000;
+
+/// Both numbers for the simulator of shared locks, whose seeds take much longer.
+const SHARING_SEEDS: u64 = 200;
 
 /// Seeds that may break something else before the hunt is called off.
 const ASTRAY: usize = 100;
@@ -25,6 +31,9 @@ pub(super) struct Kill {
 
 /// With no mutant chosen everything passes.
 pub(super) fn control(copy: &Copy) -> Result<()> {
+    if copy.simulator == Simulator::Sharing {
+        return run(copy.sim().args(["--seeds", &SHARING_SEEDS.to_string()]));
+    }
     run(copy.sim().args(["--seeds", &CONTROL.to_string()]))?;
     run(copy.tests().arg("--quiet"))
 }
@@ -43,11 +52,11 @@ fn by_simulation(copy: &Copy, mutant: &Mutant) -> Result<Kill> {
     let mut others = BTreeSet::new();
     let mut astray = 0;
     let mut first = 0;
-    while let Some((invariant, seed)) = next_failure(copy, mutant, first)? {
-        if mutant.killed_by.contains(&invariant) {
-            return Ok(Kill { invariant, how: format!("seed {seed}") });
+    while let Some((broken, seed)) = next_failure(copy, mutant, first)? {
+        if let Some(invariant) = broken.iter().find(|one| mutant.killed_by.contains(one)) {
+            return Ok(Kill { invariant: invariant.clone(), how: format!("seed {seed}") });
         }
-        others.insert(invariant);
+        others.extend(broken);
         astray += 1;
         first = seed + 1;
         if astray == ASTRAY {
@@ -56,13 +65,21 @@ fn by_simulation(copy: &Copy, mutant: &Mutant) -> Result<Kill> {
     }
     let by = mutant.killed_by.join(" or ");
     if others.is_empty() {
-        bail!("{SEEDS} seeds broke nothing; {by} was to be broken");
+        bail!("{} seeds broke nothing; {by} was to be broken", seeds(copy));
     }
     bail!("{astray} seeds broke {others:?}; {by} was to be broken")
 }
 
-fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(String, u64)>> {
-    let seeds = SEEDS.saturating_sub(first);
+const fn seeds(copy: &Copy) -> u64 {
+    match copy.simulator {
+        Simulator::Machines => SEEDS,
+        Simulator::Sharing => SHARING_SEEDS,
+    }
+}
+
+/// Returns the invariants that the next failing seed breaks, and that seed.
+fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<String>, u64)>> {
+    let seeds = seeds(copy).saturating_sub(first);
     let mut sim = copy.sim();
     sim.args(["--expect-failure", "--first", &first.to_string(), "--seeds", &seeds.to_string()]);
     if mutant.file.starts_with("adapters/dialects/src/record") {
@@ -72,9 +89,11 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Stri
         sim.arg("--by-harm-alone");
     }
     let (code, told) = told(&mut sim, mutant)?;
-    let failure = told.lines().find_map(|line| line.split_once(" broken by seed "));
-    match (code, failure) {
-        (Some(0), Some((invariant, seed))) => Ok(Some((invariant.to_owned(), seed.parse()?))),
+    let failures = told.lines().filter_map(|line| line.split_once(" broken by seed "));
+    let (broken, seeds): (Vec<_>, Vec<_>) =
+        failures.map(|(one, seed)| (one.to_owned(), seed)).unzip();
+    match (code, seeds.first()) {
+        (Some(0), Some(seed)) => Ok(Some((broken, seed.parse()?))),
         (Some(1), None) => Ok(None),
         _ => bail!("the simulator itself failed ({code:?}), from seed {first} on"),
     }

@@ -32,6 +32,16 @@ pub(super) fn with_switch(manifest: &str) -> Result<String> {
     Ok(toml::to_string(&manifest)?)
 }
 
+/// The library's, without the store crates, which are not copied.
+pub(super) fn without_stores(manifest: &str) -> Result<String> {
+    let mut manifest: Table = toml::from_str(manifest)?;
+    for part in ["features", "target", "example", "dev-dependencies"] {
+        manifest.remove(part);
+    }
+    table(&mut manifest, "dependencies")?.retain(|_, entry| entry.get("optional").is_none());
+    Ok(toml::to_string(&manifest)?)
+}
+
 fn table<'a>(parent: &'a mut Table, name: &str) -> Result<&'a mut Table> {
     let table = parent.get_mut(name).and_then(Value::as_table_mut);
     table.with_context(|| format!("the manifest has no table {name}"))

@@ -1,8 +1,8 @@
 //! The machines, broken on purpose in one place at a time. A check that cannot fail is a defect.
 //!
-//! `tests/sabotage/mutants.toml` lists the mutants. All are woven into one copy of the core and the
-//! simulator, each behind a choice at run time, so that the shipped core knows nothing of them and
-//! one build serves all. Then each is chosen once, and must be killed by an invariant that its entry
+//! `tests/sabotage/mutants.toml` lists the mutants. They are woven into a copy of the code for each
+//! simulator, each behind a choice at run time, so that the shipped code knows nothing of them and
+//! two builds serve all. Then each is chosen once, and must be killed by an invariant that its entry
 //! names. With none chosen everything must pass.
 
 mod copy;
@@ -21,7 +21,11 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 
-use self::{copy::Copy, hunt::Kill, mutant::Mutant};
+use self::{
+    copy::Copy,
+    hunt::Kill,
+    mutant::{Mutant, Simulator},
+};
 use crate::report::Report;
 
 /// Every mutant must be killed.
@@ -31,22 +35,31 @@ pub(crate) fn steps(report: &mut Report) {
 
 /// Whether every mutant has its place in the text, as the text is now.
 pub(crate) fn finds_every_place() -> Result<()> {
-    Copy::prepare(&mutant::list()?).map(drop)
+    let mutants = mutant::list()?;
+    Simulator::ALL.into_iter().try_for_each(|one| Copy::prepare(one, &mutants).map(drop))
 }
 
 /// The mutants of these names must be killed; all of them where none is named.
 pub(crate) fn run(names: &[&str]) -> Result<()> {
     let mutants = mutant::list()?;
     let chosen = choose(&mutants, names)?;
-    let copy = Copy::build(&mutants)?;
-    hunt::control(&copy)?;
-    let outcomes = side_by_side(&chosen, |mutant| {
-        let outcome = hunt::kill(&copy, mutant);
-        let end = if outcome.is_ok() { "killed" } else { "NOT KILLED" };
-        eprintln!("{end} {}", mutant.name);
-        outcome
-    });
-    report(&chosen, &outcomes)
+    let (mut hunted, mut outcomes) = (Vec::new(), Vec::new());
+    for simulator in Simulator::ALL {
+        let own: Vec<_> = chosen.iter().copied().filter(|one| one.simulator == simulator).collect();
+        if own.is_empty() {
+            continue;
+        }
+        let copy = Copy::build(simulator, &mutants)?;
+        hunt::control(&copy)?;
+        outcomes.extend(side_by_side(&own, |mutant| {
+            let outcome = hunt::kill(&copy, mutant);
+            let end = if outcome.is_ok() { "killed" } else { "NOT KILLED" };
+            eprintln!("{end} {}", mutant.name);
+            outcome
+        }));
+        hunted.extend(own);
+    }
+    report(&hunted, &outcomes)
 }
 
 fn choose<'a>(mutants: &'a [Mutant], names: &[&str]) -> Result<Vec<&'a Mutant>> {

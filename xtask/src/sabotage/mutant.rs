@@ -30,8 +30,26 @@ pub(crate) struct Mutant {
     /// Whether the simulator must not look at how deadlines were reckoned, only at what they do.
     #[serde(default)]
     pub(super) by_harm_alone: bool,
+    /// The simulator that must detect it.
+    #[serde(default)]
+    pub(super) simulator: Simulator,
     /// The test of the core that kills it, as `file::name`; otherwise the simulator does.
     pub(crate) test: Option<String>,
+}
+
+/// A simulator. Each is built in its own copy of the code, with its own mutants.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Simulator {
+    /// `tests/sim`, which runs the core's machines.
+    #[default]
+    Machines,
+    /// `tests/sim-sharing`, which runs the crate `tenure`. Its mutants cannot be in a `const fn`.
+    Sharing,
+}
+
+impl Simulator {
+    pub(super) const ALL: [Self; 2] = [Self::Machines, Self::Sharing];
 }
 
 /// All of them, checked as far as that can be done without building anything.

@@ -43,11 +43,26 @@ pub(super) fn weave(source: &str, mutants: &[&Mutant]) -> Result<String> {
 
 /// The same text with functions that are not evaluated at compile time, when nothing is chosen yet.
 pub(super) fn at_run_time(source: &str) -> String {
-    // `Drift::DEFAULT` is made by it.
-    const FOR_CONSTANTS: &str = "const fn from_ppm(";
-    let parts: Vec<_> =
-        source.split(FOR_CONSTANTS).map(|part| part.replace("const fn ", "fn ")).collect();
-    parts.join(FOR_CONSTANTS)
+    // Constants and `const fn`s of the core and the dialects need these.
+    const FOR_CONSTANTS: [&str; 10] = [
+        "from_ppm(",
+        "from_bytes(",
+        "to_bytes(",
+        "from_micros(",
+        "as_micros(",
+        "from_grant(",
+        "to_grant(",
+        "new(value: u64)",
+        "get(self) -> u64",
+        "nonce(&self) -> Nonce",
+    ];
+    let mut parts = source.split("const fn ");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let kept = FOR_CONSTANTS.iter().any(|signature| part.starts_with(signature));
+        text.extend([if kept { "const fn " } else { "fn " }, part]);
+    }
+    text
 }
 
 struct Edit<'a> {

@@ -23,6 +23,7 @@ const FOLDER: &str = "docs/verification";
 /// themselves.
 const PARTS: &[Part] = &[
     Part { name: "simulation", commands: &["cargo xtask sim --seeds 100000"], keep: |_| true },
+    Part { name: "sharing", commands: &["cargo xtask sim-sharing --seeds 1000"], keep: |_| true },
     Part { name: "assumptions", commands: simulated::ASSUMPTIONS, keep: |_| true },
     Part { name: "sabotage", commands: &["cargo xtask sabotage"], keep: |_| true },
     Part { name: "model", commands: &["cargo xtask model"], keep: |_| true },

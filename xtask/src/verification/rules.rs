@@ -9,7 +9,7 @@ use crate::{invariants, shell::root};
 
 /// What may judge a rule, and where that is.
 const JUDGES: [(&str, &str); 5] = [
-    ("Simulator", "`tests/sim/"),
+    ("Simulator", "`tests/sim"),
     ("Model checker", "`tests/model/"),
     ("Fuzzing", "`tests/fuzz-replay/"),
     ("Core tests", "`core/tests/"),

@@ -37,6 +37,8 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     summary(run, values).context("docs/figures/simulation.txt")?;
     values.insert("sim.origin", simulation.origin);
 
+    sharing(values).context("docs/figures/sharing.txt")?;
+
     let assumptions = transcript("assumptions")?;
     let bound = assumptions.runs.first().context("no world was simulated at the bound")?;
     values.insert("bound.seeds", grouped(number_before(&bound.text, " seeds, ")?));
@@ -48,6 +50,21 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     values.insert("worlds.count", rows.len().to_string());
     values.insert("worlds.table", table(["Change", "Violation", "Command"], rows));
     values.insert("worlds.origin", assumptions.origin);
+    Ok(())
+}
+
+fn sharing(values: &mut Values) -> Result<()> {
+    let sharing = transcript("sharing")?;
+    let run = sharing.runs.first().context("nothing was simulated")?;
+    values.insert("sharing.command", run.command.clone());
+    values.insert("sharing.seeds", grouped(number_before(&run.text, " seeds, ")?));
+    let row = |line: &str| {
+        let (count, what) = line.trim().split_once(' ').context("a count and a scenario")?;
+        Ok([what.to_owned(), grouped(count.parse()?)])
+    };
+    let rows = run.text.lines().skip(1).map(row).collect::<Result<Vec<_>>>()?;
+    values.insert("sharing.table", table(["Scenario", "Occurrences"], rows));
+    values.insert("sharing.origin", sharing.origin);
     Ok(())
 }
 

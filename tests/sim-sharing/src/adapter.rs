@@ -1,0 +1,147 @@
+//! Runs one request through the dialect of the run's server, and has the oracle for L10.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use tenure::StoreError;
+use tenure_core::{Nonce, Reply, RequestKind};
+use tenure_dialects::{
+    etcd::{self, LeaseId, Seat},
+    zookeeper::{self, Attempt, Layout, LockPath, Session},
+};
+use tenure_support::locked;
+
+use crate::{network::Network, report::Seen, scenario::ServerKind, time::Micros, world::State};
+
+/// One client's connection to the server.
+#[derive(Debug)]
+pub(crate) struct Adapter {
+    pub(crate) network: Network,
+    pub(crate) server: ServerKind,
+    /// When the server found a turnstile free, until the client sends the request that this admits.
+    pub(crate) passage: Mutex<Option<Micros>>,
+    /// Each attempt has its own ZooKeeper session, whose requests are executed in order.
+    sessions: Mutex<BTreeMap<Nonce, Arc<tokio::sync::Mutex<(Session, Attempt)>>>>,
+}
+
+/// A request, which may outlive its caller.
+#[derive(Clone, Debug)]
+pub(crate) struct Sent {
+    pub(crate) name: String,
+    pub(crate) request: RequestKind,
+    pub(crate) shared: bool,
+    /// When the sender passed the turnstile, or else when it sent the request.
+    pub(crate) passed_at: Micros,
+    /// Dangles once the caller has stopped waiting. No further operation is then sent.
+    pub(crate) caller: Weak<()>,
+}
+
+impl Adapter {
+    pub(crate) fn new(network: Network, server: ServerKind) -> Self {
+        Self { network, server, passage: Mutex::default(), sessions: Mutex::default() }
+    }
+
+    pub(crate) async fn execute(&self, sent: Sent) -> Result<Reply, StoreError> {
+        let reply = match self.server {
+            ServerKind::ReaderList => self.on_list(&sent).await,
+            ServerKind::Etcd => self.on_etcd(&sent).await,
+            ServerKind::ZooKeeper(layout) => self.on_zookeeper(layout, &sent).await,
+        };
+        let (client, Sent { name, request, shared, .. }) = (self.network.host.id, sent);
+        let (mode, shown) = (if shared { "shared" } else { "exclusive" }, reply.as_ref().ok());
+        let world = &self.network.world;
+        world.note(format_args!("client {client}: {mode} {name} {request:?}: {shown:?}"));
+        reply
+    }
+
+    async fn on_list(&self, sent: &Sent) -> Result<Reply, StoreError> {
+        if self.network.strikes() {
+            let (network, sent) = (self.network.clone(), sent.clone());
+            tokio::spawn(async move {
+                network.host.time.sleep(network.host.plan.term / 2).await;
+                network.world.step(|state, _| {
+                    state.report.count_if(true, Seen::Duplicate);
+                    at_table(state, &sent)
+                });
+            });
+        }
+        self.network.round_trip(&sent.name, |state, _| at_table(state, sent)).await
+    }
+
+    async fn on_etcd(&self, sent: &Sent) -> Result<Reply, StoreError> {
+        let start = if sent.shared { etcd::start_shared } else { etcd::start };
+        let seat = Seat::own(sent.request.nonce());
+        let (mut conversation, mut step) = start(sent.name.as_bytes(), sent.request, seat);
+        loop {
+            let operation = match step {
+                etcd::Step::Send(operation) => operation,
+                etcd::Step::Done(reply) => {
+                    return reply.map_err(|trouble| StoreError::new(trouble.failure(), trouble));
+                }
+            };
+            let execute = |state: &mut State, now| {
+                state.servers.etcd.execute(&operation, now, |answer| conversation.next(answer))
+            };
+            step = self.network.round_trip(&sent.name, execute).await?;
+            sent.is_awaited()?;
+        }
+    }
+
+    async fn on_zookeeper(&self, layout: Layout, sent: &Sent) -> Result<Reply, StoreError> {
+        let nonce = sent.request.nonce();
+        let term = Duration::from_micros(self.network.host.plan.term);
+        let new = (Session { id: LeaseId::of(nonce).get(), term }, Attempt::Fresh);
+        let saved =
+            Arc::clone(locked(&self.sessions).entry(nonce).or_insert_with(|| Arc::new(new.into())));
+        let (session, attempt) = &mut *saved.lock().await;
+        let expired = |state: &mut State, now| state.servers.zookeeper.is_expired(*session, now);
+        if self.network.world.step(expired) {
+            session.id -= 1;
+        }
+        let start = if sent.shared { zookeeper::start_shared } else { zookeeper::start };
+        let path = LockPath::of(sent.name.as_bytes());
+        let (mut conversation, mut step) = start(layout, &path, *session, *attempt, sent.request);
+        loop {
+            *attempt = conversation.attempt();
+            let operation = match step {
+                zookeeper::Step::Send(operation) => operation,
+                zookeeper::Step::Done(reply) => {
+                    return reply.map_err(|trouble| StoreError::new(trouble.failure(), trouble));
+                }
+            };
+            sent.is_awaited()?;
+            let execute = |state: &mut State, now| {
+                let hear = |answer: zookeeper::Answer<'_>| conversation.next(answer);
+                state.servers.zookeeper.execute(*session, &operation, now, hear)
+            };
+            step = self.network.round_trip(&sent.name, execute).await?;
+        }
+    }
+}
+
+impl Sent {
+    fn is_awaited(&self) -> Result<(), StoreError> {
+        self.caller.upgrade().map(drop).ok_or_else(|| StoreError::unknown("the caller gave up"))
+    }
+}
+
+/// Executes a request at the lease table. A reader that joins behind a turnstile must have passed
+/// it before the writer took it (L10).
+fn at_table(state: &mut State, sent: &Sent) -> Reply {
+    let State { servers, report, .. } = state;
+    let Sent { name, request, .. } = sent;
+    if !sent.shared {
+        return servers.list.exclusive(name, *request, report.now);
+    }
+    let (reply, joined) = servers.list.shared(name, *request, report);
+    let taken = servers.list.held_since(&format!("{name}~turnstile"), report.now);
+    if let Some(taken) = taken.filter(|_| joined) {
+        let why = format_args!("a reader joined {name}, whose turnstile was taken at {taken}");
+        report.require(sent.passed_at <= taken, "L10", why);
+        report.count_if(true, Seen::ReaderPassedEarlier);
+    }
+    reply
+}

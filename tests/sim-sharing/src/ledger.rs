@@ -1,0 +1,176 @@
+//! What each client believes that it holds, and the oracles that check those beliefs.
+
+use std::collections::BTreeMap;
+
+use tenure::Token;
+
+use crate::{
+    report::{Report, Seen},
+    servers::Servers,
+    time::Micros,
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    /// Every guard that was valid when its client got it, in that order.
+    holders: Vec<Holder>,
+    /// The index of each client's current holder.
+    current: BTreeMap<usize, usize>,
+    /// When a client's request for a name last suffered a fault.
+    trouble: BTreeMap<(usize, String), Micros>,
+    largest_limit: u32,
+}
+
+/// One guard.
+#[derive(Debug)]
+pub(crate) struct Holder {
+    pub(crate) client: usize,
+    pub(crate) parts: Vec<Part>,
+    /// Whether the guard is a multi-lock's.
+    pub(crate) multi: bool,
+    /// When the client began to acquire it, and when it got it.
+    pub(crate) began: Micros,
+    pub(crate) acquired: Micros,
+    /// The real time until which the client may rely on it.
+    pub(crate) until: Micros,
+}
+
+/// One lock that a guard must hold. A permit has two: its slot, and a shared hold on the name.
+#[derive(Clone, Debug)]
+pub(crate) struct Part {
+    pub(crate) name: String,
+    pub(crate) kind: Kind,
+    /// `None` if the guard fails to report it.
+    pub(crate) token: Option<Token>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Shared,
+    Exclusive,
+    Old,
+    Slot,
+}
+
+impl Part {
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
+        self.name == other.name && (self.kind, other.kind) != (Kind::Shared, Kind::Shared)
+    }
+
+    /// Returns the semaphore's name, if this is a slot.
+    fn semaphore(&self) -> Option<&str> {
+        self.name.split_once("~slot~").map(|(name, _)| name)
+    }
+}
+
+impl Ledger {
+    pub(crate) fn new(largest_limit: u32) -> Self {
+        Self { largest_limit, ..Self::default() }
+    }
+
+    /// Records a new guard, checks its tokens (S36), and returns its index.
+    pub(crate) fn acquired(&mut self, holder: Holder, report: &mut Report) -> usize {
+        report.note(format_args!("{holder:?}"));
+        for part in &holder.parts {
+            let mut previous = None;
+            for earlier in &self.holders {
+                for other in earlier.parts.iter().filter(|other| other.name == part.name) {
+                    let ordered = earlier.acquired >= holder.began || other.token < part.token;
+                    let why = format_args!("{part:?} follows {other:?}");
+                    report.require(ordered && other.token != part.token, "S36", why);
+                    previous = Some(other.kind);
+                }
+            }
+            let follows = (previous, part.kind) == (Some(Kind::Shared), Kind::Old);
+            report.count_if(follows, Seen::OldClientAfterReader);
+        }
+        let (index, until) = (self.holders.len(), holder.until);
+        self.current.insert(holder.client, index);
+        self.holders.push(holder);
+        self.relies(index, until, report);
+        index
+    }
+
+    /// Records that a guard is valid until `until`, and checks it against the others (S33, S38).
+    pub(crate) fn relies(&mut self, index: usize, until: Micros, report: &mut Report) {
+        self.holders[index].until = until;
+        if until <= report.now {
+            return;
+        }
+        let holder = &self.holders[index];
+        let new = holder.acquired == report.now;
+        for part in &holder.parts {
+            let mut permits = 1;
+            for other in self.valid(report.now).filter(|other| other.client != holder.client) {
+                for theirs in &other.parts {
+                    let invariant = if part.kind == Kind::Slot { "S38" } else { "S33" };
+                    let why = format_args!("{holder:?} is valid beside {other:?}");
+                    report.require(!part.conflicts_with(theirs), invariant, why);
+                    report.count_if(new && part.name == theirs.name, Seen::ReadersTogether);
+                    permits += u32::from(theirs.semaphore() == part.semaphore());
+                }
+            }
+            if let Some(name) = part.semaphore() {
+                let why = format_args!("{name} has {permits} valid permits");
+                report.require(permits <= self.largest_limit, "S38", why);
+                report.count_if(new && permits == self.largest_limit, Seen::SemaphoreFull);
+            }
+        }
+    }
+
+    /// Records that the client's work has stopped.
+    pub(crate) fn stopped(&mut self, client: usize) {
+        self.current.remove(&client);
+    }
+
+    pub(crate) fn troubled(&mut self, client: usize, name: &str, now: Micros) {
+        self.trouble.insert((client, name.to_owned()), now);
+    }
+
+    /// Returns the client's current guard and its index.
+    pub(crate) fn current(&self, client: usize) -> Option<(usize, &Holder)> {
+        self.current.get(&client).map(|&index| (index, &self.holders[index]))
+    }
+
+    /// Checks that the server keeps every part of every valid guard until the guard's deadline, in
+    /// a form that exclusive clients of any release respect (S2, S34, S39).
+    pub(crate) fn check_cover(&self, servers: &Servers, report: &mut Report) {
+        for holder in self.valid(report.now) {
+            for part in &holder.parts {
+                let kept = kept_until(servers, part, report.now);
+                let invariant = match part.kind {
+                    _ if holder.multi => "S39",
+                    Kind::Shared => "S34",
+                    Kind::Exclusive | Kind::Old | Kind::Slot => "S2",
+                };
+                let why = format_args!("the server keeps {part:?} until {kept:?}: {holder:?}");
+                report.require(kept >= Some(holder.until), invariant, why);
+            }
+        }
+    }
+
+    /// Checks that a working client still has each part that suffered no fault, even if it has lost
+    /// another (S39, L2). The client must not have been paused.
+    pub(crate) fn check_kept(&self, index: usize, servers: &Servers, report: &mut Report) {
+        let holder = &self.holders[index];
+        let invariant = if holder.parts.len() > 1 { "S39" } else { "L2" };
+        for part in &holder.parts {
+            if self.trouble.get(&(holder.client, part.name.clone())) < Some(&holder.began) {
+                let kept = kept_until(servers, part, report.now).is_some();
+                let why = format_args!("{part:?} ended before the work of {holder:?}");
+                report.require(kept, invariant, why);
+                report.count_if(holder.until < report.now, Seen::MemberOutlivesAnother);
+            }
+        }
+    }
+
+    fn valid(&self, now: Micros) -> impl Iterator<Item = &Holder> {
+        let current = self.current.values().map(|&index| &self.holders[index]);
+        current.filter(move |holder| holder.until > now)
+    }
+}
+
+fn kept_until(servers: &Servers, part: &Part, now: Micros) -> Option<Micros> {
+    let entries = servers.entries(&part.name, now).into_iter();
+    entries.filter(|entry| Some(entry.token) == part.token).map(|entry| entry.until).max()
+}

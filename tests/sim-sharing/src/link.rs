@@ -1,0 +1,130 @@
+//! The `Store` that a simulated client gives to the library.
+
+use std::{sync::Arc, time::Duration};
+
+use tenure::{
+    Failover, Fairness, Fences, Fencing, Guarantees, Inspection, LockName, ReadToken, Sharing,
+    Store, StoreError, Tenancy, Token,
+};
+use tenure_core::Waiting;
+use tenure_store::{Admitting, Answer, Call, Executing, Inspecting, Profile};
+use tenure_support::locked;
+
+use crate::{
+    adapter::{Adapter, Sent},
+    report::Seen,
+    resource::Access,
+    scenario::ServerKind,
+    world::State,
+};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    adapter: Arc<Adapter>,
+    guarantees: Guarantees,
+    waiting: Waiting,
+    shared: bool,
+}
+
+impl Link {
+    pub(crate) fn new(adapter: Arc<Adapter>) -> Self {
+        let (waiting, fairness, sharing) = match adapter.server {
+            ServerKind::ReaderList => (Waiting::Poll, Fairness::None, Sharing::Turnstile),
+            ServerKind::Etcd | ServerKind::ZooKeeper(_) => {
+                (Waiting::Queue, Fairness::Fifo, Sharing::Queued)
+            }
+        };
+        let guarantees =
+            Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Impossible, fairness);
+        Self { adapter, guarantees: guarantees.with_sharing(sharing), waiting, shared: false }
+    }
+
+    /// Sends an access of the client's current guard to the resource.
+    fn access<'a>(&'a self, resource: &'a [u8], access: Access, token: Token) -> Admitting<'a> {
+        let (network, name) = (&self.adapter.network, text(resource));
+        Box::pin(async move {
+            let arrive = |state: &mut State, _| {
+                let State { resource, ledger, report, .. } = state;
+                let (index, holder) = ledger.current(network.host.id).expect("a guard");
+                let named = holder.parts.iter().find(|part| part.name == name);
+                let named = named.filter(|part| part.token == Some(token));
+                let part = named.or_else(|| holder.parts.iter().find(|p| p.token == Some(token)));
+                let part = part.expect("one of the guard's tokens").clone();
+                resource.access(&name, (access, token), (index, part), report)
+            };
+            Ok(network.round_trip("fence", arrive).await??)
+        })
+    }
+}
+
+impl Store for Link {
+    fn profile(&self) -> Profile {
+        Profile::new(self.waiting, Duration::ZERO)
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.guarantees
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move {
+            let (adapter, caller) = (Arc::clone(&self.adapter), Arc::new(()));
+            let passage = locked(&adapter.passage).take();
+            let sent = Sent {
+                name: text(call.lock.as_bytes()),
+                request: call.request,
+                shared: self.shared,
+                passed_at: passage.unwrap_or_else(|| adapter.network.host.time.now()),
+                caller: Arc::downgrade(&caller),
+            };
+            // A request that was sent arrives, even if this future is dropped.
+            let reply = tokio::spawn(async move { adapter.execute(sent).await }).await;
+            reply.map_err(StoreError::unknown)?.map(Answer::from)
+        })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        Box::pin(async move {
+            let name = text(lock.as_bytes());
+            let turnstile = name.ends_with("~turnstile");
+            let read = |state: &mut State, now| {
+                let first = state.servers.entries(&name, now).first().copied();
+                state.report.count_if(turnstile && first.is_some(), Seen::TurnstileSeen);
+                (first, now)
+            };
+            let (first, read_at) = self.adapter.network.round_trip(&name, read).await?;
+            *locked(&self.adapter.passage) = (turnstile && first.is_none()).then_some(read_at);
+            Ok(first.map_or(Inspection::Free, |first| Inspection::Held {
+                token: Some(first.token),
+                remaining: Some(Duration::from_micros(first.until - read_at)),
+                holder: None,
+            }))
+        })
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        Some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self { shared: true, ..self.clone() }))
+    }
+}
+
+impl Fences for Link {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        self.access(resource, Access::Write, token)
+    }
+
+    fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.access(resource, Access::InstallRead, token.to_grant())
+    }
+
+    fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
+        self.access(resource, Access::Read, token.to_grant())
+    }
+}
+
+fn text(name: &[u8]) -> String {
+    String::from_utf8_lossy(name).into_owned()
+}

@@ -1,0 +1,83 @@
+//! Runs many seeds, or prints the trace of one.
+
+use std::{collections::BTreeMap, env, process::ExitCode};
+
+use tenure_sim_sharing::{Seen, Settings, run};
+
+const USAGE: &str = "\
+usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond]
+       sim-sharing --seed N [--drift-beyond]
+
+  --seeds N          how many seeds to run (1000)
+  --first N          the first of them (0)
+  --seed N           run only this one, and print its trace
+  --expect-failure   succeed only if a seed violates an invariant, and print which
+  --drift-beyond     make clocks slower than the drift bound: must violate S34";
+
+/// A run of at least this many seeds must meet every scenario.
+const ENOUGH_SEEDS: u64 = 200;
+
+#[derive(Default)]
+struct Options {
+    first: u64,
+    seeds: u64,
+    expect_failure: bool,
+    settings: Settings,
+}
+
+fn main() -> ExitCode {
+    let options = match parse(env::args().skip(1)) {
+        Ok(options) => options,
+        Err(problem) => {
+            eprintln!("{problem}\n{USAGE}");
+            return ExitCode::from(64);
+        }
+    };
+    let mut seen = BTreeMap::<Seen, u64>::new();
+    for seed in options.first..options.first.saturating_add(options.seeds) {
+        let report = run(seed, options.settings);
+        report.trace.iter().flatten().for_each(|line| println!("{line}"));
+        for (invariant, why) in &report.violations {
+            println!("{invariant} broken by seed {seed}\n  {why}");
+        }
+        if !report.violations.is_empty() {
+            println!("replay it with: cargo xtask sim-sharing --seed {seed}");
+            return exit(options.expect_failure);
+        }
+        report.seen.iter().for_each(|(&what, count)| *seen.entry(what).or_default() += count);
+    }
+    println!("{} seeds, no violation", options.seeds);
+    for what in Seen::ALL {
+        println!("{:>9} {}", seen.get(&what).unwrap_or(&0), what.description());
+    }
+    let complete = seen.len() == Seen::ALL.len() || options.seeds < ENOUGH_SEEDS;
+    if !complete {
+        eprintln!("a scenario never occurred");
+    }
+    exit(complete && !options.expect_failure)
+}
+
+fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
+    let mut options = Options { seeds: 1_000, ..Options::default() };
+    while let Some(argument) = arguments.next() {
+        let mut number = || {
+            let number = arguments.next().and_then(|value| value.parse().ok());
+            number.ok_or_else(|| format!("{argument} needs a number"))
+        };
+        match argument.as_str() {
+            "--seeds" => options.seeds = number()?,
+            "--first" => options.first = number()?,
+            "--seed" => {
+                (options.first, options.seeds, options.settings.trace) = (number()?, 1, true)
+            }
+            "--expect-failure" => options.expect_failure = true,
+            "--drift-beyond" => options.settings.drift_beyond = true,
+            _ => return Err(format!("unknown argument {argument}")),
+        }
+    }
+    Ok(options)
+}
+
+const fn exit(success: bool) -> ExitCode {
+    if success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}

@@ -1,0 +1,103 @@
+//! What a run found.
+
+use std::{collections::BTreeMap, fmt};
+
+use crate::time::Micros;
+
+/// The result of a run.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// The first violation of each invariant. A run goes on after one, to show what else it breaks.
+    pub violations: BTreeMap<&'static str, String>,
+    /// How often each scenario occurred.
+    pub seen: BTreeMap<Seen, u64>,
+    /// `None` unless a trace was requested.
+    pub trace: Option<Vec<String>>,
+    /// The time of the current step.
+    pub(crate) now: Micros,
+}
+
+impl Report {
+    pub(crate) fn require(
+        &mut self,
+        holds: bool,
+        invariant: &'static str,
+        why: fmt::Arguments<'_>,
+    ) {
+        if !holds && !self.violations.contains_key(invariant) {
+            self.note(format_args!("{invariant} violated: {why}"));
+            self.violations.insert(invariant, format!("at {} µs: {why}", self.now));
+        }
+    }
+
+    pub(crate) fn count_if(&mut self, occurred: bool, what: Seen) {
+        if occurred {
+            *self.seen.entry(what).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn note(&mut self, line: fmt::Arguments<'_>) {
+        if let Some(trace) = &mut self.trace {
+            trace.push(format!("{:>10} {line}", self.now));
+        }
+    }
+}
+
+/// A scenario that the seeds must produce, or the oracles would have nothing to check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "`description` explains each")]
+pub enum Seen {
+    ReadersTogether,
+    OldClientAfterReader,
+    LostReply,
+    Duplicate,
+    PausedBeyondDeadline,
+    WriterDeposedByReader,
+    ReaderDeposed,
+    ReadersOutOfOrder,
+    PermitDeposed,
+    SemaphoreFull,
+    MemberOutlivesAnother,
+    TurnstileSeen,
+    ReaderPassedEarlier,
+}
+
+impl Seen {
+    /// Every scenario.
+    pub const ALL: [Self; 13] = [
+        Self::ReadersTogether,
+        Self::OldClientAfterReader,
+        Self::LostReply,
+        Self::Duplicate,
+        Self::PausedBeyondDeadline,
+        Self::WriterDeposedByReader,
+        Self::ReaderDeposed,
+        Self::ReadersOutOfOrder,
+        Self::PermitDeposed,
+        Self::SemaphoreFull,
+        Self::MemberOutlivesAnother,
+        Self::TurnstileSeen,
+        Self::ReaderPassedEarlier,
+    ];
+
+    /// Returns the scenario in words.
+    #[must_use]
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::ReadersTogether => "a reader joins another",
+            Self::OldClientAfterReader => "an old exclusive client follows a reader",
+            Self::LostReply => "a request is executed and its reply is lost",
+            Self::Duplicate => "a request is executed twice",
+            Self::PausedBeyondDeadline => "a holder is paused beyond its deadline",
+            Self::WriterDeposedByReader => "the fence rejects a writer because of readers alone",
+            Self::ReaderDeposed => "the fence rejects a reader",
+            Self::ReadersOutOfOrder => "the fence accepts a reader after a later one",
+            Self::PermitDeposed => "a slot's fence rejects a permit",
+            Self::SemaphoreFull => "valid permits reach the largest limit",
+            Self::MemberOutlivesAnother => "a multi-lock keeps a member after it lost another",
+            Self::TurnstileSeen => "a reader finds the turnstile taken",
+            Self::ReaderPassedEarlier => "a reader that passed earlier joins behind the turnstile",
+        }
+    }
+}

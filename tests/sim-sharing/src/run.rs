@@ -1,0 +1,106 @@
+//! One seed's run, and the oracle for liveness (L10, L11).
+
+use std::mem;
+
+use tokio::{runtime::Builder, sync::watch};
+
+use crate::{
+    client::Client,
+    host::Host,
+    ledger::Ledger,
+    network::Network,
+    report::Report,
+    resource::Resource,
+    scenario::{CALM, DRIFT, Mode, Plan, Scenario},
+    servers::Servers,
+    time::{Micros, RealTime, SECONDS},
+    world::{State, World},
+};
+
+/// When every client must have finished.
+const END: Micros = CALM + 60 * SECONDS;
+
+/// What a run does differently.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Whether to record every step.
+    pub trace: bool,
+    /// Whether the clients' clocks are slower than the drift bound allows.
+    pub drift_beyond: bool,
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, settings: Settings) -> Report {
+    let mut scenario = Scenario::new(seed);
+    for plan in scenario.clients.iter_mut().filter(|_| settings.drift_beyond) {
+        plan.speed = SECONDS - 2 * u64::from(DRIFT);
+    }
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
+    runtime.expect("a runtime without I/O").block_on(simulate(scenario, settings))
+}
+
+async fn simulate(scenario: Scenario, settings: Settings) -> Report {
+    let time = RealTime::start();
+    let mut report = Report { trace: settings.trace.then(Vec::new), ..Report::default() };
+    report.note(format_args!("{scenario:#?}"));
+    let ledger = Ledger::new(scenario.largest_limit());
+    let state =
+        State { servers: Servers::default(), resource: Resource::default(), ledger, report };
+    let world = World::new(time, state);
+
+    // Readers keep coming for as long as a writer has a receiver of this channel.
+    let writers = watch::Sender::new(());
+    let mut tasks = Vec::new();
+    for (id, plan) in scenario.clients.iter().enumerate() {
+        let network = Network { host: Host::new(id, plan.clone(), time), world: world.clone() };
+        let client = Client::new(network, scenario.server);
+        let writing = is_only(plan, Mode::Write).then(|| writers.subscribe());
+        let (reads, writers) = (is_only(plan, Mode::Read), writers.clone());
+        tasks.push(tokio::spawn(async move {
+            client.run(|| reads && writers.receiver_count() > 0).await;
+            drop(writing);
+        }));
+    }
+    while time.now() < END && !tasks.iter().all(|task| task.is_finished()) {
+        time.sleep(SECONDS).await;
+    }
+    for (id, (plan, task)) in scenario.clients.iter().zip(tasks).enumerate() {
+        task.abort();
+        let Err(error) = task.await else { continue };
+        let invariant = match plan.members.len() {
+            _ if error.is_panic() => "panic",
+            1 if is_only(plan, Mode::Write) => "L10",
+            1 => "L1",
+            _ => "L11",
+        };
+        let why = format_args!("client {id} did not finish after the faults had ended");
+        world.step(|state, _| state.report.require(false, invariant, why));
+    }
+    world.step(|state, _| mem::take(&mut state.report))
+}
+
+fn is_only(plan: &Plan, mode: Mode) -> bool {
+    matches!(plan.members[..], [(_, only)] if only == mode)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_seed_gives_the_same_run() {
+        let settings = Settings { trace: true, ..Settings::default() };
+        for seed in 0..12 {
+            assert!(run(seed, settings) == run(seed, settings), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn a_clock_beyond_the_drift_bound_uncovers_a_reader() {
+        let settings = Settings { drift_beyond: true, ..Settings::default() };
+        let reports: Vec<_> = (0..12).map(|seed| run(seed, settings)).collect();
+        assert!(reports.iter().any(|report| report.violations.contains_key("S34")));
+    }
+}

@@ -1,0 +1,127 @@
+//! What a seed decides before the run: the server, the clients and their faults.
+
+use std::ops::Range;
+
+use crate::{
+    random::{Ppm, Random},
+    time::{MILLIS, Micros, SECONDS},
+};
+
+/// The configured drift bound. It is large, so that a missing allowance shows.
+pub(crate) const DRIFT: Ppm = 50_000;
+
+/// When the faults end.
+pub(crate) const CALM: Micros = 12 * SECONDS;
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+#[derive(Debug)]
+pub(crate) struct Scenario {
+    pub(crate) server: ServerKind,
+    pub(crate) clients: Vec<Plan>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ServerKind {
+    ReaderList,
+    Etcd,
+    ZooKeeper(tenure_dialects::zookeeper::Layout),
+}
+
+/// How a client takes one name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Read,
+    Write,
+    /// A plain `Lock`, whose writes are checked by a plain `Fence`.
+    Old,
+    Permit {
+        limit: u32,
+    },
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    /// More than one make a multi-lock, in the order in which the client names them.
+    pub(crate) members: Vec<(&'static str, Mode)>,
+    pub(crate) term: Micros,
+    /// The clock's rate, in parts per million of real time.
+    pub(crate) speed: u64,
+    /// The share of requests that suffer a fault.
+    pub(crate) fault_rate: Ppm,
+    /// When the process is suspended.
+    pub(crate) pauses: Vec<Range<Micros>>,
+    /// When its requests for one name are lost.
+    pub(crate) outage: Option<(&'static str, Range<Micros>)>,
+    pub(crate) seed: u64,
+}
+
+impl Scenario {
+    pub(crate) fn new(seed: u64) -> Self {
+        use tenure_dialects::zookeeper::Layout;
+        let random = &mut Random::new(seed);
+        let zookeeper = ServerKind::ZooKeeper(random.pick(&[Layout::Curator, Layout::Kazoo]));
+        let list = ServerKind::ReaderList;
+        let server = random.pick(&[list, list, ServerKind::Etcd, zookeeper]);
+        let workload = random.pick(&[readers_and_writers, permits, multi_locks]);
+        let fault_rate = random.pick(&[0, 10_000, 50_000, 200_000]);
+        let clients = workload(random).into_iter();
+        Self { server, clients: clients.map(|members| plan(random, members, fault_rate)).collect() }
+    }
+
+    pub(crate) fn largest_limit(&self) -> u32 {
+        let limit = |&(_, mode): &(_, Mode)| match mode {
+            Mode::Permit { limit } => limit,
+            Mode::Read | Mode::Write | Mode::Old => 0,
+        };
+        self.clients.iter().flat_map(|plan| &plan.members).map(limit).max().unwrap_or(0)
+    }
+}
+
+type Members = Vec<(&'static str, Mode)>;
+
+fn readers_and_writers(random: &mut Random) -> Vec<Members> {
+    let mut modes = vec![Mode::Read; random.between(2, 4) as usize];
+    modes.push(Mode::Write);
+    modes.push(random.pick(&[Mode::Write, Mode::Old, Mode::Old]));
+    modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
+}
+
+fn permits(random: &mut Random) -> Vec<Members> {
+    let limits = [1, 2, 3].map(|limit| Mode::Permit { limit });
+    let limits = [random.pick(&limits), random.pick(&limits)];
+    let mut modes: Vec<_> = (0..random.between(3, 5)).map(|_| random.pick(&limits)).collect();
+    modes.extend(random.pick(&[None, Some(Mode::Write), Some(Mode::Old)]));
+    modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
+}
+
+fn multi_locks(random: &mut Random) -> Vec<Members> {
+    const MODES: [Mode; 5] =
+        [Mode::Old, Mode::Write, Mode::Write, Mode::Read, Mode::Permit { limit: 2 }];
+    let count = random.between(2, 4);
+    let client = |_| {
+        let mut names = NAMES.to_vec();
+        let size = random.pick(&[1, 2, 2, 2, 3]);
+        let member = |_| {
+            let index = random.between(0, names.len() as u64 - 1) as usize;
+            (names.remove(index), random.pick(&MODES))
+        };
+        (0..size).map(member).collect()
+    };
+    (0..count).map(client).collect()
+}
+
+fn plan(random: &mut Random, members: Members, fault_rate: Ppm) -> Plan {
+    let term = random.pick(&[1, 1, 2]) * SECONDS;
+    let (slowest, fastest) = (SECONDS - u64::from(DRIFT), SECONDS + u64::from(DRIFT));
+    let any_speed = random.between(slowest, fastest);
+    let speed = random.pick(&[slowest, slowest, fastest, any_speed]);
+    let mut interval = |within: Range<Micros>| {
+        let start = random.between(within.start / MILLIS, within.end / MILLIS) * MILLIS;
+        let length = random.between(1, 3 * term / MILLIS) * MILLIS;
+        random.coin().then_some(start..within.end.min(start + length))
+    };
+    let pauses = [0..CALM / 2, CALM / 2..CALM].into_iter().filter_map(&mut interval).collect();
+    let outage = interval(0..CALM).map(|during| (random.pick(&members).0, during));
+    Plan { members, term, speed, fault_rate, pauses, outage, seed: random.next() }
+}

@@ -1,0 +1,176 @@
+//! etcd's leases, keys and transactions, as far as the lock's dialect uses them.
+
+use std::collections::BTreeMap;
+
+use tenure_core::Token;
+use tenure_dialects::etcd::{
+    Act, Answer, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation,
+};
+
+use super::entry::Entry;
+use crate::time::{Micros, SECONDS};
+
+const NO_LEASE: Answer<'_> =
+    Answer::Error { code: 5, message: "etcdserver: requested lease not found" };
+const LEASE_EXISTS: Answer<'_> =
+    Answer::Error { code: 9, message: "etcdserver: lease already exists" };
+
+#[derive(Debug, Default)]
+pub(crate) struct Etcd {
+    revision: i64,
+    keys: BTreeMap<Vec<u8>, Key>,
+    leases: BTreeMap<i64, Lease>,
+}
+
+#[derive(Clone, Debug)]
+struct Key {
+    value: Vec<u8>,
+    created: i64,
+    modified: i64,
+    lease: i64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Lease {
+    ttl: i64,
+    until: Micros,
+}
+
+type Found = Vec<(Vec<u8>, Key)>;
+
+impl Etcd {
+    /// Executes an operation, and passes the response to `hear`.
+    pub(crate) fn execute<T>(
+        &mut self,
+        operation: &Operation<'_>,
+        now: Micros,
+        hear: impl FnOnce(Answer<'_>) -> T,
+    ) -> T {
+        self.expire(now);
+        let lease_of = |ttl: i64| Lease { ttl, until: now + ttl.unsigned_abs() * SECONDS };
+        let answer = match *operation {
+            Operation::Grant { lease, .. } if self.leases.contains_key(&lease.get()) => {
+                LEASE_EXISTS
+            }
+            Operation::Grant { lease, ttl } => {
+                self.leases.insert(lease.get(), lease_of(ttl));
+                Answer::Granted { id: lease.get(), ttl }
+            }
+            Operation::TimeToLive { lease } => match self.leases.get(&lease.get()) {
+                Some(&Lease { ttl, until }) => {
+                    Answer::Left { ttl: ((until - now) / SECONDS).cast_signed(), granted_ttl: ttl }
+                }
+                None => Answer::Left { ttl: -1, granted_ttl: 0 },
+            },
+            Operation::KeepAlive { lease } => {
+                let kept = self.leases.get_mut(&lease.get()).map(|kept| {
+                    *kept = lease_of(kept.ttl);
+                    kept.ttl
+                });
+                Answer::KeptAlive { id: lease.get(), ttl: kept.unwrap_or(0) }
+            }
+            Operation::Revoke { lease } => {
+                let revoked = self.leases.remove(&lease.get());
+                self.expire(now);
+                revoked.map_or(NO_LEASE, |_| Answer::Revoked)
+            }
+            Operation::Watch { .. } => Answer::Watching,
+            Operation::Range(range) => return self.transact(true, &[Act::Range(range)], hear),
+            Operation::Txn(ref txn) => {
+                let succeeded = txn.compare.is_none_or(|compare| self.compare(&compare));
+                let acts: Vec<_> = match succeeded {
+                    true => txn.success().copied().collect(),
+                    false => txn.failure().copied().collect(),
+                };
+                return self.transact(succeeded, &acts, hear);
+            }
+        };
+        hear(answer)
+    }
+
+    pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
+        let own = |key: &[u8]| {
+            key.strip_prefix(name.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"))
+        };
+        let entries = self.keys.iter().filter(|(key, _)| own(key)).filter_map(|(_, key)| {
+            let token = Token::new(key.created.unsigned_abs())?;
+            Some(Entry { token, until: self.leases.get(&key.lease)?.until })
+        });
+        entries.collect()
+    }
+
+    fn expire(&mut self, now: Micros) {
+        self.leases.retain(|_, lease| lease.until > now);
+        self.keys.retain(|_, key| self.leases.contains_key(&key.lease));
+    }
+
+    fn compare(&self, compare: &Compare<'_>) -> bool {
+        let key = self.keys.get(&compare.key.parts().concat());
+        let order = match (compare.with, key) {
+            (Property::CreateRevision(with), _) => key.map_or(0, |key| key.created).cmp(&with),
+            (Property::ModRevision(with), _) => key.map_or(0, |key| key.modified).cmp(&with),
+            (Property::Value(with), Some(key)) => key.value.cmp(&with.parts().concat()),
+            (Property::Value(_), None) => return false,
+        };
+        match compare.relation {
+            Relation::Equal => order.is_eq(),
+            Relation::Greater => order.is_gt(),
+            Relation::Less => order.is_lt(),
+        }
+    }
+
+    fn transact<T>(
+        &mut self,
+        succeeded: bool,
+        acts: &[Act<'_>],
+        hear: impl FnOnce(Answer<'_>) -> T,
+    ) -> T {
+        self.revision += i64::from(acts.iter().any(|act| !matches!(act, Act::Range(_))));
+        let mut found = Vec::new();
+        for act in acts {
+            match act {
+                Act::Put { key, value, lease } => {
+                    let lease = lease.map_or(0, LeaseId::get);
+                    if !self.leases.contains_key(&lease) {
+                        return hear(NO_LEASE);
+                    }
+                    let (key, value) = (key.parts().concat(), value.parts().concat());
+                    let created = self.keys.get(&key).map_or(self.revision, |key| key.created);
+                    self.keys.insert(key, Key { value, created, modified: self.revision, lease });
+                }
+                Act::Delete { key } => drop(self.keys.remove(&key.parts().concat())),
+                Act::Range(range) => found.push(self.read(range)),
+            }
+        }
+        let found: Vec<Vec<_>> =
+            found.iter().map(|keys| keys.iter().map(shown).collect()).collect();
+        let found: Vec<_> = found.iter().map(Vec::as_slice).collect();
+        hear(Answer::Txn { succeeded, revision: self.revision, found: &found })
+    }
+
+    fn read(&self, range: &Range<'_>) -> Found {
+        let start = range.key.parts().concat();
+        let end =
+            range.end.map_or_else(|| [&start[..], b"\0"].concat(), |end| end.parts().concat());
+        let revisions = range.from.map_or(0, Token::get)..=range.to.map_or(u64::MAX, Token::get);
+        let keys = self.keys.range(start..end).map(|(name, key)| (name.clone(), key.clone()));
+        let mut keys: Found =
+            keys.filter(|(_, key)| revisions.contains(&key.created.unsigned_abs())).collect();
+        keys.sort_by_key(|(_, key)| if range.latest_first { -key.created } else { key.created });
+        keys.truncate(if range.one { 1 } else { usize::MAX });
+        for (_, key) in keys.iter_mut().filter(|_| range.keys_only) {
+            (key.value, key.lease) = (Vec::new(), 0);
+        }
+        keys
+    }
+}
+
+fn shown((name, key): &(Vec<u8>, Key)) -> KeyValue<'_> {
+    KeyValue {
+        key: name,
+        value: &key.value,
+        create_revision: key.created,
+        mod_revision: key.modified,
+        lease: key.lease,
+    }
+}

@@ -1,0 +1,144 @@
+//! A lease table with the real reader list, and the oracle for S35.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+use tenure_dialects::readers::{MARKER, Outcome, ReaderList, Request};
+
+use super::entry::Entry;
+use crate::{
+    report::Report,
+    time::{Micros, micros},
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct Table {
+    rows: BTreeMap<String, Row>,
+}
+
+#[derive(Debug, Default)]
+struct Row {
+    counter: u64,
+    nonce: Option<Nonce>,
+    expires_at: Micros,
+    /// Exclusive clients leave it behind, so it counts only under the marker.
+    readers: String,
+    /// When the last exclusive holder was granted the lock.
+    granted_at: Micros,
+}
+
+impl Table {
+    /// Executes a request as the exclusive lock does, which knows nothing of readers.
+    pub(crate) fn exclusive(&mut self, name: &str, request: RequestKind, now: Micros) -> Reply {
+        let (row, nonce) = (self.rows.entry(name.to_owned()).or_default(), request.nonce());
+        let holder = row.holder(now);
+        match request {
+            RequestKind::Acquire { .. } if holder.is_some_and(|other| other != nonce) => {
+                row.busy(now)
+            }
+            RequestKind::Acquire { term, .. } => {
+                if holder.is_none() {
+                    row.counter += 1;
+                    (row.nonce, row.granted_at) = (Some(nonce), now);
+                    row.expires_at = now + micros(term);
+                }
+                Reply::Granted { nonce, token: token(row.counter), promise: Promise::Term(term) }
+            }
+            _ if holder != Some(nonce) => Reply::Gone,
+            RequestKind::Renew { term, .. } => {
+                row.expires_at = row.expires_at.max(now + micros(term));
+                Reply::Renewed { term }
+            }
+            RequestKind::Release { .. } | _ => {
+                row.nonce = None;
+                Reply::Released
+            }
+        }
+    }
+
+    /// Executes a reader's request. Returns the reply, and whether the reader joined.
+    pub(crate) fn shared(
+        &mut self,
+        name: &str,
+        request: RequestKind,
+        report: &mut Report,
+    ) -> (Reply, bool) {
+        let (row, nonce) = (self.rows.entry(name.to_owned()).or_default(), request.nonce());
+        let now = report.now;
+        let (request, term) = match request {
+            RequestKind::Acquire { term, .. } => {
+                (Request::Acquire { nonce, term, next_token: token(row.counter + 1) }, term)
+            }
+            RequestKind::Renew { term, .. } => (Request::Renew { nonce, term }, term),
+            RequestKind::Release { .. } | _ => (Request::Release { nonce }, Duration::ZERO),
+        };
+        let mut list = match row.holder(now) {
+            None => ReaderList::new(now),
+            Some(MARKER) => ReaderList::decode(row.readers.as_bytes(), now).expect("a list"),
+            Some(_) if matches!(request, Request::Acquire { .. }) => return (row.busy(now), false),
+            Some(_) => return (Reply::Gone, false),
+        };
+        let others = |row: &Row| {
+            let mut readers = row.readers();
+            readers.retain(|(other, entry)| *other != nonce && entry.until > now);
+            readers
+        };
+        let before = others(row);
+        let outcome = list.apply(request);
+        if let Outcome::Joined { token } = outcome {
+            row.counter = token.get();
+        }
+        if outcome.changed() {
+            row.readers = list.to_string();
+            row.nonce = list.expires_at().map(|_| MARKER);
+            row.expires_at = list.expires_at().unwrap_or(now);
+        }
+        let after = others(row);
+        let why = format_args!("{request:?} changed the others from {before:?} to {after:?}");
+        report.require(before == after, "S35", why);
+        (outcome.reply(nonce, term), matches!(outcome, Outcome::Joined { .. }))
+    }
+
+    /// Returns when the lock's current exclusive holder was granted it.
+    pub(crate) fn held_since(&self, name: &str, now: Micros) -> Option<Micros> {
+        let row = self.rows.get(name)?;
+        row.holder(now).filter(|&holder| holder != MARKER).map(|_| row.granted_at)
+    }
+
+    pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
+        match self.rows.get(name) {
+            None | Some(Row { nonce: None, .. }) => Vec::new(),
+            Some(row @ Row { nonce: Some(MARKER), .. }) => {
+                row.readers().into_iter().map(|(_, entry)| entry).collect()
+            }
+            Some(row) => vec![Entry { token: token(row.counter), until: row.expires_at }],
+        }
+    }
+}
+
+impl Row {
+    fn holder(&self, now: Micros) -> Option<Nonce> {
+        self.nonce.filter(|_| self.expires_at > now)
+    }
+
+    fn busy(&self, now: Micros) -> Reply {
+        let retry_after = Some(Duration::from_micros(self.expires_at - now));
+        Reply::Busy { retry_after, holder: Some(token(self.counter)) }
+    }
+
+    /// Parses the list without the code under test. No entry outlasts the row.
+    fn readers(&self) -> Vec<(Nonce, Entry)> {
+        let parse = |word: &str| {
+            let mut fields = word.split(':');
+            let nonce = Nonce::from_hex(fields.next()?.as_bytes())?;
+            let mut number = || fields.next()?.parse::<u64>().ok();
+            Some((nonce, Entry { token: token(number()?), until: number()?.min(self.expires_at) }))
+        };
+        let words = self.readers.split(' ').skip(1).filter(|_| self.nonce == Some(MARKER));
+        words.map(|word| parse(word).expect("an entry")).collect()
+    }
+}
+
+fn token(counter: u64) -> Token {
+    Token::new(counter).expect("a counter that was raised")
+}

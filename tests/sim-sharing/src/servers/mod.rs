@@ -1,0 +1,29 @@
+//! Models of the servers. Their clocks show real time, and they send no wake-ups.
+
+mod entry;
+pub(crate) mod etcd;
+pub(crate) mod list;
+pub(crate) mod zookeeper;
+
+pub(crate) use self::entry::Entry;
+use crate::time::Micros;
+
+/// A run uses one of them, and the others stay empty.
+#[derive(Debug, Default)]
+pub(crate) struct Servers {
+    pub(crate) list: list::Table,
+    pub(crate) etcd: etcd::Etcd,
+    pub(crate) zookeeper: zookeeper::ZooKeeper,
+}
+
+impl Servers {
+    /// Returns the unexpired entries of a lock that an old exclusive client respects, oldest first.
+    pub(crate) fn entries(&self, name: &str, now: Micros) -> Vec<Entry> {
+        let mut entries = self.list.entries(name);
+        entries.extend(self.etcd.entries(name));
+        entries.extend(self.zookeeper.entries(name));
+        entries.retain(|entry| entry.until > now);
+        entries.sort_by_key(|entry| entry.token);
+        entries
+    }
+}

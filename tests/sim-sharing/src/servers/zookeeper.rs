@@ -1,0 +1,82 @@
+//! ZooKeeper's sessions and ephemeral sequential nodes.
+
+use std::collections::BTreeMap;
+
+use tenure_core::Token;
+use tenure_dialects::zookeeper::{Answer, ErrorCode, Operation, Session, Stat};
+
+use super::entry::Entry;
+use crate::time::{Micros, micros};
+
+/// What the exclusive lock of the first release requires before a node's number.
+const OLD_MARKS: [&str; 3] = ["lock-", "__lock__", "latch-"];
+
+#[derive(Debug, Default)]
+pub(crate) struct ZooKeeper {
+    zxid: i32,
+    nodes: BTreeMap<String, Stat>,
+    /// When each session expires, or expired.
+    sessions: BTreeMap<i64, Micros>,
+}
+
+impl ZooKeeper {
+    /// Executes an operation, and passes the response to `hear`. A session starts with its first one.
+    pub(crate) fn execute<T>(
+        &mut self,
+        session: Session,
+        operation: &Operation,
+        now: Micros,
+        hear: impl FnOnce(Answer<'_>) -> T,
+    ) -> T {
+        self.nodes.retain(|_, stat| self.sessions[&stat.ephemeral_owner] > now);
+        if self.is_expired(session, now) {
+            return hear(Answer::Error(ErrorCode::SESSION_EXPIRED));
+        }
+        self.sessions.insert(session.id, now + micros(session.term));
+        let path = operation.path();
+        let done =
+            |found: bool| if found { Answer::Done } else { Answer::Error(ErrorCode::NO_NODE) };
+        match operation {
+            Operation::Create(_) => {
+                self.zxid += 1;
+                let stat = Stat { czxid: self.zxid.into(), ephemeral_owner: session.id };
+                self.nodes.insert(format!("{path}{:010}", self.zxid), stat);
+                hear(Answer::created(self.zxid, stat))
+            }
+            Operation::MakeFolder(_) => hear(Answer::Done),
+            Operation::List(_) | Operation::SyncAndList(_) => {
+                let children: Vec<_> = self.children(path).map(|(child, _)| child).collect();
+                hear(Answer::Children(&children))
+            }
+            Operation::Look(_) | Operation::Watch(_) => {
+                hear(Answer::Exists(self.nodes.get(path).copied()))
+            }
+            Operation::Check(_) => hear(done(self.nodes.contains_key(path))),
+            Operation::Delete(_) => hear(done(self.nodes.remove(path).is_some())),
+        }
+    }
+
+    pub(crate) fn is_expired(&self, session: Session, now: Micros) -> bool {
+        self.sessions.get(&session.id).is_some_and(|&until| until <= now)
+    }
+
+    pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
+        if self.nodes.is_empty() {
+            return Vec::new();
+        }
+        let folder = tenure_dialects::zookeeper::LockPath::of(name.as_bytes());
+        let entry = |(child, stat): (&str, &Stat)| {
+            let head = child.trim_end_matches(|c: char| c.is_ascii_digit());
+            OLD_MARKS.iter().find(|mark| head.ends_with(*mark))?;
+            let token = Token::new(stat.czxid.unsigned_abs())?;
+            Some(Entry { token, until: self.sessions[&stat.ephemeral_owner] })
+        };
+        self.children(folder.as_str()).filter_map(entry).collect()
+    }
+
+    fn children(&self, folder: &str) -> impl Iterator<Item = (&str, &Stat)> {
+        self.nodes.iter().filter_map(move |(path, stat)| {
+            Some((path.strip_prefix(folder)?.strip_prefix('/')?, stat))
+        })
+    }
+}
