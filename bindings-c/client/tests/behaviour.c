@@ -110,8 +110,12 @@ static int hold_and_stall(void)
     raise(SIGSTOP);
     EXPECT(LEASE_LOST, tenure_client_held(lease, NULL));
     EXPECT(LEASE_LOST, tenure_client_wait_stopping(lease, 0));
-    if (given.fences)
-        EXPECT(STALE_TOKEN, tenure_client_check_fence(lease));
+    if (given.fences) {
+        // The connection may have timed out during the stall.
+        tenure_client_status status;
+        EVENTUALLY((status = tenure_client_check_fence(lease)) != TENURE_CLIENT_UNREACHABLE);
+        EXPECT(STALE_TOKEN, status);
+    }
     EXPECT(LEASE_LOST, tenure_client_release(lease));
     SAYS("the lease was lost");
     return 0;
