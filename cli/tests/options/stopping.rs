@@ -26,7 +26,7 @@ fn close_releases_the_lock_and_lets_a_daemon_live() {
 fn close_still_kills_everything_when_the_lock_is_lost() {
     let home = Home::new();
     let script = "setsid sh -c 'trap \"\" TERM; echo $$; exec sleep 100' & wait";
-    let mut run = home.start(["run", "-o", "--grace", "200ms", "n", "sh", "-c", script]);
+    let mut run = home.start(["run", "-o", "--grace", "3s", "n", "sh", "-c", script]);
     let daemon = run.line();
     std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
     assert_eq!(run.code(), 70);
