@@ -127,7 +127,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 17] = [
+const LONG: [(&str, Steps); 18] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -145,6 +145,7 @@ const LONG: [(&str, Steps); 17] = [
     }),
     ("crowd", |report, _| crowd::steps(report, &[])),
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
+    ("command", |report, _| command(report)),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
@@ -213,6 +214,13 @@ fn protocol(report: &mut Report) {
     report.tests("tests: the core without features", &mut cargo(core));
     sabotage::steps(report);
     model::step(report);
+}
+
+fn command(report: &mut Report) {
+    report.step("build: the command", || shell::build(&["tenure"]));
+    let mut tests = cargo_test(&shell::selection(&["--package=tenure-cli-tests".into()]));
+    tests.args(["--test=command", "--", "--ignored", "long::"]);
+    report.tests("tests: the command's periods, long lists and process 1", &mut tests);
 }
 
 fn embedded(report: &mut Report) {
