@@ -6,10 +6,11 @@ import { argv, execPath } from "node:process";
 import { promisify } from "node:util";
 
 import { assertServes, factory } from "./bindgen/glue.mjs";
+import { moveTexts } from "./bindgen/texts.mjs";
 import { declarations } from "./bindgen/types.mjs";
 
 const folder = resolve(argv[2]);
-const read = (name, encoding = "utf8") => readFile(join(folder, name), encoding);
+const read = (name) => readFile(join(folder, name), "utf8");
 process.chdir(import.meta.dirname);
 
 const glue = await read("tenure/tenure.js");
@@ -20,7 +21,11 @@ await rm("dist", { recursive: true, force: true });
 await mkdir("js/generated", { recursive: true });
 await writeFile("js/generated/types.ts", types);
 await writeFile("js/generated/glue.ts", factory(glue, functions));
-await writeFile("js/generated/wasm.ts", `export const base64: string = "${await read("tenure.wasm", "base64")}";\n`);
+const module = await readFile(join(folder, "tenure.wasm"));
+for (const store of ["redis", "postgres"]) {
+  await writeFile(`js/generated/${store}-texts.ts`, await moveTexts(module, `../adapters/dialects/src/${store}`));
+}
+await writeFile("js/generated/wasm.ts", `export const base64: string = "${module.toString("base64")}";\n`);
 
 async function compile(project) {
   try {
@@ -31,5 +36,6 @@ async function compile(project) {
 }
 await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
-for (const name of ["tenure.wasm", "lease.wasm"]) await copyFile(join(folder, name), `dist/${name}`);
+await writeFile("dist/tenure.wasm", module);
+await copyFile(join(folder, "lease.wasm"), "dist/lease.wasm");
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);

@@ -1,9 +1,11 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
+import { texts } from "../../generated/postgres-texts.js";
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../errors.js";
 import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
+import { expand } from "../texts.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -80,7 +82,7 @@ export class Database {
     let said: { code: string; text: string } | undefined;
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
       try {
-        const [row] = (await query(text, values)).rows;
+        const [row] = (await query(expand(text, texts), values)).rows;
         return { row: row && Object.values(row).map(toCell) };
       } catch (error) {
         if (error instanceof StoreError) throw error;
