@@ -185,7 +185,7 @@ impl Scene {
         self.crew.suffered.push((now(), Fault::Stop { worker: WRITER, time: self.term }));
         // A session goes on as long as its connection does, and a file's lock as long as the file.
         self.crew.proxies[WRITER].iter().for_each(Proxy::cut);
-        if self.crew.servers.is_empty() {
+        if self.store == "file" {
             fs::remove_file(self.folder.path().join("locks").join(LOCK).with_extension("lock"))?;
         }
         self.all_are_written().await?;

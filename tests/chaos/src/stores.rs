@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use anyhow::{Context as _, Result};
 use tenure::{
     Store, azure_blob::AzureBlobStore, cosmos::RecordStore, etcd::EtcdStore, redis::RedisStore,
-    zookeeper::ZooKeeperStore,
+    s3::S3Store, zookeeper::ZooKeeperStore,
 };
 use tenure_catalogue::{Entry, find};
 use tenure_dialects::redis::{SLOTS, slot};
@@ -65,6 +65,7 @@ pub(crate) async fn prepare(name: &str, place: &Place) -> Result<()> {
         "postgres" => registers::postgres::prepare(place.ports[0]).await,
         "mysql" => registers::mysql::prepare(&url("mysql", &place.ports)).await,
         "azure-blob" => registers::azure_blob::prepare(&address).await,
+        "sqlite" => registers::sqlite::prepare(&place.folder),
         _ => Ok(()),
     }
 }
@@ -97,6 +98,8 @@ pub(crate) async fn register(name: &str, place: &Place) -> Result<Option<Box<dyn
         ("cosmos", _) => {
             Box::new(registers::cosmos::register(RecordStore::connect(&address).await?))
         }
+        ("s3", _) => Box::new(registers::s3::register(S3Store::connect(&address).await?)),
+        ("sqlite", _) => Box::new(registers::sqlite::register(&place.folder)),
         ("etcd", _) => {
             let store = Arc::new(EtcdStore::connect(&address).await?);
             Box::new(registers::etcd::register(store, port()?))

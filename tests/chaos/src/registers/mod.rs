@@ -7,6 +7,8 @@ pub(crate) mod file;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
 pub(crate) mod redis;
+pub(crate) mod s3;
+pub(crate) mod sqlite;
 pub(crate) mod zookeeper;
 
 use std::pin::Pin;
