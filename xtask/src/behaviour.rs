@@ -22,10 +22,28 @@ pub(crate) const STORES: &[&str] = &[
     "zookeeper",
     "azure-blob",
     "cosmos",
+    "kubernetes",
+    "s3",
+    "sqlite",
 ];
 
 /// The case that loads the machine for longest. Only the long suite's part `load` runs it.
 pub(crate) const LOAD_CASE: &str = "a_thousand_leases_are_kept_by_one_client";
+
+/// Parts of the names of the tests that CI leaves to the long suite's part `cloud`: the behaviour
+/// suite on MinIO, and whatever needs moto or Kubernetes' servers.
+pub(crate) const CLOUD_TESTS: [&str; 3] = ["s3::", "moto::", "kubernetes::"];
+
+/// Runs [`CLOUD_TESTS`].
+pub(crate) fn cloud(report: &mut Report) {
+    for name in CLOUD_TESTS {
+        let mut tests = cargo_test(&shell::WORKSPACE);
+        report.tests(
+            &format!("tests: {}", name.trim_end_matches(':')),
+            tests.args(["--tests", name]),
+        );
+    }
+}
 
 /// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {

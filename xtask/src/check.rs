@@ -67,7 +67,12 @@ pub(crate) fn dependencies(report: &mut Report) {
 /// By clippy and not by `cargo check`, since it denies warnings without rebuilding dependencies.
 fn every_set_of_features() -> Result<()> {
     let mut each = vec!["--package=tenure", "--package=tenure-c", "--package=tenure-wasm"];
-    each.extend(["--each-feature", "--exclude-all-features"]);
+    // `kubernetes` includes this feature, which cannot build alone.
+    each.extend([
+        "--each-feature",
+        "--exclude-all-features",
+        "--exclude-features=kubernetes-unpinned",
+    ]);
     for scope in [each.as_slice(), &["--package=tenure-core", "--feature-powerset"]] {
         let mut hack = command(CARGO_HACK.program()?);
         hack.args(["hack", "clippy"]).args(scope).args(["--keep-going", "--locked"]);

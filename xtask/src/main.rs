@@ -45,9 +45,10 @@ cargo xtask COMMAND
 Test tiers
   test                    the quick tests; needs only Rust
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
-                          zookeeper, azure-blob, cosmos), or protocol, c, python, wasm or embedded
+                          zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
+                          or protocol, c, python, wasm or embedded
   ci                      lints, simulation, every store and every binding
-  long [PART…]            everything, or only: quick, ci, features, protocol, servers, interop,
+  long [PART…]            everything, or only: quick, ci, features, protocol, servers, cloud, interop,
                           chaos, crowd, elections, compat, package, store-mutants, examples,
                           c, wheel, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
@@ -97,8 +98,8 @@ Single steps
 Other
   package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
-                          start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table
-                          or cosmos, and run COMMAND with its URL in TENURE_STORE
+                          start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
+                          cosmos or minio, and run COMMAND with its URL in TENURE_STORE
   bench [NAME…]           run the benchmarks and update docs/benchmarks.md
   verification [PART…]    measure and write docs/verification; --page only writes the pages, and
                           --check compares them with the recorded figures

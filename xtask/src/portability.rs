@@ -76,7 +76,7 @@ fn native_libraries() -> Result<Vec<String>> {
     let native = |package: &&serde_json::Value| {
         matches!(
             package["name"].as_str(),
-            Some("ring" | "aws-lc-sys" | "aws-lc-rs" | "openssl-sys")
+            Some("ring" | "aws-lc-sys" | "aws-lc-rs" | "openssl-sys" | "libsqlite3-sys")
         )
     };
     Ok(packages

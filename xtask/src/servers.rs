@@ -3,7 +3,7 @@
 use std::io;
 
 use anyhow::{Result, bail};
-use tenure_servers::{Server, azurite, cosmos, etcd, mariadb, postgres, redis, url, zookeeper};
+use tenure_servers::{Server, azurite, cosmos, etcd, mariadb, postgres, redis, s3, url, zookeeper};
 
 use crate::shell::{self, command};
 
@@ -33,9 +33,14 @@ pub(crate) fn start(name: &str) -> Result<(Server, String)> {
         "azurite" => (azurite::start_blobs()?, "azure-blob+http"),
         "azurite-table" => (azurite::start_tables()?, "azure-table+http"),
         "cosmos" => (cosmos::start()?, "cosmos+http"),
+        "minio" => {
+            let server = s3::start_minio()?;
+            let url = s3::url(server.port(), "locks");
+            return Ok((server, url));
+        }
         _ => bail!(
-            "no server {name}: there are redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table \
-             and cosmos"
+            "no server {name}: there are redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table, \
+             cosmos and minio"
         ),
     };
     let url = url(scheme, &[server.port()]);

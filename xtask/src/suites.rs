@@ -44,7 +44,7 @@ const LEFT_OUT: &str = "
 Not run, because they need more than Rust or take longer:
 
   cargo xtask test STORE       one store on a real server: redis, postgres, mysql, sqlserver,
-                               etcd, zookeeper, azure-blob, cosmos
+                               etcd, zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite
   cargo xtask test protocol    more simulation, the model checker and the mutants (needs only Rust)
   cargo xtask test c           the C libraries
   cargo xtask test python      the Python package
@@ -127,7 +127,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 18] = [
+const LONG: [(&str, Steps); 19] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
@@ -136,6 +136,7 @@ const LONG: [(&str, Steps); 18] = [
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
     }),
+    ("cloud", |report, _| behaviour::cloud(report)),
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
     ("interop", |report, _| interop::steps(report)),
@@ -184,6 +185,7 @@ fn ci_steps(report: &mut Report, length: Length) {
     report.step("build: the tests", || shell::run(cargo_test(&WORKSPACE).arg("--no-run")));
     let mut workspace = cargo_test(&WORKSPACE);
     workspace.args(["--", "--skip", behaviour::LOAD_CASE]);
+    workspace.args(behaviour::CLOUD_TESTS.iter().flat_map(|name| ["--skip", name]));
     workspace.env("TENURE_PYTHON", setup::python_program());
     let compiler = Compiler::find();
     report.overlapped(

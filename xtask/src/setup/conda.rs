@@ -34,6 +34,26 @@ pub(crate) const MYSQL: CurrentServer = CurrentServer {
     clients: &[],
 };
 
+pub(super) const MINIO: CurrentServer = CurrentServer {
+    name: "minio",
+    store: "s3",
+    selector: chosen::MINIO,
+    installation: chosen::MINIO,
+    package: "minio-server",
+    program: "minio",
+    clients: &[],
+};
+
+pub(super) const KUBERNETES: CurrentServer = CurrentServer {
+    name: "kubernetes",
+    store: "kubernetes",
+    selector: chosen::KUBERNETES,
+    installation: chosen::KUBERNETES,
+    package: "kubernetes-server=1.34",
+    program: "kube-apiserver",
+    clients: &[],
+};
+
 pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
     MYSQL,
     CurrentServer {

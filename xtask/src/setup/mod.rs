@@ -3,6 +3,7 @@
 mod conda;
 mod dotnet;
 mod local;
+mod moto;
 mod system;
 
 use anyhow::{Result, bail};
@@ -29,13 +30,14 @@ enum Need {
     PortableRust,
     Dotnet,
     Python,
+    Moto,
     Npm(NpmTree),
     Cargo(CargoTool),
     Server(CurrentServer),
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 12] = [
+const CI: [&str; 13] = [
     "redis",
     "postgres",
     "mysql",
@@ -44,6 +46,7 @@ const CI: [&str; 12] = [
     "etcd",
     "zookeeper",
     "cosmos",
+    "minio",
     "c",
     "python",
     "wasm",
@@ -64,7 +67,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         return Ok(vec![System(server.clients), Server(*server)]);
     }
     Ok(match part {
-        "file" | "memory" | "protocol" => Vec::new(),
+        "file" | "memory" | "sqlite" | "protocol" => Vec::new(),
         "redis" => vec![System(REDIS)],
         "postgres" => vec![System(POSTGRES)],
         "mysql" => vec![System(MARIADB)],
@@ -72,6 +75,12 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "etcd" => vec![System(ETCD)],
         "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
         "azure-blob" | "cosmos" => vec![System(NODE), Npm(NpmTree::Servers)],
+        "minio" => vec![System(system::CURL), Server(conda::MINIO)],
+        "s3" => all(&["minio"], &[System(PYTHON), Need::Moto])?,
+        "kubernetes" => all(
+            &["etcd"],
+            &[System(system::CURL), System(system::OPENSSL_COMMAND), Server(conda::KUBERNETES)],
+        )?,
         "c" => all(&["redis", "postgres", "mysql", "etcd"], &[System(C_TOOLS)])?,
         "python" => {
             all(&["redis", "postgres"], &[System(system::OPENSSL_COMMAND), System(PYTHON), Python])?
@@ -85,7 +94,16 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "portability" => vec![Need::PortableRust],
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
-            &["ci", "postgres-18", "redis-8", "valkey-9", "dotnet", "portability"],
+            &[
+                "ci",
+                "s3",
+                "kubernetes",
+                "postgres-18",
+                "redis-8",
+                "valkey-9",
+                "dotnet",
+                "portability",
+            ],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
         "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
@@ -103,6 +121,7 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
             Need::CrossTargets => packages.extend(cross::add_targets()),
             Need::Dotnet
             | Need::PortableRust
+            | Need::Moto
             | Need::Python
             | Need::Npm(_)
             | Need::Cargo(_)
@@ -116,6 +135,7 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
             Need::Dotnet => dotnet::install()?,
             Need::PortableRust => portability::install()?,
             Need::Python => local::install_python()?,
+            Need::Moto => moto::install()?,
             Need::Npm(tree) => tree.install()?,
             Need::Cargo(tool) => tool.install()?,
             Need::Server(server) => server.install()?,
@@ -145,6 +165,7 @@ impl Need {
             }
             Self::Dotnet => (dotnet().is_ok(), "the .NET SDK".into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
+            Self::Moto => (moto::is_installed(), "moto".into()),
             Self::Npm(tree) => {
                 (tree.is_installed(), format!("the npm packages of {}", tree.list()))
             }

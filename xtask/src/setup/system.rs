@@ -25,6 +25,7 @@ pub(super) const POSTGRES: &[Package] =
 pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
 pub(super) const ETCD: &[Package] =
     &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];
+pub(super) const CURL: &[Package] = &[("curl", Runs("curl", VERSION))];
 pub(super) const ZOOKEEPER: &[Package] = &[("zookeeper", File("/usr/share/java/zookeeper.jar"))];
 pub(super) const CURATOR: &[Package] = &[
     ("default-jdk-headless", Runs("javac", &["-version"])),
