@@ -324,6 +324,7 @@ const AZURE_TABLE: Entry = Entry {
 /// for crowds.
 const RECORDS: Traits = Traits {
     failover: Failover::Keeps,
+    term: Duration::from_secs(12),
     holder_info: true,
     list: true,
     break_lock: true,
@@ -336,8 +337,7 @@ const KUBERNETES: Entry = Entry {
     feature: "kubernetes",
     enabled: cfg!(feature = "kubernetes"),
     needs_init: false,
-    // An API server that starts for another case keeps the machine busy.
-    traits: Traits { term: Duration::from_secs(10), ..RECORDS },
+    traits: RECORDS,
     start: || Ok(kubernetes::start()?.into()),
     url: |ports, folder| kubernetes::url(ports[1], folder),
 };
@@ -359,7 +359,8 @@ const SQLITE: Entry = Entry {
     needs_init: false,
     traits: Traits {
         failover: Failover::Impossible,
-        term: Duration::from_secs(8),
+        // All cases write to one file, one at a time.
+        term: Duration::from_secs(15),
         round_trips: None,
         proxied: false,
         served: false,

@@ -1,4 +1,7 @@
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    time::Duration,
+};
 
 use tenure_core::{Instant, Nonce, Reply, Token};
 use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, Version, fence};
@@ -6,12 +9,17 @@ use tenure_store::{
     Admin, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees, Inspecting,
     Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
 };
+use tokio::{sync::Mutex, time::timeout};
 
 use super::{
     backend::{Backend, Key, Stored, Write},
     cache::RecordCache,
 };
 use crate::attempts::Attempts;
+
+/// The number of queues for fence checks. Those of one resource always share a queue.
+const FENCE_QUEUES: usize = 16;
+const FENCE_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A store that keeps each lock, fence and leader value as one record of a [`Backend`].
 #[derive(Debug)]
@@ -21,6 +29,7 @@ pub struct RecordStore<B> {
     scope: String,
     cache: RecordCache,
     attempts: Attempts,
+    fence_turns: [Mutex<()>; FENCE_QUEUES],
 }
 
 /// A lease that may still be valid.
@@ -43,8 +52,8 @@ impl<B: Backend> RecordStore<B> {
     /// Creates a store with the `guarantees` that its self-check found. `scope` is the text of
     /// [`Store::scope`].
     pub fn new(backend: B, guarantees: Guarantees, scope: String) -> Self {
-        let (cache, attempts) = Default::default();
-        Self { backend, guarantees, scope, cache, attempts }
+        let (cache, attempts, fence_turns) = Default::default();
+        Self { backend, guarantees, scope, cache, attempts, fence_turns }
     }
 
     /// Returns the backend.
@@ -124,6 +133,11 @@ impl<B: Backend> RecordStore<B> {
         Ok(answer)
     }
 
+    fn fence_turn(&self, resource: &[u8]) -> &Mutex<()> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(resource);
+        &self.fence_turns[hash as usize % FENCE_QUEUES]
+    }
+
     /// Converts an error that the protocol found. The backend reports the service's errors.
     fn error(&self, trouble: Trouble) -> StoreError {
         let contended = trouble == Trouble::Contended;
@@ -201,17 +215,19 @@ impl<B: Backend> Store for RecordStore<B> {
 
 impl<B: Backend> Fences for RecordStore<B> {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        let verdict = self.backend.background(async move {
+        Box::pin(async move {
+            // Taking turns only saves conflicts, so a check that waits too long goes ahead.
+            let _turn = timeout(FENCE_QUEUE_TIMEOUT, self.fence_turn(resource).lock()).await;
             let (mut check, mut step) = fence::install(token);
             loop {
                 step = match step {
                     Step::Send(operation) => {
-                        check.next(self.send(Key::Fence(resource), operation).await?)
+                        let request = self.send(Key::Fence(resource), operation);
+                        check.next(self.backend.background(request).await?)
                     }
-                    Step::Done(verdict) => return verdict.map_err(|trouble| self.error(trouble)),
+                    Step::Done(verdict) => return Ok(verdict.map_err(|it| self.error(it))??),
                 };
             }
-        });
-        Box::pin(async move { Ok(verdict.await??) })
+        })
     }
 }
