@@ -1,7 +1,7 @@
 use serde_json::Value;
 use tenure_dialects::record::Operation;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
-use tenure_support::record::{Backend as _, Key};
+use tenure_support::record::{self, Backend as _, Key};
 
 use crate::{account::Account, collection::Collection};
 
@@ -24,6 +24,8 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
         guarantees.fencing = Fencing::LostWithData;
         let text = "this is an emulator: what it holds may be gone tomorrow";
         guarantees.findings.push(Finding::new(text));
+        // Azure itself is known to enforce conditions.
+        guarantees.findings.extend(record::probe(collection).await?);
     }
     Ok(guarantees)
 }

@@ -53,10 +53,19 @@ async fn an_account_with_several_regions_for_writes_is_refused() {
 
 /// What the self-check hears of a good account.
 const GOOD: [(&str, &str); 3] = [
-    ("404 Not Found", "{}"),
+    ("404 Not Found\r\nx-ms-gatewayversion: 2.0.0", "{}"),
     ("200 OK", r#"{"enableMultipleWriteLocations":false,"readableLocations":[{}]}"#),
     ("200 OK", r#"{"partitionKey":{"paths":["/id"]}}"#),
 ];
+
+#[tokio::test]
+async fn an_imitation_that_ignores_conditions_is_refused() {
+    let (missing, created) = (("404 Not Found", "{}"), ("201 Created\r\netag: 1", "{}"));
+    let port = scripted(vec![missing, GOOD[1], GOOD[2], missing, created, created]).await;
+    let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
+    let Err(ConnectError::Unsafe(text)) = RecordStore::connect(&url).await else { panic!() };
+    assert!(text.contains("does not enforce conditional writes"), "{text}");
+}
 
 #[tokio::test]
 async fn what_passes_is_waited_out() {
