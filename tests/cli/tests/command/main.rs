@@ -14,6 +14,7 @@ mod support;
 
 mod addresses;
 mod etcd;
+mod kubernetes;
 mod long;
 mod operators;
 mod outages;

@@ -1,0 +1,58 @@
+//! The command on Kubernetes, beside client-go's leader election.
+
+use std::{
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use tenure_servers::kubernetes::{self, Scheduler};
+
+use crate::{
+    checks::{Fence, serves},
+    support::{Home, stdout},
+};
+
+const LEASE: &str = "shared";
+
+/// The TTL of both candidates, in seconds.
+const TTL: u64 = 15;
+
+fn until_it_leads(scheduler: &Scheduler) {
+    let start = Instant::now();
+    while !scheduler.has_led() {
+        assert!(start.elapsed().as_secs() < 180, "the scheduler never became the leader");
+        sleep(Duration::from_millis(100));
+    }
+}
+
+#[test]
+fn elect_and_the_scheduler_never_lead_at_once_and_follow_each_other() {
+    let ([_etcd, api], home) = (kubernetes::start().unwrap(), Home::new());
+    let url = kubernetes::url(api.port(), home.folder.path());
+    serves(&url, Fence::Its);
+    let (ttl, leading) = (format!("{TTL}s"), home.folder.path().join("leading"));
+    let elect = || {
+        let work =
+            ["sh", "-c", "touch $0; echo $TENURE_TOKEN; sleep 1000", leading.to_str().unwrap()];
+        home.start([&["elect", "--store", &url, "--ttl", &ttl, LEASE, "--"], &work[..]].concat())
+    };
+    // No event says that a candidate has not taken over.
+    let outlast_the_ttl = || sleep(Duration::from_secs(2 * TTL));
+
+    let mut first = elect();
+    assert_eq!(first.line(), "1");
+    let mut scheduler = Scheduler::start(api.port(), LEASE, TTL).unwrap();
+    outlast_the_ttl();
+    assert!(!scheduler.has_led(), "the scheduler took the Lease from a live holder");
+    drop(first);
+    until_it_leads(&scheduler);
+
+    std::fs::remove_file(&leading).unwrap();
+    let mut second = elect();
+    outlast_the_ttl();
+    assert!(!leading.exists(), "tenure took the Lease from a live scheduler");
+    let status = home.output(["status", "--store", &url, LEASE]);
+    assert_eq!(status.status.code(), Some(75), "{}", stdout(&status));
+    scheduler.0.kill();
+    assert_eq!(second.line(), "3");
+}
