@@ -18,7 +18,7 @@ use kube_client::client::{
 };
 use serde_json::Value;
 use tenure_core::Failure;
-use tenure_store::{ConnectError, Finding, StoreError};
+use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
 use tenure_support::{
     http::{HttpClient, Response, Statuses},
     locked, server_text, tls,
@@ -97,6 +97,24 @@ impl Api {
         body: Option<&Value>,
     ) -> Result<(Response, Value), StoreError> {
         self.statuses.admit(self)?;
+        let answer = self.exchange(method, path, body).await?;
+        // A server that is starting denies everything until it has read its Roles.
+        if answer.0.status == 403
+            && let Ok((ready, _)) = self.exchange(Method::GET, "/readyz", None).await
+            && matches!(ready.status, 403 | 500..)
+        {
+            let text = format!("{self}: the API server is not ready, and denied access (HTTP 403)");
+            return Err(StoreError::refused_for_now(text).with_kind(ErrorKind::Unreachable));
+        }
+        Ok(answer)
+    }
+
+    async fn exchange(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<(Response, Value), StoreError> {
         let credentials =
             self.credentials().await.map_err(|it| self.expired(login_error(&*it)))?.into_body();
         let mut request = Request::builder()

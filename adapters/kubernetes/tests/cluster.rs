@@ -276,6 +276,17 @@ mod kubernetes {
     }
 
     #[tokio::test]
+    async fn a_denial_by_a_server_that_is_starting_is_temporary() {
+        let cluster = Cluster::new();
+        let (proxy, store) = cluster.proxied().await;
+        for (denials, permanent) in [(2, false), (1, true)] {
+            proxy.respond("GET", denials, "403 Forbidden", "{}");
+            let failure = ask(&store, &name("starting"), acquire(1)).await.unwrap_err().failure();
+            assert_eq!(failure, Failure::Refused { permanent, retry_after: None });
+        }
+    }
+
+    #[tokio::test]
     async fn a_server_that_ignores_the_version_is_refused() {
         let cluster = Cluster::new();
         let (proxy, server) = cluster.proxy().await;
