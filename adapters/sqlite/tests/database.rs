@@ -131,7 +131,11 @@ async fn a_bad_path_says_what_is_wrong() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn tokens_in_memory_are_not_durable() {
-    let folder = tempfile::tempdir_in("/dev/shm").unwrap();
-    let store = SqliteStore::open(folder.path().join("locks.db")).await.unwrap();
-    assert_eq!(store.guarantees().fencing, Fencing::LostWithData);
+    let places =
+        [("/dev/shm", Fencing::LostWithData), (env!("CARGO_TARGET_TMPDIR"), Fencing::Durable)];
+    for (place, fencing) in places {
+        let folder = tempfile::tempdir_in(place).unwrap();
+        let store = SqliteStore::open(folder.path().join("locks.db")).await.unwrap();
+        assert_eq!(store.guarantees().fencing, fencing);
+    }
 }

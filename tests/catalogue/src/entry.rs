@@ -27,7 +27,11 @@ impl Entry {
     /// Starts its servers, without initialising the store.
     pub fn start(&'static self) -> Result<Deployment> {
         // Beside the program, since the system's temporary folder may not be on a disk.
-        let folder = tempfile::tempdir_in(env::current_exe()?.parent().context("no folder")?)?;
+        let exe = env::current_exe()?;
+        let on_disk = exe.parent().context("no folder")?;
+        // All cases write to one SQLite file in turn, and would wait for whatever else uses the disk.
+        let parent = if self.name == "sqlite" { Path::new("/dev/shm") } else { on_disk };
+        let folder = tempfile::tempdir_in(parent)?;
         Ok(Deployment { entry: self, servers: (self.start)()?, folder })
     }
 
@@ -46,7 +50,7 @@ pub struct Deployment {
     pub entry: &'static Entry,
     /// Its servers, in the order in which they start.
     pub servers: Vec<Server>,
-    /// An empty folder on a disk.
+    /// An empty folder, which is on a disk except for SQLite.
     pub folder: TempDir,
 }
 

@@ -358,9 +358,10 @@ const SQLITE: Entry = Entry {
     enabled: cfg!(feature = "sqlite"),
     needs_init: false,
     traits: Traits {
+        // Its folder is in memory.
+        fencing: Fencing::LostWithData,
         failover: Failover::Impossible,
-        // All cases write to one file, one at a time.
-        term: Duration::from_secs(15),
+        term: Duration::from_secs(8),
         round_trips: None,
         proxied: false,
         served: false,
