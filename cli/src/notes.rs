@@ -68,7 +68,7 @@ start of each run, including one that fails.",
     (
         "Readers, limits and several locks",
         "\
-A waiting exclusive run keeps new readers out, so it cannot be starved.
+An exclusive run that waits for readers keeps new ones out.
 Runs with different limits may share a name; the highest limit applies.
 Each slot has its own tokens. --shared applies to the locks of --also
 too, and --limit only to NAME. If one lock is lost, the command stops.",

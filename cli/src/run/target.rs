@@ -64,7 +64,8 @@ impl Target {
         Ok(Self { name, access, lock, seen })
     }
 
-    /// An exclusive run is a writer, so that a stream of readers cannot starve it.
+    /// An exclusive run is a writer, so that a stream of readers cannot starve it. It is a lazy
+    /// one, because most locks have no readers, and a turnstile costs a token and a row or file.
     pub(super) fn member(&self) -> Result<Member, Failure> {
         let lock = || self.lock.clone();
         let refusal = |consequence: &str| {
@@ -74,7 +75,7 @@ impl Target {
             ))
         };
         match self.access {
-            Access::Exclusive => Ok(Member::writer(lock())),
+            Access::Exclusive => Ok(Member::lazy_writer(lock())),
             Access::Shared => Member::reader(lock())
                 .map_err(|_| refusal("so --shared cannot be used: leave it out to run exclusively")),
             Access::Permit { limit, allow_slots_only } => {

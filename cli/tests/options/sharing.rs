@@ -37,6 +37,16 @@ fn a_waiting_writer_keeps_new_readers_out() {
 }
 
 #[test]
+fn a_run_that_waits_for_an_exclusive_holder_takes_no_other_lock() {
+    let home = Home::new();
+    let _holder = home.hold(&["n"]);
+    let output = home.output(["run", "-v", "-w", "2", "n", "true"]);
+    assert_eq!(output.status.code(), Some(75));
+    let log = stderr(&output);
+    assert!(log.contains("lock=n request=") && !log.contains("turnstile"), "{log}");
+}
+
+#[test]
 fn limit_admits_that_many_and_excludes_an_exclusive_run() {
     let home = Home::new();
     let mut holders = [(); 2].map(|()| home.start_holder(&["--limit", "2", "n"]));

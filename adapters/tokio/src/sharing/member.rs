@@ -3,7 +3,14 @@ use std::{fmt, sync::Arc};
 use tenure_core::{Token, Wait};
 use tenure_store::LockName;
 
-use super::{holding::Part, lease, named::Named, readers, slots::Slots, writer};
+use super::{
+    holding::Part,
+    lease,
+    named::Named,
+    readers,
+    slots::Slots,
+    writer::{self, Closing},
+};
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
@@ -23,7 +30,7 @@ pub struct Member {
 /// One lease that a member needs.
 pub(super) enum Step {
     Exclusive(Arc<LockContext>),
-    Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext> },
+    Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, closing: Closing },
     Shared(Arc<LockContext>),
     Slot(Slots),
 }
@@ -42,8 +49,20 @@ impl Member {
     /// [`RwLock::write`](crate::RwLock::write). On a store without readers it is the plain lock.
     #[must_use]
     pub fn writer(lock: Lock) -> Self {
+        Self::with_turnstile(lock, Closing::AtFirstRefusal)
+    }
+
+    /// Like [`writer`](Self::writer), for a lock that may never have readers. It holds off new readers
+    /// only once it has seen one hold the lock, which it checks at least once a second while it
+    /// waits. Until then it writes nothing to the store that the plain lock would not.
+    #[must_use]
+    pub fn lazy_writer(lock: Lock) -> Self {
+        Self::with_turnstile(lock, Closing::WhenReadersHold)
+    }
+
+    fn with_turnstile(lock: Lock, closing: Closing) -> Self {
         let Some(turnstile) = writer::turnstile(lock.context()) else { return lock.into() };
-        let step = Step::Writer { lock: Arc::clone(lock.context()), turnstile };
+        let step = Step::Writer { lock: Arc::clone(lock.context()), turnstile, closing };
         Self { lock, steps: Arc::new([step]) }
     }
 
@@ -82,8 +101,8 @@ impl Step {
     pub(super) async fn acquire(&self, wait: Wait) -> Result<Part, AcquireError> {
         match self {
             Self::Exclusive(lock) => lease::acquire(lock, wait).await.map(Part::Exclusive),
-            Self::Writer { lock, turnstile } => {
-                writer::acquire(lock, turnstile, wait).await.map(Part::Exclusive)
+            Self::Writer { lock, turnstile, closing } => {
+                writer::acquire(lock, turnstile, *closing, wait).await.map(Part::Exclusive)
             }
             Self::Shared(lock) => lease::acquire(lock, wait).await.map(Part::Shared),
             Self::Slot(slots) => {

@@ -1,11 +1,22 @@
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 use tenure_core::{Wait, Waiting};
-use tenure_store::Sharing;
-use tokio::time::timeout;
+use tenure_store::{Inspection, Sharing};
+use tokio::time::{sleep, timeout};
 
 use super::lease;
 use crate::{context::LockContext, driver::Driver, error::AcquireError, guard::Guard, request};
+
+/// The pauses between a writer's checks for readers.
+const FIRST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// When a waiting writer takes the turnstile.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Closing {
+    AtFirstRefusal,
+    WhenReadersHold,
+}
 
 /// Returns the lock that holds off new readers of `lock`, unless the store does that itself.
 pub(super) fn turnstile(lock: &LockContext) -> Option<Arc<LockContext>> {
@@ -13,12 +24,13 @@ pub(super) fn turnstile(lock: &LockContext) -> Option<Arc<LockContext>> {
     needed.then(|| lease::for_ordering(lock, "~turnstile"))
 }
 
-/// Acquires `lock` exclusively, and holds `turnstile` from the first refusal until the grant (L10).
+/// Acquires `lock` exclusively, and holds `turnstile` from the time of `closing` until the grant (L10).
 ///
 /// It waits for both at once. So the turnstile, even that of a dead writer, never delays a writer.
 pub(super) async fn acquire(
     lock: &Arc<LockContext>,
     turnstile: &Arc<LockContext>,
+    closing: Closing,
     wait: Wait,
 ) -> Result<Guard, AcquireError> {
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
@@ -35,16 +47,33 @@ pub(super) async fn acquire(
         driver.answered().await;
     }
     let mut held = None;
+    let keep_readers_out = async {
+        if closing == Closing::WhenReadersHold {
+            until_readers_hold(lock).await;
+        }
+        hold(turnstile, &mut held).await
+    };
     let granted = tokio::select! {
         biased;
         granted = driver.granted() => granted,
-        never = hold(turnstile, &mut held) => match never {},
+        never = keep_readers_out => match never {},
     };
     if let Some(held) = held {
         // Awaited, so that the readers who are woken by the writer's release find it free.
         let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
     }
     granted.map(|token| Guard::new(driver, token))
+}
+
+/// Returns once `lock` has readers, or the store does not say who holds it.
+async fn until_readers_hold(lock: &LockContext) {
+    let mut pause = FIRST_PAUSE;
+    while let Ok(Ok(Inspection::Free | Inspection::Held { .. })) =
+        timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name)).await
+    {
+        sleep(pause).await;
+        pause = LONGEST_PAUSE.min(pause * 2);
+    }
 }
 
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {

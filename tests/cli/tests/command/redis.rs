@@ -148,8 +148,7 @@ fn a_killed_holders_lease_ends_with_its_term() {
     holder.signal(Signal::SIGKILL);
     assert_eq!(holder.rest(), [""; 0], "the command ends with tenure, not with the term");
     pids.iter().for_each(|pid| until_gone(pid));
-    // The waiter has drawn a token for the turnstile too, from the same counter.
-    assert!(next.line().parse::<u64>().unwrap() > 1);
+    assert_eq!(next.line(), "2");
 }
 
 #[test]
