@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 const EXPECTED: &str = "write a duration as 30s, 500ms, 1m30s or 2h, or as a number of seconds";
+const TOO_LONG: &str = "this duration is too long, or has too many decimals";
 
 /// Like [`parse_or_zero`], but refuses zero.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
@@ -32,6 +33,9 @@ pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     if text.starts_with('-') {
         return Err("a duration cannot be negative".to_owned());
     }
+    if let Some(seconds) = bare_number(text) {
+        return Duration::try_from_secs_f64(seconds).map_err(|_| TOO_LONG.to_owned());
+    }
     let spelled = if let Some(rest) = text.strip_prefix(['P', 'p']) {
         from_iso_8601(&rest.to_ascii_lowercase())?
     } else if text.contains(':') {
@@ -48,7 +52,7 @@ pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     let spelled = spelled.replace("milliseconds", "ms").replace("millisecond", "ms");
     humantime::parse_duration(&spelled).map_err(|error| {
         if error == humantime::DurationError::NumberOverflow {
-            "this duration is too long, or has too many decimals".to_owned()
+            TOO_LONG.to_owned()
         } else {
             EXPECTED.to_owned()
         }
@@ -82,6 +86,12 @@ pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Reads a number as flock(1) does, which includes what `bc` and `awk` print.
+fn bare_number(text: &str) -> Option<f64> {
+    // The check for a digit excludes `inf` and `nan`.
+    text.parse().ok().filter(|_| text.contains(|c: char| c.is_ascii_digit()))
+}
+
 /// Converts what follows the `P` of an ISO 8601 duration, in lower case.
 fn from_iso_8601(text: &str) -> Result<String, String> {
     let (date, time) = text.split_once('t').unwrap_or((text, ""));
@@ -105,6 +115,10 @@ fn from_clock(text: &str) -> Result<String, String> {
     let parts: Vec<&str> = text.split(':').collect();
     match parts[..] {
         _ if !parts.iter().all(is_number) => Err(EXPECTED.to_owned()),
+        // .NET writes one day as `1.00:00:00`, which must not be read as 1.00 hours.
+        [hours, minutes, _] if hours.contains('.') || minutes.contains('.') => {
+            Err("in HH:MM:SS only the seconds may have decimals: write days as in 1d2h".to_owned())
+        }
         [hours, minutes, seconds] => Ok(format!("{hours}h{minutes}m{seconds}s")),
         [first, second] => Err(format!(
             "this is ambiguous: write {first}m{second}s or {first}h{second}m, or HH:MM:SS"
@@ -130,9 +144,12 @@ mod tests {
     #[test]
     fn reads_the_usual_spellings() {
         for (millis, spellings) in [
-            (30_000, "30|30s|30S|30s\r| 30 |30 Seconds|PT30S|pt30s|00:00:30|0:0:30|0.5m|30.0"),
+            (
+                30_000,
+                "30|30s|30S|30s\r| 30 |30 Seconds|PT30S|pt30s|00:00:30|0:0:30|0.5m|30.0|30.|+30|3e1",
+            ),
             (500, "500ms|500MS|0.5|.5|.5s|0,5|0,500s|PT0.5S|500 milliseconds|00:00:00.5"),
-            (1_500, "1.5s|1,5s|1.5"),
+            (1_500, "1.5s|1,5s|1.5|1.50000000000000000001"),
             (90_000, "1m30s|1m 30s|90sec|90 seconds|PT1M30S|00:01:30|1MIN 30S"),
             (300_000, "5min|5 min|5m|PT5M"),
             (3_600_000, "1h|1H|1 hour|PT1H|01:00:00"),
@@ -150,6 +167,7 @@ mod tests {
     fn refuses_with_the_cause() {
         for (cause, spellings) in [
             ("ambiguous", "1M|1 M|1h30M|1M30s|1:30|1,500ms"),
+            ("only the seconds", "1.00:00:00|1.02:03:04|0:1.5:0"),
             ("a month", "P1M|P1Y"),
             ("negative", "-1|-1s"),
             ("longer than zero", "0|0s|0.0|PT0S|00:00:00"),

@@ -47,7 +47,7 @@ pub(crate) struct Run {
     /// fails at once if it cannot connect to the store.
     #[arg(short = 'w', long, visible_alias = "timeout", value_name = "DUR", help_heading = "Waiting",
           value_parser = duration::parse_or_zero, allow_hyphen_values = true,
-          conflicts_with = "no_wait")]
+          conflicts_with = "no_wait", overrides_with = "wait")]
     pub(crate) wait: Option<Duration>,
 
     /// Fail at once if the lock is held
@@ -57,7 +57,7 @@ pub(crate) struct Run {
 
     /// The exit code if the lock is held and the wait is over
     #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY,
-          help_heading = "Waiting")]
+          overrides_with = "conflict_exit_code", help_heading = "Waiting")]
     pub(crate) conflict_exit_code: u8,
 
     #[command(flatten)]

@@ -42,14 +42,7 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     Holder::attend(request, command, async |holder, command| {
         let due = schedule::due(&schedule, started, holder.lock(), holder.report())?;
         let (locks, wait) = (holder.multi_lock()?, holder.time_to_wait());
-        let acquire = async {
-            match wait {
-                Some(Duration::ZERO) => locks.try_acquire().await,
-                Some(limit) => locks.acquire_timeout(limit).await,
-                None => locks.acquire().await,
-            }
-        };
-        let guard = match holder.wait(acquire).await {
+        let guard = match holder.wait(waiting::acquire(&locks, wait)).await {
             Outcome::Granted(guard) => guard,
             Outcome::Denied(AcquireError::Busy(_)) => {
                 holder.report_busy().await;

@@ -13,7 +13,7 @@ use nix::{
     libc,
     unistd::{getpgrp, getpid, tcgetpgrp},
 };
-use tenure::{Clock as _, Store, SystemClock};
+use tenure::{AcquireError, Clock as _, MultiGuard, MultiLock, Store, SystemClock};
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
     sync::watch,
@@ -36,6 +36,8 @@ use crate::{
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// A shorter wait may end before a working store has answered once.
+const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 /// Connects, and retries for up to `wait` while the store may only be starting. Returns the store and
 /// how long is left to wait for the lock.
@@ -72,6 +74,28 @@ pub(super) async fn connect(
         pause = LONGEST_PAUSE.min(pause * 2);
     }
     Err(error.into())
+}
+
+/// Acquires `locks` within `wait`. A short wait gets one whole attempt, like `--no-wait`, so that it
+/// does not fail on a free lock.
+pub(super) async fn acquire(
+    locks: &MultiLock,
+    wait: Option<Duration>,
+) -> Result<MultiGuard, AcquireError> {
+    let Some(limit) = wait else { return locks.acquire().await };
+    if limit >= SHORT_WAIT {
+        return locks.acquire_timeout(limit).await;
+    }
+    let started = SystemClock::default().now();
+    let first = locks.try_acquire().await;
+    let left = limit.saturating_sub(SystemClock::default().now().saturating_since(started));
+    if left.is_zero() || !matches!(first, Err(AcquireError::Busy(_))) {
+        return first;
+    }
+    match locks.acquire_timeout(left).await {
+        Err(AcquireError::Failed(error)) if !store::is_permanent(&error) => first,
+        second => second,
+    }
 }
 
 /// Reports who holds each lock that the store refuses. Returns only if the wait can never end.
