@@ -345,8 +345,9 @@ tenure_client_status tenure_client_get_holding(tenure_client_lease lease,
 // or TENURE_CLIENT_FOREVER for a session lock, which has none.
 tenure_client_status tenure_client_held(tenure_client_lease lease, int64_t *remaining_ms);
 
-// Releases the lease, and waits until the store confirms that or the lease expires. The handle is
-// invalid afterwards, whatever the status.
+// Releases the lease, and waits for the store to confirm that, for at most 5 s or the timeout of one
+// request if that is longer. The release then goes on in the background. The handle is invalid
+// afterwards, whatever the status.
 //
 // Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, so that the work may have
 // overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that it was held until this call.

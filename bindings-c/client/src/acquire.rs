@@ -119,16 +119,24 @@ pub(crate) struct Attempt<'a> {
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
     grace: Duration,
+    /// Likewise, the effective timeout of one request.
+    attempt_timeout: Duration,
 }
 
 impl<'a> Attempt<'a> {
     pub(crate) fn new(settings: Settings<'a>) -> Self {
-        Self { settings, failure: LastFailure::default(), grace: Duration::ZERO }
+        Self {
+            settings,
+            failure: LastFailure::default(),
+            grace: Duration::ZERO,
+            attempt_timeout: Duration::ZERO,
+        }
     }
 
     pub(crate) fn lock(&mut self, name: &[u8]) -> Result<Lock> {
         let lock = self.failure.record(self.settings.builder(name)).build()?;
         self.grace = lock.config().grace();
+        self.attempt_timeout = lock.config().attempt_timeout();
         Ok(lock)
     }
 
@@ -144,6 +152,7 @@ impl<'a> Attempt<'a> {
         })??;
         let at_most = Some(self.settings.options.at_most_ms).filter(|limit| *limit != 0);
         let causes = Causes::new(self.failure, at_most.map(Duration::from_millis), self.grace);
-        Ok(tenure_client_lease { id: handles::insert(Lease::new(wrap(guard), causes)) })
+        let lease = Lease::new(wrap(guard), causes, self.attempt_timeout);
+        Ok(tenure_client_lease { id: handles::insert(lease) })
     }
 }

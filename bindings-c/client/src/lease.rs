@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use tenure::{ReadToken, Token};
 
 use crate::{
@@ -7,6 +9,9 @@ use crate::{
     lease_state::{AnyGuard, Lease, either},
     status::tenure_client_status::{self, TENURE_CLIENT_UNCONFIRMED},
 };
+
+/// How long a release waits for the store, unless the timeout of one request is longer.
+const RELEASE_WAIT: Duration = Duration::from_secs(5);
 
 /// An acquired lock, read lock, permit, multi-lock or leadership. Release it even after it is lost,
 /// to free the handle.
@@ -94,16 +99,19 @@ pub unsafe extern "C" fn tenure_client_held(
     })
 }
 
-/// Releases the lease, and waits until the store confirms that or the lease expires. The handle is
-/// invalid afterwards, whatever the status.
+/// Releases the lease, and waits for the store to confirm that, for at most 5 s or the timeout of one
+/// request if that is longer. The release then goes on in the background. The handle is invalid
+/// afterwards, whatever the status.
 ///
 /// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, so that the work may have
 /// overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that it was held until this call.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_release(lease: tenure_client_lease) -> tenure_client_status {
     call(|| {
-        let (held, release) = handles::remove::<Lease>(lease.id)?.begin_release()?;
-        let confirmed = release.wait().confirmed;
+        let lease = handles::remove::<Lease>(lease.id)?;
+        let (held, mut release) = lease.begin_release()?;
+        let released = release.wait_timeout(lease.attempt_timeout.max(RELEASE_WAIT));
+        let confirmed = released.is_some_and(|released| released.confirmed);
         held?;
         let message = "the store did not confirm the release: the lock is free after its TTL";
         confirmed.then_some(()).ok_or_else(|| Error::new(TENURE_CLIENT_UNCONFIRMED, message))

@@ -1,6 +1,9 @@
 //! What a lease handle refers to.
 
-use std::sync::{PoisonError, RwLock};
+use std::{
+    sync::{PoisonError, RwLock},
+    time::Duration,
+};
 
 use tenure::{
     Released,
@@ -36,6 +39,7 @@ pub(crate) struct Lease {
     guard: RwLock<Option<AnyGuard>>,
     pub(crate) causes: Causes,
     pub(crate) callbacks: Callbacks,
+    pub(crate) attempt_timeout: Duration,
 }
 
 impl Object for Lease {
@@ -43,8 +47,13 @@ impl Object for Lease {
 }
 
 impl Lease {
-    pub(crate) fn new(guard: AnyGuard, causes: Causes) -> Self {
-        Self { guard: RwLock::new(Some(guard)), causes, callbacks: Callbacks::default() }
+    pub(crate) fn new(guard: AnyGuard, causes: Causes, attempt_timeout: Duration) -> Self {
+        Self {
+            guard: RwLock::new(Some(guard)),
+            causes,
+            callbacks: Callbacks::default(),
+            attempt_timeout,
+        }
     }
 
     /// Calls `access`, unless the lease has been released. A release waits for it.

@@ -1,7 +1,9 @@
 // The client as a guest in a process: signals, fork, exit, and the library without I/O beside it.
 //
 //     process REDIS_URL URL_WITH_A_WRONG_PASSWORD
+#include <arpa/inet.h>
 #include <signal.h>
+#include <sys/socket.h>
 
 #include <tenure.h>
 
@@ -128,6 +130,29 @@ static void a_release_is_completed_at_exit(void)
     }
 }
 
+// Makes the test's server, whose password is "secret", leave every write unanswered from now on.
+static void pause_the_server(void)
+{
+    static const char commands[] = "AUTH secret\r\nCLIENT PAUSE 3600000 WRITE\r\n";
+    struct sockaddr_in address = {.sin_family = AF_INET};
+    char replies[sizeof "+OK\r\n+OK\r\n"] = "";
+    int server = socket(AF_INET, SOCK_STREAM, 0);
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    address.sin_port = htons((uint16_t)atoi(strrchr(url, ':') + 1));
+    REQUIRE(connect(server, (struct sockaddr *)&address, sizeof address) == 0);
+    REQUIRE(write(server, BYTES(commands)) == (ssize_t)strlen(commands));
+    REQUIRE(recv(server, replies, sizeof replies - 1, MSG_WAITALL) > 0 && strcmp(replies, "+OK\r\n+OK\r\n") == 0);
+    REQUIRE(close(server) == 0);
+}
+
+static void a_release_does_not_wait_for_the_ttl(void)
+{
+    tenure_client_lease lease = take(store, "paused", OPTIONS(.ttl_ms = 3600000));
+    pause_the_server();
+    alarm(LONG / 1000);
+    EXPECT(UNCONFIRMED, tenure_client_release(lease));
+}
+
 int main(int argc, char **argv)
 {
     REQUIRE(argc == 3);
@@ -139,5 +164,6 @@ int main(int argc, char **argv)
     signals_stay_with_the_host();
     a_child_gets_errors_and_connects_again();
     a_release_is_completed_at_exit();
+    a_release_does_not_wait_for_the_ttl(); // Last, because the server stays paused.
     return 0;
 }
