@@ -13,7 +13,9 @@ use crate::{
 };
 
 pub(crate) enum Target {
-    /// A lock in any mode, a semaphore, or several locks.
+    /// A plain lock. As a `MultiLock` it would cost a task for each acquire.
+    Exclusive(tenure::Lock),
+    /// A reader, a writer, a semaphore, or several locks.
     Locks(MultiLock),
     /// A lock that is acquired only if its period is not done.
     Job(tenure::Lock, tenure::Period),
@@ -36,7 +38,7 @@ impl Lock {
     pub(crate) fn new(target: Target) -> Self {
         let locks = match &target {
             Target::Locks(locks) => locks.members().iter().map(|member| member.lock()).collect(),
-            Target::Job(lock, _) => vec![lock],
+            Target::Exclusive(lock) | Target::Job(lock, _) => vec![lock],
             Target::Candidate(election, _) => vec![election.lock()],
         };
         let names: Vec<_> = locks.iter().map(|lock| lock.name().to_string()).collect();
@@ -66,6 +68,12 @@ impl Lock {
 impl Target {
     async fn acquire(&self, timeout: Duration) -> Result<Grant> {
         Ok(match self {
+            Self::Exclusive(lock) if timeout.is_zero() => {
+                Grant::Locks(lock.try_acquire().await?.into(), None)
+            }
+            Self::Exclusive(lock) => {
+                Grant::Locks(lock.acquire_timeout(timeout).await?.into(), None)
+            }
             Self::Locks(locks) => Grant::Locks(locks.acquire_timeout(timeout).await?, None),
             Self::Job(lock, period) => {
                 let turn = lock.once_per_timeout(*period, timeout).await?;

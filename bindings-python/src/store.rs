@@ -52,7 +52,7 @@ impl Store {
 
     fn lock(&self, name: &[u8], settings: &Settings, period: Option<&Period>) -> Result<Lock> {
         let lock = settings.build(&self.0, name)?;
-        let Some(&Period(period)) = period else { return Ok(single(lock.into())) };
+        let Some(&Period(period)) = period else { return Ok(Lock::new(Target::Exclusive(lock))) };
         // Reports an invalid period, or a store without fences, before the first acquire.
         drop(period.current(self.0.clone(), name)?);
         Ok(Lock::new(Target::Job(lock, period)))
