@@ -44,6 +44,8 @@ class Settings:
                 known = ", ".join(Options.__annotations__)
                 raise TypeError(f"unexpected keyword argument {key!r}; the options are {known}")
         label = options.get("label")
+        if label is not None and not isinstance(label, str):
+            raise TypeError(f"label must be str, not {type(label).__name__}")
         on_lost, on_stopping = options.get("on_lost"), options.get("on_stopping")
         self.timeout = wait_limit(options.get("blocking", True), options.get("timeout"))
         self.on_lost = None if on_lost is None else callback("on_lost", on_lost)

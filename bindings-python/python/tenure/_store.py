@@ -205,5 +205,7 @@ def _period(
         if due is not None:
             raise InvalidArgument("due needs once_per or at_least")
         return None
+    if due is not None and not isinstance(due, datetime):
+        raise TypeError(f"due must be a datetime, not {due!r}")
     time = None if due is None else due.timestamp()
     return _native.Period(length, once_per is None, seconds("offset", offset) or 0, time, retry)
