@@ -171,3 +171,23 @@ def test_greenlets_wait_without_blocking_each_other(redis_url, name):
     """
     prelude = "import gevent.monkey; gevent.monkey.patch_all()"
     assert "".join(output_of(source, redis_url, name, prelude)) == "555"
+
+
+@pytest.mark.parametrize("event", ["on_lost", "on_stopping"])
+def test_an_exit_after_a_loss_completes_the_callback(name, event):
+    source = f"""
+        import atexit, contextlib
+        exiting = threading.Event()
+        atexit.register(exiting.set)
+
+        def stop_the_work():
+            exiting.wait()
+            time.sleep(0.1)
+            print("stopped")
+
+        lock = store.lock(name, at_most=0.2, {event}=stop_the_work)
+        with contextlib.suppress(tenure.LeaseLost), lock as lease:
+            while True:
+                lease.check()
+    """
+    assert output_of(source, f"memory://{name}", name) == ["stopped"]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
 from ._errors import LeaseLost, lease_lost
-from ._process import flush_events, logger
+from ._process import expect_callback, flush_events, logger
 from ._waiting import run, run_async, wait, wait_async, watch
 
 if TYPE_CHECKING:
@@ -65,14 +65,15 @@ class BaseLease:
     def on_lost(self, function: Callback[LeaseLost]) -> None:
         """Call `function` with the `LeaseLost` error, on a new thread, if the lease is lost."""
         call = callback("on_lost", function)
-        _call_after(self._native.lost(), lambda loss: call(self._error(loss)))
+        _call_after(self._native.lost(), lambda loss: call(self._error(loss)), self._native.loss)
 
     def on_stopping(self, function: Callback[float]) -> None:
         """Call `function` with the seconds left, on a new thread, if the work has to stop.
 
         That is at the start of the grace period, or at a loss without one.
         """
-        _call_after(self._native.stopping(), callback("on_stopping", function))
+        call = callback("on_stopping", function)
+        _call_after(self._native.stopping(), call, self._native.should_stop)
 
     def wait_stopping(self, timeout: Duration | None = None) -> bool:
         """Wait until `should_stop`, and return it. Use this as the sleep of a loop."""
@@ -216,16 +217,32 @@ class MultiLease(BaseLease):
         return {decode(name): token for name, token in self._native.tokens}
 
 
-def _call_after(event: Operation[Any], function: Callable[[Any], object]) -> None:
-    """Pass the result of `event`, if it has one, to `function`, which may block."""
+def _call_after(
+    event: Operation[Any], function: Callable[[Any], object], is_due: Callable[[], object]
+) -> None:
+    """Pass the result of `event`, if it has one, to `function`, which may block.
+
+    The interpreter's exit waits for the call if `is_due()` is true by then.
+    """
+    finished = expect_callback(is_due)
+
+    def call(result: object) -> None:
+        try:
+            function(result)
+        finally:
+            finished()
 
     def start() -> None:
-        if (result := event.result()) is not None:
-            thread = threading.Thread(target=function, args=(result,), name="tenure-callback")
-            thread.daemon = True
+        if (result := event.result()) is None:
+            finished()
+            return
+        thread = threading.Thread(target=call, args=(result,), name="tenure-callback", daemon=True)
+        try:
+            thread.start()
+        except RuntimeError:  # The interpreter is exiting, or has too many threads.
             try:
-                thread.start()
-            except RuntimeError:
-                logger.exception("cannot start a thread for on_lost or on_stopping")
+                call(result)
+            except BaseException:  # noqa: BLE001 - it would end the dispatcher thread
+                logger.exception("on_lost or on_stopping failed")
 
     watch(event, start)

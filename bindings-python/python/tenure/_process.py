@@ -8,11 +8,16 @@ import logging
 import os
 import sys
 import threading
+import time
+from collections.abc import Callable
 
 from . import _native
 from ._waiting import run
 
 logger = logging.getLogger("tenure")
+
+# How long the exit waits for `on_lost` and `on_stopping` callbacks that are due, in seconds.
+_CALLBACK_TIMEOUT = 2
 
 
 def prepare() -> None:
@@ -31,6 +36,14 @@ def flush_events(timeout: float) -> None:
         process.flush(timeout)
 
 
+def expect_callback(is_due: Callable[[], object]) -> Callable[[], object]:
+    """Delay the exit while `is_due()` is true, until the returned function is called."""
+    prepare()
+    callbacks, key = _processes[os.getpid()].callbacks, object()
+    callbacks[key] = is_due
+    return lambda: callbacks.pop(key, None)
+
+
 class _Process:
     """Tenure's thread must never wait for the GIL, so it queues its events for a Python thread."""
 
@@ -39,6 +52,7 @@ class _Process:
         self.events = _native.EventQueue()
         self.logging = threading.RLock()
         self.exiting = False
+        self.callbacks: dict[object, Callable[[], object]] = {}
 
     def start(self) -> None:
         self.events.subscribe()
@@ -70,11 +84,17 @@ class _Process:
             self.logging.release()
 
     def finish(self) -> None:
-        """Complete the releases that have begun. Leases that are still in use are left to lapse."""
+        """Complete due callbacks and begun releases. Leases still in use are left to lapse."""
         if os.getpid() == self.pid:
+            deadline = time.monotonic() + _CALLBACK_TIMEOUT
+            while time.monotonic() < deadline and self.has_due_callback():
+                time.sleep(0.005)
             _native.finish_releases()
             self.exiting = True
             self.flush(2)
+
+    def has_due_callback(self) -> bool:
+        return any(is_due() for is_due in self.callbacks.copy().values())
 
 
 # By process ID, because some servers fork without running Python's hooks.
