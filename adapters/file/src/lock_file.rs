@@ -69,21 +69,22 @@ impl LockFile {
 
     /// Takes the lock, or tells that somebody has it.
     pub(crate) fn try_lock(&self) -> Result<bool, Failure> {
-        self.try_lock_unless(|| Ok(false))
+        self.retry_unless(Self::try_lock_once, || self.is_locked())
     }
 
-    /// Takes the lock exclusively. A shared lock may be a brief look (`is_locked`), which must not
-    /// count as a holder, so this retries for about 100 ms unless `has_readers` says otherwise.
-    pub(crate) fn try_lock_unless(
+    /// Calls `lock` until it succeeds or `has_holder` returns true, for about 100 ms. The file may be
+    /// locked only for a brief look, as by `is_locked` or a pruner, which must not count as a holder.
+    pub(crate) fn retry_unless(
         &self,
-        mut has_readers: impl FnMut() -> Result<bool, Failure>,
+        lock: fn(&Self) -> Result<bool, Failure>,
+        mut has_holder: impl FnMut() -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
         const LOOKS: u32 = 100;
         for _ in 0..LOOKS {
-            if self.try_lock_once()? {
+            if lock(self)? {
                 return Ok(true);
             }
-            if self.is_locked()? || has_readers()? {
+            if has_holder()? {
                 return Ok(false);
             }
             thread::sleep(Duration::from_millis(1));
@@ -196,9 +197,9 @@ mod tests {
             look.unlock().unwrap();
             Ok(false)
         };
-        assert!(file.try_lock_unless(end_look).unwrap());
+        assert!(file.retry_unless(LockFile::try_lock_once, end_look).unwrap());
 
         let other = LockFile::open(&folder, &name).unwrap();
-        assert!(!other.try_lock_unless(|| panic!("a holder was taken for a look")).unwrap());
+        assert!(other.is_locked().unwrap() && !other.try_lock().unwrap());
     }
 }

@@ -117,8 +117,10 @@ fn remove_unless_shared(
     let guard_name = name.readers_guard();
     let Some(_guard) = Guard::try_lock(folder, &guard_name)? else { return Ok(false) };
     // Only the lock file knows of a reader whose descriptor another process has inherited. A reader
-    // may also have come and gone since the counter was read.
-    let is_free = (!readers::were_there(folder, name)? || file.try_lock_once()?)
+    // may also have come and gone since the counter was read. The lock is made shared again at once,
+    // because an exclusive one without the guard is a writer's.
+    let is_free = (!readers::were_there(folder, name)?
+        || (file.try_lock_once()? && file.try_lock_shared()?))
         && counter::current(folder, name)? <= Some(floor);
     let removed = is_free && remove(folder, name)?;
     folder.remove(&guard_name)?;
@@ -150,6 +152,20 @@ mod tests {
 
     use super::*;
     use crate::failure::{Doing, fault};
+
+    #[test]
+    fn no_exclusive_lock_outlasts_the_readers_guard() {
+        let temp = tempfile::tempdir().unwrap();
+        for (file, text) in [("a.lock", ""), ("a.token", "7\n"), ("a~reader-0", "")] {
+            fs::write(temp.path().join(file), text).unwrap();
+        }
+        let folder = Folder::open(temp.path()).unwrap();
+        let name = FileName::of_lock_file("a.lock").unwrap();
+        let [file, other] = [(); 2].map(|()| LockFile::open(&folder, &name).unwrap());
+        assert!(file.try_lock_shared().unwrap());
+        assert!(!remove_unless_shared(&folder, &name, &file, Token::MIN).unwrap());
+        assert!(!other.is_locked().unwrap());
+    }
 
     #[test]
     fn nothing_is_removed_before_the_floor_is_durable() {

@@ -46,6 +46,25 @@ pub(crate) fn any(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
     Ok(false)
 }
 
+/// Returns whether a writer has locked `file`. A pruner also locks it exclusively, to test for readers,
+/// but only while it holds the readers' guard.
+pub(crate) fn has_writer(
+    folder: &Folder,
+    name: &FileName,
+    file: &LockFile,
+) -> Result<bool, Failure> {
+    if !file.is_locked()? {
+        return Ok(false);
+    }
+    if let Some(guard) = LockFile::look_named(folder, &name.readers_guard())?
+        && guard.is_locked()?
+    {
+        return Ok(false);
+    }
+    // A pruner may have finished in between.
+    file.is_locked()
+}
+
 /// Returns whether the lock has had a reader since it was last pruned.
 pub(crate) fn were_there(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
     Ok(entries(folder, name).next().transpose()?.is_some())
@@ -55,4 +74,25 @@ pub(crate) fn were_there(folder: &Folder, name: &FileName) -> Result<bool, Failu
 pub(crate) fn remove_entries(folder: &Folder, name: &FileName) -> Result<(), Failure> {
     let count = entries(folder, name).try_fold(0, |count, entry| entry.map(|_| count + 1))?;
     (0..count).rev().try_for_each(|number| folder.remove(&name.reader(number)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::guard::Guard;
+
+    #[test]
+    fn a_pruners_test_for_readers_does_not_pass_for_a_writer() {
+        let temp = tempfile::tempdir().unwrap();
+        let folder = Folder::open(temp.path()).unwrap();
+        let name = FileName::of(&LockName::new("a").unwrap());
+        let [locked, file] = [(); 2].map(|()| LockFile::open(&folder, &name).unwrap());
+        assert!(locked.try_lock().unwrap());
+        assert!(has_writer(&folder, &name, &file).unwrap());
+
+        let guard = Guard::lock(&folder, &name.readers_guard()).unwrap();
+        assert!(!has_writer(&folder, &name, &file).unwrap());
+        drop(guard);
+        assert!(has_writer(&folder, &name, &file).unwrap());
+    }
 }

@@ -404,9 +404,11 @@ impl Inner {
         // client's grant, so a lock whose file keeps vanishing is in use.
         for _ in 0..MAX_REOPENS {
             let file = LockFile::open(&folder, &name)?;
+            let has_writer = || readers::has_writer(&folder, &name, &file);
+            let has_holder = || Ok(has_writer()? || readers::any(&folder, &name)?);
             let locked = match mode {
-                Mode::Exclusive => file.try_lock_unless(|| readers::any(&folder, &name))?,
-                Mode::Shared => file.try_lock_shared()?,
+                Mode::Exclusive => file.retry_unless(LockFile::try_lock_once, has_holder)?,
+                Mode::Shared => file.retry_unless(LockFile::try_lock_shared, has_writer)?,
             };
             if !locked {
                 if file.id()?.is_at_its_path()? {
