@@ -99,7 +99,11 @@ impl Backend for Namespace {
         let answer = self.api.send(method, &path, Some(&lease)).await?;
         match (answer.0.status, lease::version(&answer.1)) {
             (200 | 201, Some(version)) => {
-                self.remember(&name, answer.1);
+                // The probe repeats its write to see the server reject it. With the new version
+                // remembered, `at` would reject it here, and the server would never be asked.
+                if write.key != Key::Probe || write.expected.is_none() {
+                    self.remember(&name, answer.1);
+                }
                 Ok(Some(version))
             }
             (409, _) => Ok(None),

@@ -5,7 +5,10 @@ use std::{
     fs,
     net::Ipv4Addr,
     path::PathBuf,
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -287,24 +290,6 @@ mod kubernetes {
     }
 
     #[tokio::test]
-    async fn a_server_that_ignores_the_version_is_refused() {
-        let cluster = Cluster::new();
-        let (proxy, server) = cluster.proxy().await;
-        let stale = json!({ "metadata": { "resourceVersion": "1", "annotations": {
-            "tenure-record": r#"{"tenure":1,"token":"0"}"# } } });
-        proxy.intercept(move |request| {
-            let (status, body) = match request.first_chunk() {
-                Some(b"GET") => (200, stale.to_string()),
-                Some(b"PUT") => (200, stale.to_string().replace("\"1\"", "\"2\"")),
-                _ => (409, String::new()),
-            };
-            Some(format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{body}").into())
-        });
-        let refused = KubernetesStore::connect(&cluster.url(&server, "")).await;
-        assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
-    }
-
-    #[tokio::test]
     async fn a_listing_has_pages_and_hashed_names() {
         let cluster = Cluster::new();
         let store = cluster.store().await;
@@ -318,6 +303,34 @@ mod kubernetes {
         }
         assert_eq!((count, pages), (105, 2));
     }
+}
+
+/// The server accepts every `PUT`, and returns the new version to later reads.
+#[tokio::test]
+async fn a_server_that_ignores_the_version_is_refused() {
+    let unused = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let proxy = Proxy::before(unused.local_addr().unwrap().port()).await.unwrap();
+    let version = AtomicU64::new(1);
+    proxy.intercept(move |request| {
+        let is_write = request.starts_with(b"PUT");
+        version.fetch_add(is_write.into(), Ordering::Relaxed);
+        let lease = json!({ "metadata": {
+            "resourceVersion": version.load(Ordering::Relaxed).to_string(),
+            "annotations": { "tenure-record": r#"{"tenure":1,"token":"0"}"# },
+        } });
+        let status = if request.starts_with(b"POST") { 409 } else { 200 };
+        Some(format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{lease}").into())
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("config");
+    let server = format!("server: 'http://127.0.0.1:{}'", proxy.port());
+    k8s::write_kubeconfig(&path, &server, &format!("token: {LOCKER}")).unwrap();
+    let url = format!("kubernetes://locks?kubeconfig={}", path.display());
+    let refused = KubernetesStore::connect(&url).await;
+    assert!(
+        matches!(&refused, Err(ConnectError::Unsafe(text)) if text.contains("outdated version")),
+        "{refused:?}"
+    );
 }
 
 #[tokio::test]
