@@ -18,7 +18,7 @@ use crate::{
     faults::{self, Fault, Targets},
     log::{Act, Event, now},
     picture,
-    stores::{LOCK, Place, SLACK, TERM, connect, prepare, register},
+    stores::{LOCK, Place, SLACK, TERM, connect, pace, prepare, register},
     verdict::{self, token},
     worker::{ROLE, UNFENCED, desk},
 };
@@ -83,7 +83,7 @@ impl Scene {
         let place = Place::of(&servers, folder.path());
         prepare(store, &place).await?;
         let (client, register) = (connect(store, &place).await?, register(store, &place).await?);
-        let term = TERM.max(client.profile().terms.0);
+        let term = pace(store).0.max(client.profile().terms.0);
         let registers = desk(store, register, resource).iter().map(|(name, _)| *name).collect();
         if store == FLUSHED {
             set_counter(&servers[0], IN_USE)?;
@@ -293,7 +293,7 @@ impl Scene {
     async fn end(&mut self) -> Result<Duration> {
         let killed = self.crew.dismiss().await?;
         let client = connect(self.store, &self.place()).await?;
-        let lock = Lock::builder(client, LOCK).term(TERM).build()?;
+        let lock = Lock::builder(client, LOCK).term(pace(self.store).0).build()?;
         let guard = lock.acquire_timeout(Duration::from_secs(60)).await?;
         let free_after = Duration::from_micros(now() - killed);
         guard.release().await;

@@ -17,11 +17,20 @@ use crate::registers::{self, Register};
 /// The lock's name.
 pub(crate) const LOCK: &str = "writers";
 
-/// The TTL that every lock asks for. A store's minimum may be longer.
+/// The TTL that a lock asks for, unless [`pace`] has another. A store's minimum may be longer.
 pub(crate) const TERM: Duration = Duration::from_secs(3);
 
 /// The extra time that the end of a lease or session may take on a busy machine.
 pub(crate) const SLACK: Duration = Duration::from_secs(10);
+
+/// Returns the TTL of the writers' lock, and the shortest and longest pause of a waiter.
+pub(crate) fn pace(store: &str) -> (Duration, [Duration; 2]) {
+    match store {
+        // Its requests are expensive, and one that times out costs a new TLS handshake as well.
+        "kubernetes" => (Duration::from_secs(9), [200, 800].map(Duration::from_millis)),
+        _ => (TERM, [10, 100].map(Duration::from_millis)),
+    }
+}
 
 /// Where a client finds the store: the ports of its servers or of proxies before them, and a folder.
 #[derive(Clone, Debug)]

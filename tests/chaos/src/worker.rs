@@ -22,7 +22,7 @@ use tokio::{
 use crate::{
     log::{Act, Event},
     registers::{self, Register, is_stale},
-    stores::{self, LOCK, Place, TERM, retry},
+    stores::{self, LOCK, Place, retry},
 };
 
 /// The first argument of a process that is one.
@@ -56,8 +56,8 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
     Runtime::new()?.block_on(async {
         let client = retry(async || stores::connect(store, &place).await).await;
         let register = retry(async || stores::register(store, &place).await).await;
-        let pause = (Duration::from_millis(10), Duration::from_millis(100));
-        let lock = Lock::builder(client, LOCK).term(TERM).poll_pause(pause.0, pause.1).build()?;
+        let (term, [shortest, longest]) = stores::pace(store);
+        let lock = Lock::builder(client, LOCK).term(term).poll_pause(shortest, longest).build()?;
         let mut desk = desk(store, register, resource);
         for turn in 0_u64.. {
             // Whoever is told that the store is not there tries again.
@@ -65,7 +65,7 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
                 hold(guard, &mut desk, &format!("{number}.{turn}"), &stops).await;
             }
             // As long as the others sleep at most, so that each gets its turn.
-            sleep(pause.1).await;
+            sleep(longest).await;
         }
         Ok(())
     })
