@@ -6,7 +6,7 @@ import { argv, execPath } from "node:process";
 import { promisify } from "node:util";
 
 import { assertServes, factory } from "./bindgen/glue.mjs";
-import { moveTexts } from "./bindgen/texts.mjs";
+import { moveMessages, moveTexts } from "./bindgen/texts.mjs";
 import { declarations } from "./bindgen/types.mjs";
 
 const folder = resolve(argv[2]);
@@ -21,11 +21,15 @@ await rm("dist", { recursive: true, force: true });
 await mkdir("js/generated", { recursive: true });
 await writeFile("js/generated/types.ts", types);
 await writeFile("js/generated/glue.ts", factory(glue, functions));
-const module = await readFile(join(folder, "tenure.wasm"));
+const [main, records] = await Promise.all(["tenure.wasm", "records.wasm"].map((name) => readFile(join(folder, name))));
+const dialects = "../adapters/dialects/src";
 for (const store of ["redis", "postgres"]) {
-  await writeFile(`js/generated/${store}-texts.ts`, await moveTexts(module, `../adapters/dialects/src/${store}`));
+  await writeFile(`js/generated/${store}-texts.ts`, await moveTexts([main, records], `${dialects}/${store}`));
 }
-await writeFile("js/generated/wasm.ts", `export const base64: string = "${module.toString("base64")}";\n`);
+await writeFile("js/generated/messages.ts", await moveMessages([main, records], dialects));
+const embedded = (module) => `export const base64: string = "${module.toString("base64")}";\n`;
+await writeFile("js/generated/wasm.ts", embedded(main));
+await writeFile("js/generated/records-wasm.ts", embedded(records));
 
 async function compile(project) {
   try {
@@ -36,6 +40,7 @@ async function compile(project) {
 }
 await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
-await writeFile("dist/tenure.wasm", module);
+await writeFile("dist/tenure.wasm", main);
+await writeFile("dist/records.wasm", records);
 await copyFile(join(folder, "lease.wasm"), "dist/lease.wasm");
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);

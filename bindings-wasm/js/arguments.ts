@@ -1,11 +1,21 @@
 // Checks the arguments of `LockManager` and `Election`. No message repeats a value, which may be a misplaced secret.
 import type { Timing } from "./driver.js";
-import type { LeaseOptions, LockOptions, ManagerOptions } from "./options.js";
+import type {
+  LeaseOptions,
+  LockMember,
+  ManagerOptions,
+  ModeOptions,
+  PeriodOptions,
+  RequestOptions,
+} from "./options.js";
 import type { Store } from "./store.js";
 import { storeFromUrl } from "./stores/url.js";
 
 /** The longest name that every store takes, in bytes. */
 const MAX_NAME = 1_024;
+
+/** The most slots of a semaphore. */
+const MAX_LIMIT = 64;
 
 export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
   if (typeof store === "string" || store instanceof URL) return storeFromUrl(`${store}`, { onWarning });
@@ -55,9 +65,9 @@ export function toLeaseOptions<Options extends LeaseOptions>(options: Options | 
   return options;
 }
 
-export function toLockOptions(given: LockOptions | null | undefined): LockOptions {
+export function toLockOptions(given: RequestOptions | null | undefined): RequestOptions {
   const options = toLeaseOptions(given);
-  const { signal, mode = "exclusive", steal } = options as { signal?: AbortSignal; mode?: unknown; steal?: unknown };
+  const { signal, steal } = options as { signal?: AbortSignal; steal?: unknown };
   // Signals of other realms and of polyfills are not instances of `AbortSignal`.
   if (
     signal !== undefined &&
@@ -66,16 +76,82 @@ export function toLockOptions(given: LockOptions | null | undefined): LockOption
   ) {
     throw new TypeError(`signal must be an AbortSignal, not ${describe(signal)}`);
   }
-  if (mode !== "exclusive" && mode !== "shared") throw new TypeError('mode must be "exclusive" or "shared"');
+  checkMode(options.mode);
   if (steal) {
     const why = "a holder on another machine cannot be stopped at once. It is replaced when its ttl has passed";
     throw new DOMException(`Tenure has no steal: ${why}`, "NotSupportedError");
   }
-  if (mode === "shared") {
-    const why = "a lease has one holder at a time. Give each reader a lock of its own, or let readers take none";
-    throw new DOMException(`Tenure has no mode: "shared": ${why}`, "NotSupportedError");
-  }
+  checkPositive("atMost", options.atMost);
   return options;
+}
+
+function checkMode(mode: unknown = "exclusive"): void {
+  if (mode !== "exclusive" && mode !== "shared") throw new TypeError('mode must be "exclusive" or "shared"');
+}
+
+/** Checks how `name` is to be held, and that `store` can do that. */
+export function toMember(name: unknown, { mode, limit, slotsOnly }: ModeOptions, store: Store): LockMember {
+  const member = { name: toName(name), mode, limit, slotsOnly };
+  checkMode(mode);
+  if (limit === undefined) {
+    if (slotsOnly) throw new TypeError("slotsOnly needs a limit");
+  } else {
+    if (typeof limit !== "number") throw new TypeError(`limit must be a number, not ${describe(limit)}`);
+    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
+      throw new RangeError(`limit must be a whole number from 1 to ${MAX_LIMIT}, not ${limit}`);
+    }
+    if (mode !== undefined) throw new TypeError("limit and mode cannot be combined");
+  }
+  if (store.sharing || slotsOnly || (limit === undefined && mode !== "shared")) return member;
+  const advice =
+    limit === undefined
+      ? "use one Redis server or cluster, PostgreSQL or etcd"
+      : "a permit would not exclude a plain lock of the same name. Set slotsOnly: true to accept that";
+  throw new DOMException(`this store has no shared mode: ${advice}`, "NotSupportedError");
+}
+
+/** Checks the names of a multi-lock. */
+export function toMembers(given: unknown, options: RequestOptions, store: Store): LockMember[] {
+  if (typeof given !== "object" || !given || !(Symbol.iterator in given)) {
+    throw new TypeError(`the names must be an array, not ${describe(given)}`);
+  }
+  if (options.mode === "shared" || options.limit !== undefined || options.slotsOnly) {
+    throw new TypeError('give mode and limit for each name, as in ["a", { name: "b", mode: "shared" }]');
+  }
+  if (hasPeriod(options)) throw new TypeError("oncePer and atLeast need a single exclusive lock");
+  const members = Array.from(given as Iterable<unknown>, (one) => {
+    const isMember = typeof one === "object" && one && "name" in one;
+    return isMember ? toMember(one.name, one as ModeOptions, store) : toMember(one, {}, store);
+  });
+  if (members.length === 0) throw new RangeError("a multi-lock needs at least one name");
+  if (new Set(members.map(({ name }) => name)).size < members.length) {
+    throw new TypeError("a multi-lock must not have the same name twice");
+  }
+  return members;
+}
+
+/** Checks the options of a period, and returns whether they ask for one. */
+export function hasPeriod({ oncePer, atLeast, offset, due, noRetry }: PeriodOptions): boolean {
+  if (oncePer === undefined && (offset !== undefined || noRetry))
+    throw new TypeError("offset and noRetry need oncePer");
+  if (oncePer === undefined && atLeast === undefined) {
+    if (due !== undefined) throw new TypeError("due needs oncePer or atLeast");
+    return false;
+  }
+  if (oncePer !== undefined && atLeast !== undefined) throw new TypeError("oncePer and atLeast cannot be combined");
+  checkPositive("oncePer", oncePer);
+  checkPositive("atLeast", atLeast);
+  checkMilliseconds("offset", offset);
+  if (due !== undefined) checkPositive("due", due instanceof Date ? due.getTime() : due);
+  if ((oncePer ?? 0) % 1_000 !== 0 || (offset ?? 0) % 1_000 !== 0) {
+    throw new RangeError("oncePer and offset are in milliseconds, and must be whole seconds, such as 60_000");
+  }
+  return true;
+}
+
+function checkPositive(option: string, value: unknown): void {
+  checkMilliseconds(option, value);
+  if (value !== undefined && Number(value) === 0) throw new RangeError(`${option} must be more than 0 ms`);
 }
 
 /** A numeric string is accepted, since a setting often comes from the environment. */

@@ -27,6 +27,17 @@ export class LeaseLostError extends Error {
   }
 }
 
+/** The lease was released because its holder reached the limit `atMost`. */
+export class TimeLimitError extends LeaseLostError {
+  constructor(
+    lock: string,
+    readonly atMost: number,
+  ) {
+    super(lock, "released");
+    this.message = `the lease of "${printable(lock)}" is over: it may be held for at most ${atMost} ms`;
+  }
+}
+
 const denyReasons: Record<DenyReason["kind"], string> = {
   inUse: "its machine is in use",
   busy: "somebody else has it",

@@ -1,6 +1,9 @@
-import type { FenceResult, FenceState } from "./generated/types.js";
+import type { FenceResult, FenceState, SharedFenceState } from "./generated/types.js";
 import { wasm } from "./module.js";
 import type { Token } from "./vocabulary.js";
+
+/** The token of a reader. Check it with a read fence, and never use it for a write. */
+export type ReadToken = bigint;
 
 /** The fence has seen a newer token. Do not apply the write. */
 export class StaleTokenError extends Error {
@@ -57,6 +60,63 @@ export class Fence {
     if (result.kind === "stale") throw new StaleTokenError(result.offered, result.highest);
     if (result.kind === "outOfOrder") throw new OutOfOrderError(result.offered, result.last);
     this.#state = result.state;
+  }
+}
+
+/** What a `SharedFence` remembers about its readers. */
+export interface ReadNote {
+  /** The highest token when the note was made. */
+  at: Token;
+  /** The last writer before it, if there was one. */
+  written: Token | undefined;
+}
+
+/**
+ * A `Fence` that also checks readers: once a holder is installed, it rejects older holders that conflict with it.
+ * Readers never reject each other. Store `highest` and `note` with the data, and update all in one transaction.
+ */
+export class SharedFence {
+  #state: SharedFenceState;
+
+  /** Restores a fence from what the resource has stored, if anything. */
+  constructor(highest?: Token, note?: ReadNote) {
+    this.#state = { highest, at: note?.at, written: note?.written };
+  }
+
+  get highest(): Token | undefined {
+    return this.#state.highest;
+  }
+
+  get note(): ReadNote | undefined {
+    const { at, written } = this.#state;
+    return at === undefined ? undefined : { at, written };
+  }
+
+  /** Like `Fence.install`, for a writer. */
+  install(token: Token): void {
+    this.admit(token);
+  }
+
+  /** Checks the token of a write. Throws `StaleTokenError` if a newer writer or reader is installed. */
+  admit(token: Token): void {
+    new Fence(this.highest).admit(token);
+    this.#state.highest = token;
+  }
+
+  /** Installs a reader before its first read, after which older writers are rejected. Throws `StaleTokenError`. */
+  installRead(token: ReadToken): void {
+    this.#state = this.#withReader(token);
+  }
+
+  /** Checks the token of a read, and changes nothing. Throws `StaleTokenError` if a newer writer is installed. */
+  admitRead(token: ReadToken): void {
+    this.#withReader(token);
+  }
+
+  #withReader(token: ReadToken): SharedFenceState {
+    const result: SharedFenceState | Token = wasm().fence_install_read(this.#state, token);
+    if (typeof result === "bigint") throw new StaleTokenError(token, result);
+    return result;
   }
 }
 

@@ -1,6 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { Alarm } from "./alarm.js";
+import { clock } from "./clock.js";
 import type { Driver, DriverEvent } from "./driver.js";
-import { LeaseLostError } from "./errors.js";
+import { LeaseLostError, TimeLimitError } from "./errors.js";
 import type { Event, Token } from "./vocabulary.js";
 
 /** The store granted a token that is not higher than an earlier one, so it has lost data. */
@@ -18,6 +20,8 @@ export class HeldLease implements AsyncDisposable {
   #controller: AbortController | undefined;
   #lost: Deferred<never> | undefined;
   #error: LeaseLostError | undefined;
+  #checkLimit: (() => void) | undefined;
+  #limitAlarm: Alarm | undefined;
 
   /** @internal */
   constructor(
@@ -65,6 +69,7 @@ export class HeldLease implements AsyncDisposable {
   release(): Promise<boolean> {
     if (this.#state === "held") {
       this.#state = "released";
+      this.#limitAlarm?.clear();
       this.#driver.handle({ kind: "release" });
     }
     return this.#released.promise;
@@ -77,7 +82,25 @@ export class HeldLease implements AsyncDisposable {
 
   /** @internal */
   get releasing(): boolean {
-    return this.#state === "released";
+    return this.#state !== "held";
+  }
+
+  /** Ends the lease `atMost` ms from now, and aborts its signal `grace` ms before that. @internal */
+  limit(atMost: number, grace: number): void {
+    const end = clock.now() + atMost * 1_000;
+    const warning = end - Math.min(grace, atMost / 2) * 1_000;
+    const check = () => {
+      if (this.#state !== "held") return;
+      const now = clock.now();
+      if (now >= end) {
+        this.#lose(new TimeLimitError(this.name, atMost));
+        return this.#driver.handle({ kind: "release" });
+      }
+      alarm.set(now < warning ? warning : end);
+      if (now >= warning && !this.#controller?.signal.aborted) this.#abort(new TimeLimitError(this.name, atMost));
+    };
+    const alarm = (this.#limitAlarm = new Alarm(check));
+    (this.#checkLimit = check)();
   }
 
   /** Makes an election publish its current value. @internal */
@@ -95,14 +118,19 @@ export class HeldLease implements AsyncDisposable {
     if (event.kind === "stopping") {
       this.#abort(new LeaseLostError(this.name, "expired", { cause: this.#driver.lastError }));
     } else if (event.kind === "lost") {
-      this.#state = "lost";
-      this.#error = new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError });
-      this.#abort(this.#error);
-      this.#loss().reject(this.#error);
+      this.#lose(new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError }));
       this.#released.resolve(false);
     } else if (event.kind === "released") {
       this.#released.resolve(event.confirmed);
     }
+  }
+
+  #lose(error: LeaseLostError): void {
+    this.#state = "lost";
+    this.#error = error;
+    this.#limitAlarm?.clear();
+    this.#abort(error);
+    this.#loss().reject(error);
   }
 
   #abort(reason: LeaseLostError): void {
@@ -120,6 +148,7 @@ export class HeldLease implements AsyncDisposable {
 
   /** A timer may be late, or not run at all. */
   #checkClock(): void {
+    this.#checkLimit?.();
     if (this.#state === "held" && !this.#driver.held()) this.#driver.handle({ kind: "tick" });
   }
 }

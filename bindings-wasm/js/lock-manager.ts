@@ -1,48 +1,72 @@
-import { toLeaseOptions, toLockOptions, toName, toStore } from "./arguments.js";
+import { Acquirer } from "./acquirer.js";
+import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
 import { entropy } from "./entropy.js";
-import { ErrorReporter } from "./error-reporter.js";
 import type { HeldLease } from "./held-lease.js";
-import { LockRequest, type Shared } from "./lock-request.js";
-import type { LockOptions, ManagerOptions } from "./options.js";
-import { type Protocol, locking } from "./protocol.js";
+import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
+import { acquireMembers } from "./members.js";
+import type { LockMember, LockOptions, ManagerOptions, MultiOptions, RequestOptions } from "./options.js";
+import { Period, type Turn } from "./period.js";
+import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
-import { TokenHistory } from "./token-history.js";
 
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
 type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
 
+type Members = Iterable<string | LockMember>;
+type Mode = "exclusive" | "shared";
+
+type Periodic = { oncePer: number } | { atLeast: number };
+/** Options that `LockOptions` does not cover. */
+type Extended = RequestOptions & (Periodic | { mode: "shared" } | { limit: number } | { atMost: number });
+type OrBusy<Options> = "ifAvailable" extends keyof Options
+  ? true extends Options["ifAvailable"]
+    ? null
+    : never
+  : never;
+
+/** What a request with these options gives. */
+export type Granted<Options> = Options extends Periodic
+  ? Turn | null
+  : | (Options extends { limit: number } ? Permit : Options extends { mode: "shared" } ? ReadLease : HeldLease)
+    | OrBusy<Options>;
+
 /** The locks that one manager holds and waits for. */
-export interface LockManagerSnapshot {
-  held: LockInfo[];
-  pending: LockInfo[];
+export interface LockManagerSnapshot<Modes extends Mode = "exclusive"> {
+  held: LockInfo<Modes>[];
+  pending: LockInfo<Modes>[];
 }
 
 /** One entry of a `LockManagerSnapshot`. */
-export interface LockInfo {
+export interface LockInfo<Modes extends Mode = "exclusive"> {
   name: string;
-  mode: "exclusive";
+  mode: Modes;
   /** Identifies the manager. It is always set, but not enumerable. */
   readonly clientId?: string;
 }
 
+/** What a manager's store offers besides exclusive locks. */
+export interface Guarantees {
+  /** Whether it has a shared mode, and if so, what keeps readers from starving writers. */
+  readonly sharing: "none" | "turnstile" | "queued";
+  /** Whether it has fences, which `oncePer` and `atLeast` need. */
+  readonly fences: boolean;
+}
+
 /** Acquires distributed locks, with an interface modelled on the Web Locks API. */
 export class LockManager {
-  readonly #protocol: Protocol;
-  readonly #shared: Shared;
+  readonly #acquirer: Acquirer;
   #clientId: string | undefined;
 
   /** Takes a store or its URL, such as `redis://host:6379`. Throws a `TypeError` for anything else. */
   constructor(store: Store | string | URL, options?: ManagerOptions) {
     const defaults = toLeaseOptions(options);
-    this.#protocol = locking(toStore(store, defaults));
-    this.#shared = {
-      defaults,
-      requests: new Set(),
-      queues: new Map(),
-      tokens: new TokenHistory(),
-      errors: new ErrorReporter(),
-    };
+    this.#acquirer = new Acquirer(toStore(store, defaults), defaults);
+  }
+
+  get guarantees(): Guarantees {
+    const { sharing, raiseFence } = this.#acquirer.store;
+    return { sharing: sharing ? (sharing.turnstile ? "turnstile" : "queued") : "none", fences: Boolean(raiseFence) };
   }
 
   /**
@@ -50,61 +74,145 @@ export class LockManager {
    * `LeaseLostError` as soon as the lease is lost; `lease.signal` has aborted by then.
    */
   request<T>(name: string, callback: Callback<HeldLease, T>): Promise<T>;
+  request<T, const Options extends Extended>(
+    name: string,
+    options: Options,
+    callback: Callback<Granted<Options>, T>,
+  ): Promise<T>;
   request<T>(name: string, options: IfAvailable, callback: Callback<HeldLease | null, T>): Promise<T>;
   request<T>(name: string, options: Waiting, callback: Callback<HeldLease, T>): Promise<T>;
   request<T>(name: string, options: LockOptions, callback: Callback<HeldLease | null, T>): Promise<T>;
-  async request<T>(name: string, ...rest: [Callback<any, T>] | [LockOptions, Callback<any, T>]): Promise<T> {
+  async request<T>(name: string, ...rest: [Callback<any, T>] | [RequestOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
-    if (typeof callback !== "function") throw new TypeError("a request needs a function to run under the lease");
-    return runUnder(await this.acquire(name, options), options?.signal, callback);
+    checkCallback(callback);
+    return runUnder(await this.#acquire(name, options), options?.signal, callback);
+  }
+
+  /**
+   * Like `request`, for several names: it acquires all or none, and cannot deadlock with another multi-lock, in whatever
+   * order they are named. If one is lost, it rejects at once, and keeps the others until `callback` has finished.
+   */
+  requestAll<T>(names: Members, callback: Callback<MultiLease, T>): Promise<T>;
+  requestAll<T, const Options extends MultiOptions = MultiOptions & Waiting>(
+    names: Members,
+    options: Options,
+    callback: Callback<MultiLease | OrBusy<Options>, T>,
+  ): Promise<T>;
+  async requestAll<T>(names: Members, ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]): Promise<T> {
+    const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
+    checkCallback(callback);
+    return runUnder(await this.acquireAll(names, options), options?.signal, callback);
   }
 
   /**
    * Acquires the lock and holds it until it is released: `await using lease = await locks.acquire(name)`. Leaving the
    * block does not throw after a loss, so end it with `lease.check()`.
    */
+  acquire<const Options extends Extended>(name: string, options: Options): Promise<Granted<Options>>;
   acquire(name: string, options: IfAvailable): Promise<HeldLease | null>;
   acquire(name: string, options?: Waiting): Promise<HeldLease>;
   acquire(name: string, options?: LockOptions): Promise<HeldLease | null>;
-  acquire(name: string, options?: LockOptions): Promise<HeldLease | null> {
-    return this.acquireWith(this.#protocol, name, options);
+  acquire(name: string, options?: RequestOptions): Promise<HeldLease | LeaseGroup | null> {
+    try {
+      return this.#acquire(name, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
-  /** Lists the locks that this manager holds and waits for. Other clients' locks are not included. */
-  async query(): Promise<LockManagerSnapshot> {
+  /** Like `acquire`, for several names: see `requestAll`. */
+  acquireAll(names: Members): Promise<MultiLease>;
+  acquireAll<const Options extends MultiOptions>(
+    names: Members,
+    options: Options | undefined,
+  ): Promise<MultiLease | OrBusy<Options>>;
+  async acquireAll(names: Members, given?: MultiOptions): Promise<MultiLease | null> {
+    const options = toLockOptions(given);
+    const held = await this.#acquireMembers(toMembers(names, options, this.#acquirer.store), options);
+    return held && new MultiLease(held);
+  }
+
+  /**
+   * Lists the locks that this manager holds and waits for. Other clients' locks are not included. If it has readers,
+   * call `query<"exclusive" | "shared">()`.
+   */
+  async query<Modes extends Mode = "exclusive">(): Promise<LockManagerSnapshot<Modes>> {
     const clientId = { value: (this.#clientId ??= entropy().toString(16).padStart(32, "0")) };
-    const snapshot: LockManagerSnapshot = { held: [], pending: [] };
-    for (const { name, isHeld } of this.#shared.requests) {
-      const info = Object.defineProperty<LockInfo>({ name, mode: "exclusive" }, "clientId", clientId);
-      (isHeld ? snapshot.held : snapshot.pending).push(info);
+    const snapshot: LockManagerSnapshot<Modes> = { held: [], pending: [] };
+    for (const { name, isHeld, role } of this.#acquirer.shared.requests) {
+      if (role.hidden) continue;
+      const mode = (role.shared ? "shared" : "exclusive") as Modes;
+      (isHeld ? snapshot.held : snapshot.pending).push(Object.defineProperty({ name, mode }, "clientId", clientId));
     }
     return snapshot;
   }
 
   /** @internal */
-  acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
-    return new Promise((resolve, reject) => {
-      const [lock, options] = [toName(name), toLockOptions(given)];
-      if (options.signal?.aborted) throw options.signal.reason;
-      new LockRequest(this.#shared, protocol, lock, options, resolve, reject).enter();
+  async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
+    const options = toLockOptions(given);
+    if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
+    return this.#acquirer.plain(toName(name), plainOptions(options), protocol);
+  }
+
+  #acquire(name: string, given: RequestOptions | undefined): Promise<HeldLease | LeaseGroup | null> {
+    const options = toLockOptions(given);
+    const member = toMember(name, options, this.#acquirer.store);
+    const isExclusive = member.limit === undefined && member.mode !== "shared";
+    const isPeriodic = hasPeriod(options);
+    if (isExclusive && !isPeriodic && options.atMost === undefined) {
+      return this.#acquirer.writer(member.name, options as LockOptions);
+    }
+    if (isPeriodic && !isExclusive) throw new TypeError("oncePer and atLeast need a single exclusive lock");
+    const period = isPeriodic ? new Period(this.#acquirer.store, member.name, options) : undefined;
+    return this.#acquireMembers([member], options).then<HeldLease | LeaseGroup | null>((held) => {
+      const parts = held?.[0];
+      if (!parts) return null;
+      if (isExclusive) return period?.begin(parts.exclusive!) ?? parts.exclusive!;
+      return member.limit === undefined ? new ReadLease(parts) : new Permit(parts);
     });
+  }
+
+  async #acquireMembers(members: LockMember[], options: RequestOptions): Promise<Parts[] | null> {
+    const held = await acquireMembers(this.#acquirer, members, plainOptions(options));
+    if (held && options.atMost !== undefined) {
+      const { defaults } = this.#acquirer.shared;
+      const ttl = options.ttl ?? defaults.ttl ?? 30_000;
+      const grace = options.grace ?? defaults.grace ?? Math.min(Math.max(ttl / 10, 100), 5_000);
+      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost), Number(grace));
+    }
+    return held;
   }
 }
 
+function plainOptions({ ttl, grace, onError, signal, ifAvailable }: RequestOptions): LockOptions {
+  return { ttl, grace, onError, signal, ifAvailable };
+}
+
+function checkCallback(callback: unknown): void {
+  if (typeof callback !== "function") throw new TypeError("a request needs a function to run under the lease");
+}
+
 /** Runs `callback` under `lease` and releases it, unless `signal` has aborted since the grant. @internal */
-export async function runUnder<Lease extends HeldLease | null, T>(
+export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
   lease: Lease,
   signal: AbortSignal | undefined,
   callback: Callback<Lease, T>,
 ): Promise<T> {
   if (!lease) return callback(lease);
+  let running: Promise<T> | undefined;
   try {
     if (signal?.aborted) throw signal.reason;
     const returned = callback(lease);
-    const result = await (Object(returned) === returned ? Promise.race([returned, lease.lost()]) : returned);
+    if (Object(returned) === returned) running = Promise.resolve(returned);
+    if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
+    const result = await (running ? Promise.race([running, lease.lost()]) : returned);
     lease.throwIfLost();
+    if ("done" in lease) await (lease as Turn).done();
     return result;
   } finally {
-    await lease.release();
+    const release = () => lease.release();
+    // After a loss, the rest of a group still protects the work until that has stopped.
+    if (running && lease instanceof LeaseGroup) void running.then(release, release);
+    else await release();
   }
 }

@@ -27,8 +27,20 @@ export interface Shared {
   readonly errors: ErrorReporter;
 }
 
+/** What distinguishes a request from that for a plain lock. */
+export interface Role {
+  readonly shared?: boolean;
+  /** `query()` omits it. */
+  readonly hidden?: boolean;
+  /** Called whenever the store finds the lock taken. */
+  busy?(holder: Token | undefined): void;
+  /** Called when the wait has ended, in any way. */
+  waited?(): void;
+}
+
 export class LockRequest implements Listener, Queued {
   readonly name: string;
+  readonly role: Role;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
@@ -48,11 +60,13 @@ export class LockRequest implements Listener, Queued {
     protocol: Protocol,
     name: string,
     options: LockOptions,
+    role: Role,
     resolve: (lease: HeldLease | null) => void,
     reject: (error: unknown) => void,
   ) {
     const { signal, ifAvailable, onError = shared.defaults.onError } = options;
     this.name = name;
+    this.role = role;
     this.#shared = shared;
     this.#store = protocol.store;
     this.#options = { signal, ifAvailable, onError };
@@ -77,6 +91,7 @@ export class LockRequest implements Listener, Queued {
     this.#options.signal?.addEventListener("abort", this.#abort);
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
     if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
+    if (ahead.role.shared && this.role.shared) return queue.bypass(this);
     // An earlier request proves that the lock is taken only while the store answers and its lease is valid.
     if (ahead.#driver.lastError !== undefined || ahead.#hasExpired()) return queue.bypass(this);
     this.#resolve(null);
@@ -122,12 +137,14 @@ export class LockRequest implements Listener, Queued {
     this.#lease?.notify(event);
   }
 
-  replied({ kind }: AnyReply): void {
+  replied(reply: AnyReply): void {
+    const { kind } = reply;
     this.#shared.errors.succeeded();
     if (this.#state !== "waiting") return;
     workingStores.add(this.#store);
     // The store's own queue keeps the order from here on, also among other clients.
     if (kind === "enqueued") this.#queue?.pass(this);
+    if (reply.kind === "busy") this.role.busy?.("holder" in reply ? reply.holder : undefined);
     if (kind === "busy" && !this.#options.ifAvailable && this.#store.quorum?.watch && !this.#quorumWatch) {
       this.#quorumWatch = new AbortController();
       this.#store.quorum.watch(this.name, this.#driver.hint, this.#quorumWatch.signal);
@@ -164,7 +181,7 @@ export class LockRequest implements Listener, Queued {
     this.#shared.tokens.record(this.name, token);
     this.#lease = new HeldLease(this.name, token, this.#driver, this.#tokenWentBack);
     this.#resolve(this.#lease);
-    if (this.#store.waiting === "queue") this.#queue?.pass(this);
+    if (this.role.shared || this.#store.waiting === "queue") this.#queue?.pass(this);
   }
 
   readonly #abort = () => {
@@ -185,6 +202,7 @@ export class LockRequest implements Listener, Queued {
   #stopWaiting(): void {
     this.#options.signal?.removeEventListener("abort", this.#abort);
     this.#quorumWatch?.abort();
+    this.role.waited?.();
   }
 
   #end(): void {

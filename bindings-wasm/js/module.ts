@@ -44,7 +44,15 @@ export function instance(): Instance {
   }
 }
 
-function instantiate(module: WebAssembly.Module): Instance {
+/** Compiles an embedded module. */
+export function compile(base64: string): WebAssembly.Module {
+  const text = atob(base64);
+  const bytes = new Uint8Array(text.length);
+  for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
+  return new WebAssembly.Module(bytes);
+}
+
+export function instantiate(module: WebAssembly.Module): Instance {
   const bindings = createBindings(createHost(() => exports.memory));
   const exports = bindings.initSync({ module });
   complete ||= "new_quorum" in exports;

@@ -38,8 +38,49 @@ export interface LockOptions extends LeaseOptions {
   signal?: AbortSignal | undefined;
   /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;
-  /** Only exclusive locks are supported. */
+  /** For `"shared"`, see `RequestOptions`. */
   mode?: "exclusive" | undefined;
   /** Stealing a lock is not supported. */
   steal?: false | undefined;
 }
+
+/** How a name is held. The default is exclusively. */
+export interface ModeOptions {
+  /** `"shared"` lets in other readers, but no exclusive holder. */
+  mode?: "exclusive" | "shared" | undefined;
+  /** Makes the lock a semaphore with at most this many holders, from 1 to 64. */
+  limit?: number | undefined;
+  /**
+   * Takes only the semaphore's slot, so that an exclusive lock of the same name does not exclude it. A store without a
+   * shared mode needs this.
+   */
+  slotsOnly?: boolean | undefined;
+}
+
+/** One name of `requestAll`. */
+export interface LockMember extends ModeOptions {
+  name: string;
+}
+
+/** Limits how often a job runs on all machines together. Times are in milliseconds. */
+export interface PeriodOptions {
+  /** The lease is `null` if the job has succeeded in this period. Periods are whole seconds, from 1970 in UTC. */
+  oncePer?: number | undefined;
+  /** Moves the start of the periods of `oncePer`. */
+  offset?: number | undefined;
+  /** With `oncePer`, a run that fails counts too. */
+  noRetry?: boolean | undefined;
+  /** The lease is `null` if a run started less than this long ago. */
+  atLeast?: number | undefined;
+  /** When the job was scheduled, if it may start late. Default: now. */
+  due?: Date | number | undefined;
+}
+
+/** Options for `requestAll` and `acquireAll`. */
+export interface MultiOptions extends Omit<LockOptions, "mode"> {
+  /** Ends and releases the lease this many milliseconds after the grant. Its signal aborts one grace period earlier. */
+  atMost?: number | undefined;
+}
+
+/** All options for `request` and `acquire`. */
+export interface RequestOptions extends MultiOptions, ModeOptions, PeriodOptions {}

@@ -1,14 +1,27 @@
 // Everything, without the WebAssembly module: `init` says where that is.
 import { provide } from "./module.js";
 
-export { LeaseDeniedError, LeaseLostError, StoreError } from "./errors.js";
+export { LeaseDeniedError, LeaseLostError, StoreError, TimeLimitError } from "./errors.js";
 export type { EndReason, StoreErrorKind } from "./errors.js";
-export { Fence, FenceMap, OutOfOrderError, StaleTokenError } from "./fence.js";
+export { Fence, FenceMap, OutOfOrderError, SharedFence, StaleTokenError } from "./fence.js";
+export type { ReadNote, ReadToken } from "./fence.js";
 export type { HeldLease, TokenWentBack } from "./held-lease.js";
+export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease-group.js";
 export { Lease } from "./lease.js";
 export { LockManager } from "./lock-manager.js";
-export type { LockInfo, LockManagerSnapshot } from "./lock-manager.js";
-export type { ErrorContext, LeaseOptions, LockOptions, ManagerOptions } from "./options.js";
+export type { Granted, Guarantees, LockInfo, LockManagerSnapshot } from "./lock-manager.js";
+export type {
+  ErrorContext,
+  LeaseOptions,
+  LockMember,
+  LockOptions,
+  ManagerOptions,
+  ModeOptions,
+  MultiOptions,
+  PeriodOptions,
+  RequestOptions,
+} from "./options.js";
+export type { Turn } from "./period.js";
 export { fromFunction } from "./store.js";
 export type { Call, Store } from "./store.js";
 export { azureBlob } from "./stores/azure-blob.js";

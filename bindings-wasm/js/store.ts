@@ -1,5 +1,5 @@
 import type { Leading } from "./generated/types.js";
-import type { Micros, NodeReply, NodeRequest, Reply, Request } from "./vocabulary.js";
+import type { Micros, NodeReply, NodeRequest, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
 
@@ -32,6 +32,22 @@ export interface Store {
   readonly leaders?: Leaders;
   /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */
   readonly quorum?: QuorumNodes;
+  /** Set if the store has a shared mode. @internal */
+  readonly sharing?: Sharing;
+  /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
+  readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
+}
+
+/** The shared mode of a store. */
+export interface Sharing {
+  /** Executes the requests of readers. */
+  readonly readers: Store;
+  /** Set unless the store's own queue keeps readers from starving writers. */
+  readonly turnstile?: {
+    isTaken(lock: string, timeout: Pick<Call, "signal">): Promise<boolean>;
+    /** Whether a `busy` reply that names a holder proves that the holder is no reader. */
+    readonly readersHaveNoHolder: boolean;
+  };
 }
 
 /** The current leader, its remaining TTL if the store reports it, and its value. */

@@ -11,7 +11,7 @@
 use alloc::string::{String, ToString as _};
 use core::{fmt::Display, marker::PhantomData};
 
-use tenure_core::{Failure, RequestKind as Request};
+use tenure_core::{Failure, RequestKind as Request, Token};
 use wasm_bindgen::JsValue;
 
 use crate::js::{
@@ -23,6 +23,11 @@ use crate::js::{
 js_struct! {
     /// A request about a lock.
     struct LockRequest: FromJs { lock: String, request: Request }
+}
+
+js_struct! {
+    /// A token for the fence of a resource.
+    struct FenceOffer: FromJs { resource: String, token: Token }
 }
 
 js_struct! {
@@ -114,11 +119,23 @@ fn select_response(next: &mut u32) -> Result<(), Stop> {
 }
 
 /// Runs `replay` with `step` open, and sets the step's `kind`.
+///
+/// A function pointer would put `replay` into the module's table, and so keep it in the modules that
+/// do not export it.
+pub(crate) fn advance(step: &JsValue, replay: impl FnOnce() -> Result<(), Stop>) -> Converted<()> {
+    open_step(step);
+    close_step(replay())
+}
+
 #[inline(never)]
-pub(crate) fn advance(step: &JsValue, replay: fn() -> Result<(), Stop>) -> Converted<()> {
+fn open_step(step: &JsValue) {
     host::load(step);
     host::open(index(0));
-    let kind = match replay() {
+}
+
+#[inline(never)]
+fn close_step(outcome: Result<(), Stop>) -> Converted<()> {
+    let kind = match outcome {
         Ok(()) => key!("done"),
         Err(Stop::Send) => key!("send"),
         Err(Stop::NoResponse | Stop::Failed) => key!("failed"),

@@ -1,6 +1,8 @@
-//! `Fence`. Its state is two numbers, which JavaScript keeps and passes with each call.
+//! `Fence` and `SharedFence`. Their state is a few numbers, which JavaScript keeps and passes with each call.
 
-use tenure_core::{Fence, OutOfOrder, StaleToken, Token, WriteRefused};
+use tenure_core::{
+    Fence, OutOfOrder, ReadNote, ReadToken, SharedFence, StaleToken, Token, WriteRefused,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -42,6 +44,26 @@ pub fn fence_admit(state: &JsValue, token: &JsValue, write: &JsValue) -> Result<
         Err(_) => unreachable!("a refusal is missing from `FenceResult`"),
     };
     Ok(result.to_js())
+}
+
+js_struct! {
+    /// The highest token that a shared fence has seen, and the fields of its readers' note.
+    struct SharedFenceState: FromJs, ToJs {
+        highest: Option<Token>, at: Option<Token>, written: Option<Token>
+    }
+}
+
+/// Installs a reader's `token`. Returns the new `SharedFenceState`, or the token of a later writer.
+#[wasm_bindgen]
+pub fn fence_install_read(state: &JsValue, token: &JsValue) -> Result<JsValue, JsValue> {
+    let SharedFenceState { highest, at, written } = SharedFenceState::from_js(state)?;
+    let mut fence = SharedFence::restored(highest, at.map(|at| ReadNote { at, written }));
+    if let Err(stale) = fence.install_read(ReadToken::from_grant(Token::from_js(token)?)) {
+        return Ok(stale.highest.to_js());
+    }
+    let (highest, note) = (fence.highest(), fence.note());
+    let (at, written) = (note.map(|note| note.at), note.and_then(|note| note.written));
+    Ok(SharedFenceState { highest, at, written }.to_js())
 }
 
 fn restore(state: &FenceState) -> Fence {

@@ -33,6 +33,8 @@ mod postgres;
 #[cfg(feature = "full")]
 mod quorum;
 #[cfg(feature = "full")]
+mod record;
+#[cfg(feature = "full")]
 mod redis;
 #[cfg(feature = "full")]
 mod settings;

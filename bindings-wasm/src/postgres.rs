@@ -6,20 +6,21 @@ use alloc::{
 };
 use core::time::Duration;
 
-use tenure_core::{Leader as Leading, Reply, Token};
+use tenure_core::{Leader as Leading, ReadToken, Reply, Token};
 use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
         leader::{self, Kind},
         lease,
         settings::{Concern, QUERY, Settings},
+        shared,
     },
     sql::{Answer, Cell, Conversation, ErrorCode, Key, Statement, Step, Trouble, Value},
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    conversation::{Exchange, LockRequest, Stop, dialect},
+    conversation::{Exchange, FenceOffer, LockRequest, Stop, dialect},
     js::{
         convert::{Bytes, ToJs},
         declare::{js_struct, typescript},
@@ -54,7 +55,7 @@ js_struct! {
 }
 
 js_struct! {
-    struct PostgresOffer: FromJs { resource: String, token: Token }
+    struct PostgresRead: FromJs { resource: String, token: Token, install: bool }
 }
 
 type Postgres = Exchange<SqlStatement, SqlResponse>;
@@ -62,6 +63,26 @@ type Postgres = Exchange<SqlStatement, SqlResponse>;
 dialect! {
     fn postgres_lock(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
         run(lease::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
+    }
+
+    fn postgres_reader(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
+        run(shared::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
+    }
+
+    /// Returns whether a lock is held.
+    fn postgres_taken(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
+        Ok(run(lease::inspect(lock.as_bytes()), exchange)? != lease::Sight::Free)
+    }
+
+    /// Checks a reader's token, and may install it. Returns the token of a later writer.
+    fn postgres_read(question: PostgresRead, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
+        let (resource, token) = (question.resource.as_bytes(), ReadToken::from_grant(question.token));
+        let started = if question.install {
+            fence::install_read(resource, token, None)
+        } else {
+            fence::admit_read(resource, token)
+        };
+        Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 
     /// Publishes `value` for `leader`, or else reads the leader.
@@ -78,7 +99,7 @@ dialect! {
     }
 
     /// Returns the highest token if this one is stale.
-    fn postgres_fence(question: PostgresOffer, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
+    fn postgres_fence(question: FenceOffer, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
         let started = fence::install(question.resource.as_bytes(), question.token, None);
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }

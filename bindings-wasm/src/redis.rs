@@ -8,7 +8,8 @@ use alloc::{
 };
 
 use tenure_core::{
-    Leader as Leading, NodeReply, NodeRequest, Nonce, Reply, RequestKind as Request, Token,
+    Leader as Leading, NodeReply, NodeRequest, Nonce, ReadToken, Reply, RequestKind as Request,
+    Token,
 };
 use tenure_dialects::redis::{
     self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
@@ -16,6 +17,7 @@ use tenure_dialects::redis::{
     queue::{self, Client},
     quorum::{self, Member, Standing},
     settings::{Concern, QUERIES, Query, Settings},
+    shared,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
@@ -73,6 +75,16 @@ js_struct! {
 }
 
 js_struct! {
+    struct RedisName: FromJs { keyspace: RedisKeyspace, name: String }
+}
+
+js_struct! {
+    struct RedisRead: FromJs {
+        keyspace: RedisKeyspace, name: String, token: Token, install: bool, key: Option<String>
+    }
+}
+
+js_struct! {
     struct RedisSettings: ToJs { concerns: String, cluster: bool }
 }
 
@@ -82,7 +94,7 @@ dialect! {
     /// For `watch`, the first command names the channel to subscribe to.
     fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
         let RedisLock { keyspace, name, request } = question;
-        let layout = if keyspace.cluster { Layout::Cluster } else { Layout::Standalone };
+        let layout = keyspace.layout();
         let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
             return run(&keyspace, dialect::start(layout, name.as_bytes(), request), exchange);
         };
@@ -92,6 +104,33 @@ dialect! {
         }
         let key = beside(queue::key_prefix, &name);
         run(&keyspace, queue::start(layout, name.as_bytes(), &key, client, request), exchange)
+    }
+
+    fn redis_reader(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
+        let RedisLock { keyspace, name, request } = question;
+        let queue = beside(queue::key_prefix, &name);
+        run(&keyspace, shared::start(keyspace.layout(), name.as_bytes(), &queue, request), exchange)
+    }
+
+    /// Returns whether a lock is held.
+    fn redis_taken(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+        let RedisName { keyspace, name } = question;
+        Ok(run(&keyspace, dialect::inspect(name.as_bytes()), exchange)? != dialect::Sight::Free)
+    }
+
+    /// Checks a reader's token, and may install it or read `key`. Returns the token of a later writer.
+    /// JavaScript takes the value out of the answer.
+    fn redis_read(question: RedisRead, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Token>, Stop> {
+        let RedisRead { keyspace, name, token, install, key } = question;
+        let (fence, note) = (beside(fence::key_prefix, &name), beside(fence::note_prefix, &name));
+        let token = ReadToken::from_grant(token);
+        let verdict = if let Some(key) = &key {
+            run(&keyspace, fence::read(&fence, &note, token, key.as_bytes(), |_| ()), exchange)?.map(drop)
+        } else {
+            let start = if install { fence::install_read } else { fence::admit_read };
+            run(&keyspace, start(&fence, &note, token), exchange)?
+        };
+        Ok(verdict.err().map(|stale| stale.highest))
     }
 
     fn redis_node(question: RedisNode, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<NodeReply, Stop> {
@@ -230,6 +269,12 @@ fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
     let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
     key.extend_from_slice(name.as_bytes());
     key
+}
+
+impl RedisKeyspace {
+    const fn layout(&self) -> Layout {
+        if self.cluster { Layout::Cluster } else { Layout::Standalone }
+    }
 }
 
 impl RedisAnswer {

@@ -7,7 +7,8 @@ use tenure_dialects::{
 };
 
 use crate::{
-    conversation::{LockRequest, Message, Stop, dialect, text},
+    conversation::{FenceOffer, LockRequest, Message, Stop, dialect, text},
+    etcd::EtcdQueue,
     js::{convert::Bytes, declare::js_struct},
 };
 
@@ -34,6 +35,20 @@ dialect! {
         let (mut conversation, step) = etcd::start(lock.as_bytes(), request, seat);
         crate::etcd::run(step, exchange, |answer| conversation.next(answer))
             .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
+    }
+
+    fn etcd_reader(question: LockRequest, exchange: Exchange<Message, EtcdQueue>) -> Result<Reply, Stop> {
+        let LockRequest { lock, request } = question;
+        let seat = etcd::Seat::own(request.nonce());
+        let (mut conversation, step) = etcd::start_shared(lock.as_bytes(), request, seat);
+        crate::etcd::run(step, exchange, |answer| conversation.next(answer))
+            .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
+    }
+
+    /// Returns the highest token if this one is stale.
+    fn etcd_fence(question: FenceOffer, exchange: Exchange<Message, Bytes>) -> Result<Option<Token>, Stop> {
+        let (offer, step) = etcd::fence::install(question.resource.as_bytes(), question.token);
+        Ok(crate::etcd::run(step, exchange, |answer| offer.next(answer))?.err().map(|stale| stale.highest))
     }
 
     /// Azure Blob Storage. A message is the head of a request to the blob `path`, and an answer is

@@ -103,7 +103,7 @@ test("what no store can give is refused, and says why", patience, async () => {
       locks.request("nightly", options, () => assert.fail("it ran")),
       {
         name: "NotSupportedError",
-        message: /Tenure has no (mode: "shared"|steal): /,
+        message: /has no (shared mode|steal): /,
       },
     );
   }

@@ -122,6 +122,7 @@ pub(crate) fn package() -> Result<()> {
     compile()?;
     let built = target().join("wasm");
     MODULES.iter().try_for_each(|(name, _)| bind(name))?;
+    shrink("tenure/records_bg.wasm", "records")?;
     run(command("node").arg(folder().join("build.mjs")).arg(&built))?;
     run(command("npm").current_dir(folder()).arg("pack").arg("--pack-destination").arg(&built))?;
     let mut install = command("npm");
@@ -185,9 +186,14 @@ fn bind(name: &str) -> Result<()> {
     let glue = target().join("wasm").join(name);
     let mut bindgen = command(target().join("bindgen/debug/tenure-bindgen"));
     run(bindgen.arg(target().join(format!("wasm/{name}-unbound.wasm"))).arg(&glue))?;
+    shrink(&format!("{name}/tenure_bg.wasm"), name)
+}
+
+/// Shrinks the module `wasm/BOUND` to `wasm/NAME.wasm`.
+fn shrink(bound: &str, name: &str) -> Result<()> {
     let mut shrink = command("wasm-opt");
-    shrink.args(SHRINK.split(' ')).args(FEATURES).arg(glue.join("tenure_bg.wasm"));
-    run(shrink.arg("--output").arg(glue.with_extension("wasm")))
+    shrink.args(SHRINK.split(' ')).args(FEATURES).arg(target().join("wasm").join(bound));
+    run(shrink.arg("--output").arg(target().join(format!("wasm/{name}.wasm"))))
 }
 
 fn folder() -> PathBuf {

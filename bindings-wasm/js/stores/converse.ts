@@ -1,9 +1,11 @@
 // Runs one operation on a store. The dialect in the module decides what to send and what the responses mean.
 import { StoreError } from "../errors.js";
+import { texts as messages } from "../generated/messages.js";
 import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
 import { instance, isComplete, retireIfTrapped } from "../module.js";
 import type { Call, Sight } from "../store.js";
 import type { Failure, Reply } from "../vocabulary.js";
+import { expand } from "./texts.js";
 
 /** An operation and its responses so far: see src/conversation.rs. A response is in one of the two arrays. */
 interface History {
@@ -47,25 +49,38 @@ export function ask<Name extends ByteDialect>(
   question: Dialects[Name]["question"],
   exchange: Exchange,
 ): Promise<Dialects[Name]["result"]> {
-  return run(dialect, question, async ({ path, body }) => {
-    const answer = await exchange(path, body);
-    if (answer.length <= MAX_RESPONSE) return answer;
-    throw new RangeError(`an answer of ${answer.length} bytes; ${MAX_RESPONSE} are read at most`);
-  });
+  return run(dialect, question, async ({ path, body }) => bounded(await exchange(path, body)));
+}
+
+/** Returns a response unless it is too long. */
+export function bounded(answer: Uint8Array): Uint8Array {
+  if (answer.length <= MAX_RESPONSE) return answer;
+  throw new RangeError(`an answer of ${answer.length} bytes; ${MAX_RESPONSE} are read at most`);
 }
 
 /** Runs any operation. `send` sends one message and returns the response. `first` answers one that was sent before. */
-export async function run<Name extends keyof Dialects>(
+export function run<Name extends keyof Dialects>(
   dialect: Name,
   question: Dialects[Name]["question"],
   send: (message: Dialects[Name]["send"]) => Promise<Dialects[Name]["answer"]>,
   first?: Dialects[Name]["answer"],
 ): Promise<Dialects[Name]["result"]> {
+  return runWith((history) => replay(dialect, history), question, send, first);
+}
+
+/** Like `run`, for an operation of any module. */
+export async function runWith<Send, Answer, Result>(
+  advance: (history: History) => void,
+  question: unknown,
+  send: (message: Send) => Promise<Answer>,
+  first?: Answer,
+): Promise<Result> {
   const history: History = { question, responses: 0, answers: [], failures: [] };
   if (first !== undefined) history.answers[history.responses++] = first;
   let cause: unknown;
   for (;;) {
-    const step = replay(dialect, history);
+    advance(history);
+    const step = history as History & Step<Send, Result>;
     if (step.kind === "done") return step.value;
     if (step.kind === "failed") throw failed(step.value, step.message, cause);
     const at = history.responses++;
@@ -112,7 +127,7 @@ function replay<Name extends keyof Dialects>(
 
 /** Without a `message` from the dialect, there was no response, and `cause` says why. */
 function failed(failure: Failure, message: string | undefined, cause: unknown): StoreError {
-  if (message !== undefined) return new StoreError(failure, message, { cause });
+  if (message !== undefined) return new StoreError(failure, expand(message, messages), { cause });
   const { kind, code } = cause instanceof StoreError ? cause : { kind: undefined, code: undefined };
   return new StoreError(failure, cause instanceof Error ? cause.message : String(cause), { cause, kind, code });
 }

@@ -1,7 +1,8 @@
 import { entropy } from "../entropy.js";
+import type { EtcdKey, EtcdQueue } from "../generated/types.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
-import { type Exchange, acquires, ask, converse, toSight } from "./converse.js";
+import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
@@ -27,6 +28,23 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
       await check.ensure(signal, (timeout) => readSettings(base, http, timeout));
       return new Uint8Array(await (await post(base + path, body, signal, http)).arrayBuffer());
     };
+  const forLock =
+    (call: Call, http: HttpOptions): Exchange =>
+    async (path, body) => {
+      if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, http, timeout));
+      const response = await post(base + path, body, call.signal, http);
+      const watches = path === "/v3/watch" && response.ok;
+      return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
+    };
+  const readers: Store = {
+    waiting: "queue",
+    ask: (call) =>
+      perform((http) =>
+        run("etcd_reader", { lock: call.lock, request: call.request }, async ({ path, body }) =>
+          readQueue(bounded(await forLock(call, http)(path, body))),
+        ),
+      ),
+  };
   return {
     leaders: {
       proclaim: (lock, leader, value, signal) =>
@@ -34,16 +52,32 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
       look: (lock, signal) => perform((http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
     },
     waiting: "queue",
-    ask: (call) =>
-      perform((http) =>
-        converse("etcd_gateway", call, async (path, body) => {
-          if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, http, timeout));
-          const response = await post(base + path, body, call.signal, http);
-          const watches = path === "/v3/watch" && response.ok;
-          return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
-        }),
-      ),
+    ask: (call) => perform((http) => converse("etcd_gateway", call, forLock(call, http))),
+    sharing: { readers },
+    raiseFence: (resource, token, signal) =>
+      perform((http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
   };
+}
+
+type Range = { kvs?: Record<string, string | undefined>[] };
+
+/** Adds the keys of each range to a response. Without them, the dialect accepts no response that should have some. */
+function readQueue(body: Uint8Array): EtcdQueue {
+  const bytes = (base64 = "") => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const keys = ({ kvs = [] }: Range): EtcdKey[] =>
+    kvs.map(({ key, value, create_revision: created = 0, mod_revision: modified = 0, lease = 0 }) => ({
+      key: bytes(key),
+      value: bytes(value),
+      created: BigInt(created),
+      modified: BigInt(modified),
+      lease: BigInt.asUintN(64, BigInt(lease)),
+    }));
+  try {
+    const json = JSON.parse(new TextDecoder().decode(body)) as Range & { responses?: { response_range?: Range }[] };
+    return { body, ranges: (json.responses?.flatMap((one) => one.response_range ?? []) ?? [json]).map(keys) };
+  } catch {
+    return { body, ranges: [] };
+  }
 }
 
 /** The code is gRPC's. */

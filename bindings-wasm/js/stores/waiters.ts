@@ -24,6 +24,7 @@ const RETRY_REFUSED = 60_000;
 interface Waiter {
   hint(): void;
   woken: boolean;
+  readonly shared: boolean;
 }
 
 /** The waiters of one store, by the payload that wakes them. They share a subscription. */
@@ -41,15 +42,15 @@ export class Waiters {
   }
 
   /** Calls `hint` for messages with `payload` until `signal` aborts. */
-  watch(payload: string, hint: () => void, signal: AbortSignal): void {
+  watch(payload: string, hint: () => void, signal: AbortSignal, shared = false): void {
     if (signal.aborted) return;
-    signal.addEventListener("abort", this.add(payload, hint));
+    signal.addEventListener("abort", this.add(payload, hint, shared));
     this.listen();
   }
 
   /** Adds a waiter without subscribing, and returns a function that removes it. */
-  add(payload: string, hint: () => void): () => void {
-    const waiter = { hint, woken: false };
+  add(payload: string, hint: () => void, shared = false): () => void {
+    const waiter = { hint, woken: false, shared };
     const waiting = this.#byPayload.get(payload) ?? new Set();
     this.#byPayload.set(payload, waiting.add(waiter));
     return () => {
@@ -83,15 +84,19 @@ export class Waiters {
     );
   }
 
-  /** Wakes one waiter, in turn: only one can get the lock. */
+  /** Wakes every reader, and one writer, in turn: only one of those can get the lock. */
   #wake(payload: string): void {
     const waiting = this.#byPayload.get(payload);
     if (!waiting) return;
-    const first = waiting.values().next().value!;
-    waiting.delete(first);
-    waiting.add(first);
-    first.woken = true;
-    first.hint();
+    const all = [...waiting];
+    const writer = all.find(({ shared }) => !shared);
+    if (writer) {
+      waiting.delete(writer);
+      waiting.add(writer);
+      writer.woken = true;
+      writer.hint();
+    }
+    for (const waiter of all) if (waiter.shared) waiter.hint();
   }
 
   #closeWhenIdle(): void {

@@ -28,9 +28,20 @@ const maybe: string | null = await locks.request("nightly", { ifAvailable: true 
 await locks.request("nightly", { ifAvailable: true }, (lease) => lease.token);
 // @ts-expect-error So it is where only the running program knows.
 await locks.request("nightly", { ifAvailable: length > 6 }, (lease) => lease.token);
-// @ts-expect-error Nobody can share a lease.
-await locks.request("nightly", { mode: "shared" }, () => {});
-// @ts-expect-error Nobody can steal one.
+await locks.request("orders", { mode: "shared", ttl: 5_000 }, (lease) => lease.readToken satisfies bigint);
+// @ts-expect-error A reader has no token for writes.
+await locks.request("orders", { mode: "shared" }, (lease) => lease.token);
+// @ts-expect-error With `ifAvailable` there may be no reader.
+await locks.request("orders", { mode: "shared", ifAvailable: length > 6 }, (lease) => lease.readToken);
+(await locks.request("exports", { limit: 4 }, async (permit) => permit.slot + Number(permit.token))) satisfies number;
+await locks.requestAll(["a", { name: "b", mode: "shared" }], { ttl: 5_000 }, (leases) => leases.get("a").token);
+// @ts-expect-error With `ifAvailable` there may be no leases.
+await locks.requestAll(["a", "b"], { ifAvailable: true }, (leases) => leases.signal);
+await locks.request("nightly", { atMost: 1_000 }, (lease) => lease.token);
+// @ts-expect-error The period may be done.
+await locks.request("nightly", { oncePer: 86_400_000 }, (turn) => turn.token);
+await (await locks.acquire("nightly", { oncePer: 86_400_000, due: new Date() }))?.done();
+// @ts-expect-error Nobody can steal a lease.
 await locks.request("nightly", { steal: true }, () => {});
 
 {

@@ -25,7 +25,7 @@ export interface Extras {
   connection?: { on?(event: string, listener: (message: { status: string }) => void): unknown };
 }
 
-type Operation = "postgres_lock" | "postgres_leader" | "postgres_fence" | "postgres_settings" | "postgres_init";
+type Operation = Extract<keyof Dialects, `postgres_${string}`>;
 type Timeout = Pick<Call, "signal">;
 
 const SERVER = "PostgreSQL";
@@ -34,7 +34,7 @@ const SERVER = "PostgreSQL";
 const KINDS = {
   authentication: /^28|^08P01 .*(authentication failed|no such user)/,
   permission: /^42501/,
-  not_initialised: /^(42P01|3F000)/,
+  not_initialised: /^(42P01|3F000|42883|42703)/,
   invalid_address: /^3D000|^08P01 .*no such database/,
   overloaded: /^(53|55P03)|^08P01 .*no more connections/,
   unreachable: /^(08|57P0|25006)/,
@@ -97,7 +97,9 @@ export class Database {
     } catch (error) {
       if (!said || !(error instanceof StoreError)) throw error;
       const kind = kindOf(`${said.code} ${said.text}`, KINDS);
-      const advice = said.code === "42P01" ? `${error.message}; in JavaScript, call the store's init()` : error.message;
+      const advice = /^42(P01|883|703)/.test(said.code)
+        ? `${error.message}; in JavaScript, call the store's init()`
+        : error.message;
       const refused = kind === "authentication" || kind === "invalid_address";
       const base = refused ? permanent(kind, advice) : new StoreError(error.failure, advice);
       throw withServerError(base, { kind, ...said }, this.#secrets());

@@ -1,4 +1,4 @@
-import { StaleTokenError } from "../../fence.js";
+import { type ReadToken, StaleTokenError } from "../../fence.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
 import { type PostgresClient, databaseOf } from "./database.js";
@@ -34,5 +34,29 @@ export class PostgresFence {
     if (database.inTransaction() === false) {
       throw new TypeError("admit() protects only the writes of its own transaction: pass a client after BEGIN");
     }
+  }
+
+  /**
+   * Installs a reader, after which older writers are rejected. Call it once before the first read, on a pool or in a
+   * transaction that then commits. Throws `StaleTokenError`.
+   */
+  installRead(client: PostgresClient, token: ReadToken): Promise<void> {
+    return this.#read(client, token, true);
+  }
+
+  /**
+   * Throws `StaleTokenError` if a newer writer is installed. Call it after the reads that it should cover, or anywhere
+   * in their transaction under `REPEATABLE READ`. It locks nothing.
+   */
+  admitRead(client: PostgresClient, token: ReadToken): Promise<void> {
+    return this.#read(client, token, false);
+  }
+
+  async #read(client: PostgresClient, token: ReadToken, install: boolean): Promise<void> {
+    const question = { resource: this.#resource, token, install };
+    const writer = await databaseOf(client).run("postgres_read", question, (text, values) =>
+      client.query(text, values),
+    );
+    if (writer !== undefined) throw new StaleTokenError(token, writer);
   }
 }

@@ -32,21 +32,34 @@ export function postgres(client: PostgresClient, options: StoreOptions = {}): Po
     concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
   });
 
-  return {
+  const locks = (operation: "postgres_lock" | "postgres_reader"): Store => ({
     waiting: waiters ? "pollAndWatch" : "poll",
     quantum: 1,
-    init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
     async ask(call) {
       const { lock, request } = call;
       if (request.kind === "watch") {
-        waiters?.watch(wasm().postgres_payload(lock), call.hint, call.signal);
+        waiters?.watch(wasm().postgres_payload(lock), call.hint, call.signal, operation === "postgres_reader");
         return { kind: "watching" };
       }
       const starts = request.kind === "acquire";
       if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
       if (starts) waiters?.listen();
-      return database.run("postgres_lock", { lock, request }, sender(call, starts));
+      return database.run(operation, { lock, request }, sender(call, starts));
     },
+  });
+
+  return {
+    ...locks("postgres_lock"),
+    init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
+    sharing: {
+      readers: locks("postgres_reader"),
+      turnstile: {
+        isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
+        readersHaveNoHolder: false,
+      },
+    },
+    raiseFence: (resource, token, signal) =>
+      database.run("postgres_fence", { resource, token }, sender({ signal }, false)),
     leaders: {
       async proclaim(lock, leader, value, signal) {
         await database.run("postgres_leader", { lock, leader, value }, sender({ signal }, false));

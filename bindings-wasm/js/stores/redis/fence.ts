@@ -1,13 +1,17 @@
-import { StaleTokenError } from "../../fence.js";
+import { type ReadToken, StaleTokenError } from "../../fence.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
 import type { RedisClient } from "./options.js";
 import type { RedisServer } from "./server.js";
 import { serverOf } from "./store.js";
+import type { Answer } from "./transport.js";
 
 /** The timeout of a request without a signal, in ms. */
 const TIMEOUT = 5_000;
+
+/** What precedes the value in the answer to a fenced read. */
+const VALUE = "value ";
 
 /** Fences writes to data in Redis: once a newer holder is installed, the server rejects an older holder's writes. */
 export class RedisFence {
@@ -41,6 +45,38 @@ export class RedisFence {
     // The clients take a Buffer, but no other Uint8Array.
     const data = typeof value === "string" ? value : (globalThis.Buffer?.from(value) ?? value);
     return this.#offer(token, signal, this.#server.keyPrefix + key, data);
+  }
+
+  /** Installs a reader before its first read, after which older writers are rejected. Throws `StaleTokenError`. */
+  async installRead(token: ReadToken, signal?: AbortSignal): Promise<void> {
+    await this.#read(token, true, signal);
+  }
+
+  /** Throws `StaleTokenError` if a newer writer is installed. Call it after the reads that it should cover. */
+  async admitRead(token: ReadToken, signal?: AbortSignal): Promise<void> {
+    await this.#read(token, false, signal);
+  }
+
+  /** Gets the text of `key`, or `null`, atomically with `admitRead`. The rules for `key` are those of `write`. */
+  async read(token: ReadToken, key: string, signal?: AbortSignal): Promise<string | null> {
+    if (typeof key !== "string") throw new TypeError("the key must be a string");
+    return this.#read(token, false, signal, this.#server.keyPrefix + key);
+  }
+
+  async #read(token: ReadToken, install: boolean, given?: AbortSignal, key?: string): Promise<string | null> {
+    const signal = given ?? AbortSignal.timeout(TIMEOUT);
+    signal.throwIfAborted();
+    let value: string | null = null;
+    // A large value need not pass through the module.
+    const filter = (answer: Answer) => {
+      if (!answer.text?.startsWith(VALUE)) return answer;
+      value = answer.text.slice(VALUE.length);
+      return { text: VALUE };
+    };
+    const question = { name: this.#resource, token, install, key };
+    const writer = await this.#server.run("redis_read", question, { signal }, { checked: true, filter });
+    if (writer !== undefined) throw new StaleTokenError(token, writer);
+    return value;
   }
 
   async #offer(token: Token, given?: AbortSignal, key?: string, value?: string | Uint8Array): Promise<void> {

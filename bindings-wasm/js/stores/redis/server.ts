@@ -13,7 +13,15 @@ import { type Listener, Waiters } from "../waiters.js";
 import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
 
-type Operation = "redis_lock" | "redis_node" | "redis_member" | "redis_leader" | "redis_fence";
+type Operation =
+  | "redis_lock"
+  | "redis_reader"
+  | "redis_taken"
+  | "redis_read"
+  | "redis_node"
+  | "redis_member"
+  | "redis_leader"
+  | "redis_fence";
 type Question<Name extends Operation> = Omit<Dialects[Name]["question"], "keyspace"> & { name: string };
 
 interface RunOptions {
@@ -21,6 +29,8 @@ interface RunOptions {
   checked: boolean;
   /** Replaces the command's last argument, so that a large value need not pass through the module. */
   value?: string | Uint8Array | undefined;
+  /** Sees each answer, and returns what the dialect gets in its place. */
+  filter?: (answer: Answer) => Answer;
 }
 
 /** How long each node of a cluster has for its check, so that one that is down blocks no lock. In ms. */
@@ -63,7 +73,7 @@ export class RedisServer {
     operation: Name,
     question: Question<Name>,
     timeout: Timeout,
-    { checked, value }: RunOptions,
+    { checked, value, filter }: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const { name } = question;
     const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
@@ -82,7 +92,8 @@ export class RedisServer {
         if (command[0] === "EVAL") command[1] = expand(command[1] as string, texts);
         if (value !== undefined) command[command.length - 1] = value;
         if (request && !last) this.#lastCommands.set(name, request, command);
-        return (last = await connection.send(command, timeout));
+        last = await connection.send(command, timeout);
+        return filter ? filter(last) : last;
       };
       try {
         return await run(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"], send, last);

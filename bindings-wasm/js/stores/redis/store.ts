@@ -1,9 +1,10 @@
-import type { Store } from "../../store.js";
+import type { Sharing, Store } from "../../store.js";
 import { Courtesy } from "./courtesy.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
 import { fairQueue } from "./queue.js";
 import type { RedisServer } from "./server.js";
+import type { Timeout } from "./transport.js";
 
 const servers = new WeakMap<object, RedisServer>();
 
@@ -18,11 +19,14 @@ const servers = new WeakMap<object, RedisServer>();
  */
 export function redis(target: string | URL | RedisClient, options: RedisOptions = {}): Store {
   const server = openRedis(target, options, false);
-  const leaders = server.leaders();
-  const store: Store =
-    server.keyspace.client === undefined
-      ? { waiting: server.waiters ? "pollAndWatch" : "poll", ask: race(server), leaders }
-      : { waiting: "queue", ask: fairQueue(server), leaders };
+  const isFair = server.keyspace.client !== undefined;
+  const store: Store = {
+    waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
+    ask: isFair ? fairQueue(server) : race(server),
+    leaders: server.leaders(),
+    sharing: sharing(server, isFair),
+    raiseFence: (name, token, signal) => server.run("redis_fence", { name, token }, { signal }, { checked: true }),
+  };
   servers.set(store, server);
   return store;
 }
@@ -50,4 +54,25 @@ function race(server: RedisServer): Store["ask"] {
     waiters?.listen();
     return courtesy.pause(name)?.then(send) ?? send();
   };
+}
+
+/** Readers do not queue, but none joins while a fair queue has waiters. That queue's wake-ups are not for readers. */
+function sharing(server: RedisServer, isFair: boolean): Sharing {
+  const waiters = isFair ? undefined : server.waiters;
+  const readers: Store = {
+    waiting: waiters ? "pollAndWatch" : "poll",
+    async ask(call) {
+      const { lock: name, request } = call;
+      if (request.kind === "watch") {
+        waiters?.watch(server.lockKey(name), call.hint, call.signal, true);
+        return { kind: "watching" };
+      }
+      const checked = request.kind === "acquire";
+      if (checked) waiters?.listen();
+      return server.run("redis_reader", { name, request }, call, { checked });
+    },
+  };
+  if (isFair) return { readers };
+  const isTaken = (name: string, timeout: Timeout) => server.run("redis_taken", { name }, timeout, { checked: true });
+  return { readers, turnstile: { isTaken, readersHaveNoHolder: true } };
 }

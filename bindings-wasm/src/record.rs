@@ -1,0 +1,184 @@
+//! Operations on stores of compare-and-swap records: Cloudflare D1 and R2.
+//!
+//! JavaScript keeps the clock. Each record comes with its age, so time stands still here.
+
+use alloc::{
+    string::{String, ToString as _},
+    vec,
+    vec::Vec,
+};
+use core::time::Duration;
+
+use tenure_core::{Instant, Leader as Leading, Reply, RequestKind as Request, Token};
+use tenure_dialects::record::{
+    self, Answer, Document, Id, Operation, Record, Seen, Step, Trouble, Version, fence,
+    leader::Value, s3::ObjectKey, sqlite,
+};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    conversation::{Exchange, FenceOffer, Stop, dialect},
+    js::{
+        convert::{Bytes, ToJs as _},
+        declare::js_struct,
+    },
+    leaders::{LeaderRecord, Proclamation, published},
+    vocabulary::Micros,
+};
+
+const NOW: Instant = Instant::from_micros(0);
+
+js_struct! {
+    /// Reads a record, or writes `document` if the record has `version`. No version means that it
+    /// must not exist. `id` names a row, and `key` an object.
+    struct RecordMessage: ToJs {
+        id: String, key: String, document: Option<String>, version: Option<String>
+    }
+}
+
+js_struct! {
+    /// A record that was read or written, and its minimum age.
+    struct StoredRecord: FromJs { version: String, document: Bytes, age: Micros }
+}
+
+js_struct! {
+    /// `known` is the record as this client last saw it.
+    struct RecordLock: FromJs { lock: String, request: Request, known: Option<StoredRecord> }
+}
+
+/// There is no answer for a missing record, or for a write whose condition was false.
+type Records = Exchange<RecordMessage, Option<StoredRecord>>;
+
+dialect! {
+    fn record_lock(question: RecordLock, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Reply, Stop> {
+        let RecordLock { lock, request, known } = question;
+        let id = Id::of_lock(lock.as_bytes());
+        let name = id.is_hashed().then_some(lock.as_bytes());
+        let seen = known.and_then(|known| known.seen().ok());
+        let (mut conversation, mut step) = record::start(request, seen, NOW);
+        loop {
+            let operation = match step {
+                Step::Send(operation) => operation,
+                Step::Done(outcome) => return outcome.map_err(failed),
+            };
+            let (answer, _) = send(id, operation, name, None, exchange)
+                .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))?;
+            step = conversation.next(answer, NOW);
+        }
+    }
+
+    /// Returns the highest token if this one is stale.
+    fn record_fence(question: FenceOffer, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Option<Token>, Stop> {
+        let id = Id::of_fence(question.resource.as_bytes());
+        let (mut offer, mut step) = fence::install(question.token);
+        loop {
+            step = match step {
+                Step::Send(operation) => offer.next(send(id, operation, None, None, exchange)?.0),
+                Step::Done(outcome) => return Ok(outcome.map_err(failed)?.err().map(|stale| stale.highest)),
+            };
+        }
+    }
+
+    fn record_proclaim(question: Proclamation, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<(), Stop> {
+        let Proclamation { lock, leader, value } = question;
+        published(remaining(&lock, leader, exchange)?.is_some())?;
+        let id = Id::of_leader(lock.as_bytes());
+        let record = Record { token: Some(leader.token), holder: None };
+        let value = Value { leader, bytes: value.as_bytes() };
+        loop {
+            let (answer, body) = send(id, Operation::Read, None, None, exchange)?;
+            let mut place = vec![0; body.len()];
+            published(!Value::read(&body, &mut place).is_some_and(|other| other.is_after(leader)))?;
+            let write = match answer {
+                Answer::Found(_, version, _) => Operation::Replace(record, version),
+                Answer::Missing | Answer::Written(_) | Answer::Changed | Answer::Failed(_) => {
+                    Operation::Create(record)
+                }
+            };
+            if let (Answer::Written(_), _) = send(id, write, None, Some(value), exchange)? {
+                return Ok(());
+            }
+        }
+    }
+
+    fn record_look(lock: String, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Option<LeaderRecord>, Stop> {
+        // The value comes first: if its leader holds the lock afterwards, it was current.
+        let (_, body) = send(Id::of_leader(lock.as_bytes()), Operation::Read, None, None, exchange)?;
+        let mut place = vec![0; body.len()];
+        let Some(Value { leader, bytes }) = Value::read(&body, &mut place) else { return Ok(None) };
+        let remaining = remaining(&lock, leader, exchange)?;
+        Ok(remaining.map(|_| LeaderRecord { leader, remaining, value: Bytes(bytes.into()) }))
+    }
+}
+
+/// Returns the ID of the fence of `resource`.
+#[wasm_bindgen]
+pub fn record_fence_id(resource: &str) -> JsValue {
+    Id::of_fence(resource.as_bytes()).to_string().to_js()
+}
+
+/// Returns SQLite's statements `SCHEMA`, `READ`, `CREATE`, `REPLACE` and `ADMIT`.
+#[wasm_bindgen]
+pub fn sqlite_statements() -> JsValue {
+    let texts = [sqlite::SCHEMA, sqlite::READ, sqlite::CREATE, sqlite::REPLACE, sqlite::ADMIT];
+    texts.iter().map(|&text| String::from(text)).collect::<Vec<_>>().to_js()
+}
+
+/// Returns how long `leader` may still hold the lock, or `None` if it does not.
+#[inline(never)]
+fn remaining(
+    lock: &str,
+    leader: Leading,
+    exchange: &mut Records,
+) -> Result<Option<Duration>, Stop> {
+    let (answer, _) = send(Id::of_lock(lock.as_bytes()), Operation::Read, None, None, exchange)?;
+    let Answer::Found(record, version, age) = answer else { return Ok(None) };
+    let leads = record.holder.is_some_and(|holder| holder.nonce == leader.nonce);
+    Ok(Seen::at(NOW, record, version, age).remaining(NOW).filter(|_| leads))
+}
+
+/// Executes an operation, and returns the answer and the record's body.
+#[inline(never)]
+fn send(
+    id: Id<'_>,
+    operation: Operation,
+    name: Option<&[u8]>,
+    value: Option<Value<'_>>,
+    exchange: &mut Records,
+) -> Result<(Answer, Vec<u8>), Stop> {
+    let (record, version) = match &operation {
+        Operation::Read => (None, None),
+        Operation::Create(record) => (Some(*record), None),
+        Operation::Replace(record, version) => (Some(*record), Some(version.as_str())),
+    };
+    let writes = operation.writes();
+    let stored = exchange.send(|| RecordMessage {
+        id: id.to_string(),
+        key: ObjectKey(id).to_string(),
+        document: record.map(|record| Document { record, writes, name, value }.to_string()),
+        version: version.map(String::from),
+    })?;
+    let Some(stored) = stored else {
+        return Ok((if record.is_some() { Answer::Changed } else { Answer::Missing }, Vec::new()));
+    };
+    let seen = stored.seen().map_err(failed)?;
+    let answer = match record {
+        Some(_) => Answer::Written(seen.version()),
+        None => Answer::Found(seen.record(), seen.version(), stored.age),
+    };
+    Ok((answer, stored.document.0))
+}
+
+impl StoredRecord {
+    #[inline(never)]
+    fn seen(&self) -> Result<Seen, Trouble> {
+        let (record, writes) = Document::read(&self.document.0).ok_or(Trouble::NoRecord)?;
+        let version = Version::read(&self.version).ok_or(Trouble::Nonsense)?;
+        Ok(Seen::at(NOW, record, version.with_writes(writes), self.age))
+    }
+}
+
+#[inline(never)]
+fn failed(error: Trouble) -> Stop {
+    Stop::failed(error.failure(), &error)
+}

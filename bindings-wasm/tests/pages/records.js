@@ -1,0 +1,66 @@
+// A Worker that runs the test case that a request names, on D1 or R2.
+import assert from "node:assert/strict";
+
+import { LockManager } from "tenure";
+import { D1Fence, R2Fence, d1, r2 } from "tenure/cloudflare";
+
+import { cases } from "../behaviour/cases.mjs";
+import { groupCases, periodCases } from "../behaviour/sharing.mjs";
+
+const stores = { D1: (env) => d1(env.DB), R2: (env) => r2(env.BUCKET, { prefix: "locks" }) };
+const stale = { name: "StaleTokenError", highest: 2n ** 60n + 1n };
+const [older, newer] = [2n ** 60n, stale.highest];
+
+const others = {
+  async "a D1 fence rolls back the batch of an older holder"({ DB }) {
+    await DB.exec("CREATE TABLE orders (total INTEGER)");
+    const fence = new D1Fence(DB, "orders");
+    const add = (token, total) =>
+      fence.batch(token, [DB.prepare("INSERT INTO orders VALUES (?) RETURNING total").bind(total)]);
+    assert.deepEqual((await add(older, 1))[0].results, [{ total: 1 }]);
+    await fence.install(newer);
+    await assert.rejects(add(older, 2), stale);
+    await assert.rejects(fence.install(older), stale);
+    await assert.rejects(fence.batch(newer, [DB.prepare("SELECT json('x')")]), /malformed JSON/);
+    await add(newer, 3);
+    assert.deepEqual(await DB.prepare("SELECT total FROM orders").raw(), [[1], [3]]);
+  },
+
+  async "an R2 fence refuses the change of an older holder"({ BUCKET }) {
+    const fence = new R2Fence(BUCKET, "orders");
+    const append = (token) => fence.change(token, (data) => `${new TextDecoder().decode(data)}x`);
+    await Promise.all([append(older), append(older), append(older)]);
+    assert.equal((await fence.install(newer)).length, 3);
+    await assert.rejects(append(older), stale);
+    assert.equal(await (await BUCKET.get("orders")).text(), `tenure-token: ${newer}\nxxx`);
+  },
+
+  async "records have the layout of the SQLite and S3 stores"(env) {
+    for (const connect of Object.values(stores)) await new LockManager(connect(env)).request("layout", () => {});
+    const row = await env.DB.prepare("SELECT writes, token, nonce FROM tenure_records WHERE id = 'layout'").first();
+    assert.deepEqual(row, { writes: 2, token: 1, nonce: null });
+    assert.deepEqual(await (await env.BUCKET.get("locks/layout.lock")).json(), { tenure: 1, writes: "2", token: "1" });
+  },
+
+  async "a foreign object or a wrong binding is refused"(env) {
+    await env.BUCKET.put("locks/foreign.lock", "{}");
+    await assert.rejects(new LockManager(stores.R2(env)).acquire("foreign"), /token, nonce or term is malformed/);
+    assert.throws(() => d1(env.BUCKET), /D1 database/);
+    assert.throws(() => r2(env.DB), /R2 bucket/);
+  },
+};
+
+const everyStore = { ...cases, ...groupCases, ...periodCases };
+
+export default {
+  async fetch(request, env) {
+    if (request.method === "GET") return Response.json(Object.keys(others));
+    const { store, name } = await request.json();
+    try {
+      await (store ? everyStore[name](() => stores[store](env), name) : others[name](env));
+      return new Response("ok");
+    } catch (error) {
+      return new Response(`${error.stack}\n${error.cause?.stack}`, { status: 500 });
+    }
+  },
+};
