@@ -1,18 +1,11 @@
 //! Records who holds a lease, for operators.
 
-use std::{
-    process,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{process, sync::Arc, time::SystemTime};
 
 use tenure_store::HolderInfo;
 use tokio::time::timeout;
 
 use crate::{driver::LeaseView, process::thread, request};
-
-/// The longest time for which the record delays the holder's work.
-const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
 pub(crate) async fn identify(lease: &LeaseView) {
@@ -25,7 +18,7 @@ pub(crate) async fn identify(lease: &LeaseView) {
     let owned = Arc::clone(context);
     let record = async move {
         let Some(admin) = owned.store.admin() else { return Ok(()) };
-        let limit = owned.config.attempt_timeout().min(MAX_WAIT);
+        let limit = owned.config.attempt_timeout();
         let recorded = timeout(limit, admin.record_holder(&owned.name, nonce, token, &info)).await;
         recorded.unwrap_or_else(|_| Err(request::timed_out()))
     };

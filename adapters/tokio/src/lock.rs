@@ -309,8 +309,9 @@ impl LockBuilder {
     /// Makes each holder record its host name, process ID, `label` and the time of its grant in the
     /// store, where `tenure status` shows them. By default, nothing is recorded.
     ///
-    /// It costs one more request after each grant, which is awaited for at most a second. If that
-    /// request fails, or the store cannot keep the record, the lock is acquired all the same.
+    /// It costs one more request after each grant, which is awaited for at most the
+    /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep the
+    /// record, the lock is acquired all the same.
     #[doc(alias("label", "owner", "holder"))]
     pub fn identify(mut self, label: Option<&str>) -> Self {
         let label = label.map(str::to_owned);
