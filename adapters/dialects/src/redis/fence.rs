@@ -78,6 +78,9 @@ pub fn admit_read<'a>(
     Conversation::run(command, Offer::of_reader(token))
 }
 
+/// The result of a fenced read: the key's value if it has one, or why the reader is rejected.
+pub type FencedValue<V> = Result<Option<V>, StaleToken>;
+
 /// Starts `GET key`, atomically with the check of [`admit_read`]. `keep` copies the value, which is
 /// only borrowed. The result is `None` if the key does not exist.
 #[must_use]
@@ -87,7 +90,7 @@ pub fn read<'a, V>(
     token: ReadToken,
     key: &'a [u8],
     keep: fn(&[u8]) -> V,
-) -> (Conversation<'a, Read<V>>, Step<'a, Result<Option<V>, StaleToken>>) {
+) -> (Conversation<'a, Read<V>>, Step<'a, FencedValue<V>>) {
     let keys = [fence, note, key].map(Word::given);
     let command = Command::run(Script::READ, keys, [Word::number(token.get())]);
     Conversation::run(command, Read { offer: Offer::of_reader(token), keep })
