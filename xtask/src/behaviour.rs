@@ -34,6 +34,20 @@ pub(crate) const LOAD_CASE: &str = "a_thousand_leases_are_kept_by_one_client";
 /// suite on MinIO, and whatever needs moto or Kubernetes' servers.
 pub(crate) const CLOUD_TESTS: [&str; 3] = ["s3::", "moto::", "kubernetes::"];
 
+/// The configurations whose behaviour cases CI leaves to the long suite's part `servers`. Each
+/// shares nearly all of its code with one that CI tests.
+pub(crate) const VARIANTS: [&str; 4] =
+    ["redis-cluster-queue::", "redis-sentinel::", "azure-table::", "sqlserver-applock::"];
+
+/// Runs the cases of [`VARIANTS`].
+pub(crate) fn variants(report: &mut Report) {
+    let mut suite = cargo_test(&shell::WORKSPACE);
+    suite.args(["--test=stores", "--", "--skip", LOAD_CASE]);
+    for name in VARIANTS.map(|name| name.trim_end_matches(':')) {
+        report.tests(&format!("behaviour: {name}"), suite.env("TENURE_TEST_STORE", name));
+    }
+}
+
 /// Runs [`CLOUD_TESTS`].
 pub(crate) fn cloud(report: &mut Report) {
     for name in CLOUD_TESTS {

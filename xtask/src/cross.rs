@@ -9,7 +9,8 @@ use crate::{
     shell::{cargo, command, run, succeeds, target},
 };
 
-const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
+pub(crate) const MICROCONTROLLER: &str = "thumbv7m-none-eabi";
+const TARGETS: [&str; 2] = [MICROCONTROLLER, "wasm32-unknown-unknown"];
 pub(crate) const CRATES: [&str; 6] =
     ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 
@@ -71,12 +72,15 @@ fn distribution_has_compiler() -> bool {
 
 /// Builds for every target, without features and with all of them. The C library has only one, for `std`.
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
-    for target in TARGETS {
-        report.step(&format!("cross: {target}"), || {
-            build(compiler, target, &["-p", "tenure-c", "--no-default-features"])?;
-            build(compiler, target, &["--all-features"])
-        });
-    }
+    TARGETS.iter().for_each(|target| step(report, compiler, target));
+}
+
+/// Builds the `no_std` crates for one target.
+pub(crate) fn step(report: &mut Report, compiler: Compiler, target: &str) {
+    report.step(&format!("cross: {target}"), || {
+        build(compiler, target, &["-p", "tenure-c", "--no-default-features"])?;
+        build(compiler, target, &["--all-features"])
+    });
 }
 
 fn build(compiler: Compiler, name: &str, features: &[&str]) -> Result<()> {

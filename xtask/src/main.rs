@@ -47,10 +47,10 @@ Test tiers
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
                           or protocol, c, python, wasm or embedded
-  ci                      lints, simulation, every store and every binding
-  long [PART…]            everything, or only: quick, ci, features, protocol, servers, cloud, interop,
-                          chaos, crowd, elections, compat, package, store-mutants, examples,
-                          c, wheel, portability
+  ci                      lints, simulation, the stores and the bindings
+  long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
+                          cloud, load, store-mutants, interop, chaos, crowd, elections, command,
+                          compat, package, wheel, examples, c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`

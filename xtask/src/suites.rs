@@ -50,7 +50,7 @@ Not run, because they need more than Rust or take longer:
   cargo xtask test python      the Python package
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
-  cargo xtask ci               lints, every store and every binding
+  cargo xtask ci               lints, the stores and the bindings
   cargo xtask long             everything, including chaos, interop, packaging and upgrades
 
 Each names what it is missing, and `cargo xtask setup PART` installs that.";
@@ -127,15 +127,17 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 19] = [
+const LONG: [(&str, Steps); 20] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
     ("features", |report, _| check::features(report)),
     ("protocol", |report, _| protocol(report)),
     ("servers", |report, _| {
+        behaviour::variants(report);
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
     }),
+    ("embedded", |report, _| embedded(report)),
     ("cloud", |report, _| behaviour::cloud(report)),
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
@@ -185,9 +187,9 @@ fn ci_steps(report: &mut Report, length: Length) {
     report.step("build: the tests", || shell::run(cargo_test(&WORKSPACE).arg("--no-run")));
     let mut workspace = cargo_test(&WORKSPACE);
     workspace.args(["--", "--skip", behaviour::LOAD_CASE]);
-    workspace.args(behaviour::CLOUD_TESTS.iter().flat_map(|name| ["--skip", name]));
+    let slow = behaviour::CLOUD_TESTS.iter().chain(&behaviour::VARIANTS);
+    workspace.args(slow.flat_map(|name| ["--skip", name]));
     workspace.env("TENURE_PYTHON", setup::python_program());
-    let compiler = Compiler::find();
     report.overlapped(
         |report| {
             report.tests("tests: every store, the library and the command", &mut workspace);
@@ -197,12 +199,10 @@ fn ci_steps(report: &mut Report, length: Length) {
             check::lints(report);
             sim::step(report, length.seeds);
             sim::sharing_step(report, length.seeds / 50);
-            cross::steps(report, compiler);
-            determinism::step(report, compiler);
+            cross::step(report, Compiler::find(), cross::MICROCONTROLLER);
             report.step("build: the WebAssembly modules", wasm::compile);
         },
     );
-    firmware::steps(report, compiler);
     c::steps(report, length.c_calls);
     python::steps(report);
     wasm::steps(report);

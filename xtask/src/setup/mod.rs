@@ -37,7 +37,7 @@ enum Need {
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 13] = [
+const CI: [&str; 12] = [
     "redis",
     "postgres",
     "mysql",
@@ -50,7 +50,6 @@ const CI: [&str; 13] = [
     "c",
     "python",
     "wasm",
-    "embedded",
 ];
 
 fn needs(part: &str) -> Result<Vec<Need>> {
@@ -96,6 +95,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "long" => all(
             &[
                 "ci",
+                "embedded",
                 "s3",
                 "kubernetes",
                 "postgres-18",
