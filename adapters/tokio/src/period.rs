@@ -106,7 +106,7 @@ impl Period {
             return Err(TurnError::InvalidPeriod(self.offset));
         }
         store.fences().ok_or_else(no_fences)?;
-        let time = since_epoch(self.due.unwrap_or_else(SystemTime::now));
+        let time = self.due.map_or_else(time_of_day, since_epoch);
         Ok(Due { store, name, background, period: self, time })
     }
 }
@@ -205,7 +205,7 @@ impl Due {
     }
 
     fn now(&self) -> Duration {
-        since_epoch(SystemTime::now()).max(self.time)
+        time_of_day().max(self.time)
     }
 
     /// Reports a record that a wrong clock has written as an error, since it would otherwise skip the
@@ -316,10 +316,11 @@ impl fmt::Display for TurnError {
             Self::Store(error) => write!(f, "cannot record the period: {error}"),
             Self::RecordAhead { name, ahead } => write!(
                 f,
-                "the job \"{name}\" is recorded as done until {} s from now, which is more than two \
+                "the job \"{name}\" is recorded as done for the next {}, which is more than two \
                  periods: a machine's clock is wrong, or the period was shortened; correct the \
-                 clocks, and then wait, or delete the fence \"{name}~done\" in the store",
-                ahead.as_secs()
+                 clocks, and then wait, give the job another name, or delete the fence \
+                 \"{name}~done\" with the store's own client",
+                rounded(*ahead)
             ),
             Self::Lost(error) => error.fmt(f),
         }
@@ -346,11 +347,25 @@ async fn on_driving_thread<T: Send + 'static>(
     if background { thread::run(work).await? } else { work.await }
 }
 
+fn rounded(time: Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..120 => format!("{seconds} seconds"),
+        seconds @ ..7_200 => format!("{} minutes", seconds / 60),
+        seconds @ ..172_800 => format!("{} hours", seconds / 3_600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
+}
+
 fn no_fences() -> StoreError {
     StoreError::unsupported(
         "this store has no fences, in which the record is kept: use another store, such as a \
          single Redis server",
     )
+}
+
+#[expect(clippy::disallowed_methods, reason = "it selects a period, and never times a lease")]
+fn time_of_day() -> Duration {
+    since_epoch(SystemTime::now())
 }
 
 fn since_epoch(time: SystemTime) -> Duration {
