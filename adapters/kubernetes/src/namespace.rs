@@ -90,6 +90,7 @@ impl Backend for Namespace {
             },
             None => (Method::POST, self.path.clone(), None),
         };
+        #[expect(clippy::disallowed_methods, reason = "`renewTime` is never compared with a clock")]
         let now = Timestamp::try_from(SystemTime::now()).unwrap_or(Timestamp::UNIX_EPOCH);
         let lease = lease::encode(&write, current, &self.host, now).ok_or_else(|| {
             StoreError::refused(format!(

@@ -36,7 +36,7 @@ pub(crate) enum Readers {
     /// It has only an exclusive lock.
     Excludes,
     /// It has readers too. Tenure's join them, but they wait for Tenure's.
-    WaitsForReaders,
+    Waits,
     /// Its readers and Tenure's join each other.
     Shares,
 }
@@ -88,7 +88,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
     },
     Opponent {
         name: "kazoo",
-        readers: Readers::WaitsForReaders,
+        readers: Readers::Waits,
         expires: false,
         dies: true,
         leads: false,

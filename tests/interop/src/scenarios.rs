@@ -45,12 +45,12 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "its_reader_keeps_a_writer_out",
-        is_for: |opponent| opponent.readers >= Readers::WaitsForReaders,
+        is_for: |opponent| opponent.readers >= Readers::Waits,
         run: |meeting| hand_over(&meeting.their_reader, &meeting.us),
     },
     Scenario {
         name: "its_reader_lets_a_reader_in",
-        is_for: |opponent| opponent.readers >= Readers::WaitsForReaders,
+        is_for: |opponent| opponent.readers >= Readers::Waits,
         run: |meeting| share(&meeting.their_reader, &meeting.our_reader),
     },
     Scenario {

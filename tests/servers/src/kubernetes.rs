@@ -120,6 +120,7 @@ pub fn url(port: u16, folder: &Path) -> String {
 
 /// `kube-scheduler`, as a candidate that uses client-go's leader election.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Scheduler(pub Server);
 
 impl Scheduler {

@@ -24,8 +24,10 @@ pub(crate) struct Adapter {
     /// When the server found a turnstile free, until the client sends the request that this admits.
     pub(crate) passage: Mutex<Option<Micros>>,
     /// Each attempt has its own ZooKeeper session, whose requests are executed in order.
-    sessions: Mutex<BTreeMap<Nonce, Arc<tokio::sync::Mutex<(Session, Attempt)>>>>,
+    sessions: Mutex<BTreeMap<Nonce, SharedSession>>,
 }
+
+type SharedSession = Arc<tokio::sync::Mutex<(Session, Attempt)>>;
 
 /// A request, which may outlive its caller.
 #[derive(Clone, Debug)]

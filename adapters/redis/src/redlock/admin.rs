@@ -78,8 +78,9 @@ impl Shared {
 
     /// Scans one server after the other. A held lock is on a majority, so any minority may be skipped.
     async fn page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Result<Page, StoreError> {
-        let Cursor { index, mut skipped, position } =
-            cursor.map_or(Some(Cursor::default()), Cursor::decode).ok_or_else(invalid_cursor)?;
+        let Cursor { index, mut skipped, position } = cursor
+            .map_or_else(|| Some(Cursor::default()), Cursor::decode)
+            .ok_or_else(invalid_cursor)?;
         let node = self.nodes.get(usize::from(index)).ok_or_else(invalid_cursor)?;
         let spare = self.nodes.len() - majority(self.nodes.len());
         let (names, position) = match node.scan(prefix, position).await {

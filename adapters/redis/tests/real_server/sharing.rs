@@ -78,7 +78,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
         };
         assert_eq!(if reply.starts_with("freed ") { "freed" } else { &reply }, expected, "{name}");
         let mut get =
-            |key| query::<Option<String>>(connection, &["GET", key]).unwrap_or("-".into());
+            |key| query::<Option<String>>(connection, &["GET", key]).unwrap_or_else(|| "-".into());
         assert_eq!(get("L"), if list == "=" { stored } else { list }, "{name}");
         assert_eq!(get("E"), if expiry == "-" { expiry.into() } else { millis(expiry) }, "{name}");
     }

@@ -154,7 +154,6 @@ pub async fn break_lock(
 }
 
 /// Reads the reply of a statement that returns the remaining TTL of the grant that it has freed.
-#[must_use]
 pub fn break_outcome(rows: &[Vec<Datum>]) -> BreakOutcome {
     rows.first().map_or(BreakOutcome::NotHeld, |row| BreakOutcome::Freed {
         remaining: row.first().and_then(duration_of),

@@ -153,6 +153,7 @@ async fn a_minimum_interval_counts_from_the_start_of_any_run() {
 }
 
 #[tokio::test(start_paused = true)]
+#[expect(clippy::disallowed_methods, reason = "the record is compared with the time of day")]
 async fn a_record_far_ahead_is_an_error() {
     let (store, hourly) = (Fenced::new(), Period::of(HOUR));
     let lock = store.lock();

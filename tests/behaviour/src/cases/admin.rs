@@ -55,6 +55,7 @@ async fn the_status_says_whether_a_lock_is_held(ground: &Ground) -> Result<()> {
 async fn the_status_names_only_the_current_holder(ground: &Ground) -> Result<()> {
     let (client, anonymous) = (ground.client().await?, ground.lock().await?);
     for label in [Some(LABEL), None, Some("later")] {
+        #[expect(clippy::disallowed_methods, reason = "`since` is a time of day")]
         let before = SystemTime::now() - Duration::from_secs(1);
         let guard = take(&identified(ground, label).await?).await?;
         let status = admin::status(&client, guard.name()).await?;

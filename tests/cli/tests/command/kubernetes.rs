@@ -17,6 +17,7 @@ const LEASE: &str = "shared";
 /// The TTL of both candidates, in seconds.
 const TTL: u64 = 15;
 
+#[expect(clippy::disallowed_methods, reason = "it bounds a test, not a lease")]
 fn until_it_leads(scheduler: &Scheduler) {
     let start = Instant::now();
     while !scheduler.has_led() {
