@@ -19,7 +19,12 @@ pub(crate) fn files(folder: &Path) -> Result<Vec<String>> {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             content => content?,
         };
-        lines.push(format!("{name} = {}", content.escape_ascii()));
+        // The released client skips the lines of a record that it does not know.
+        let (info, known): (Vec<&[u8]>, Vec<&[u8]>) = content
+            .split_inclusive(|byte| *byte == b'\n')
+            .partition(|line| line.starts_with(b"info tenure:1:"));
+        lines.push(format!("{name} = {}", known.concat().escape_ascii()));
+        lines.extend(info.first().map(|_| format!("{name} describes its holder")));
         let attempt = File::open(entry.path()).map(|file| file.try_lock_shared());
         if matches!(attempt, Ok(Err(TryLockError::WouldBlock))) {
             lines.push(format!("{name} is locked"));

@@ -18,7 +18,11 @@ pub(crate) async fn nodes(port: u16) -> Result<Vec<String>> {
             }
             let (data, stat) = client.get_data(&path).await?;
             let life = if stat.ephemeral_owner == 0 { "persistent" } else { "ephemeral" };
-            lines.push(format!("{path} ({life}) = {}", data.escape_ascii()));
+            // The released client only displays an entry's data, so a description may follow it.
+            let data = data.escape_ascii().to_string();
+            let described = data.split_once(" tenure:1:host=").map(|(known, _)| known);
+            lines.push(format!("{path} ({life}) = {}", described.unwrap_or(&data)));
+            lines.extend(described.map(|_| format!("{path} describes its holder")));
             parents.push(path);
         }
     }
