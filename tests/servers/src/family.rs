@@ -23,6 +23,18 @@ impl Family {
         }
     }
 
+    /// Suspends them, and waits up to about 5 s for that. Until one thread has been scheduled to
+    /// handle the signal, the others keep running.
+    pub(crate) fn suspend(&self) {
+        self.signal(Signal::STOP);
+        for _ in 0..2_500 {
+            if self.0.iter().all(|&pid| is_suspended(pid)) {
+                return;
+            }
+            sleep(Duration::from_millis(2));
+        }
+    }
+
     /// Waits until none of them runs any more.
     pub(crate) fn wait(&self) {
         while self.0.iter().any(|&pid| runs(pid)) {
@@ -37,6 +49,15 @@ fn children(pid: u32) -> Vec<u32> {
     let lists = threads.flatten().map(|thread| fs::read_to_string(thread.path().join("children")));
     let numbers = |list: String| list.split_whitespace().flat_map(str::parse).collect::<Vec<_>>();
     lists.flatten().flat_map(numbers).collect()
+}
+
+/// Returns whether every thread of a process is suspended or has ended.
+fn is_suspended(pid: u32) -> bool {
+    let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else { return true };
+    let stats = threads.flatten().map(|thread| fs::read_to_string(thread.path().join("stat")));
+    stats.flatten().all(|stat| {
+        stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with(['T', 'Z']))
+    })
 }
 
 /// Whether it is there, and more than the exit code that nobody has asked for.

@@ -131,7 +131,7 @@ impl Server {
 
     /// Stops it and all that it started where they are (SIGSTOP).
     pub fn freeze(&self) {
-        Family::of(self.process.id()).signal(Signal::STOP);
+        Family::of(self.process.id()).suspend();
     }
 
     /// Lets it go on after `freeze`.
