@@ -35,6 +35,7 @@ impl Response for Bytes {
 }
 
 impl Response for EtcdQueue {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only answers with keys need sorting out")]
     fn decode(&self, operation: &Operation<'_>, read: &mut dyn FnMut(Answer<'_>)) {
         let ranges: Vec<Vec<_>> =
             self.ranges.iter().map(|keys| keys.iter().map(EtcdKey::borrowed).collect()).collect();
