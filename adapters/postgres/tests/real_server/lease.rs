@@ -220,7 +220,7 @@ async fn a_thousand_locks_share_one_connection() {
 }
 
 #[tokio::test]
-async fn renewals_that_are_due_together_are_one_commit_and_answered_each() {
+async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
     let database = Database::new().await;
     let (store, mut client) = (database.store().await, database.client().await);
     let locks: Vec<_> = (0..1000).map(|number| name(&number.to_string())).collect();
@@ -234,7 +234,9 @@ async fn renewals_that_are_due_together_are_one_commit_and_answered_each() {
     }
     let commits = "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
                    WHERE expires_at > clock_timestamp() + interval '31s'";
-    assert_eq!(client.query_one(commits, &[]).await.unwrap().get::<_, i64>(0), 1);
+    // The size of a batch follows the server's measured speed, but is at least 32.
+    let commits: i64 = client.query_one(commits, &[]).await.unwrap().get(0);
+    assert!((1..=32).contains(&commits), "{commits} commits");
 
     ask(&store, &locks[1], release(1)).await.unwrap();
     let tx = client.transaction().await.unwrap();
