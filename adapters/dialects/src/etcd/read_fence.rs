@@ -1,4 +1,4 @@
-//! The fence for readers (invariant S37), on the key of the [`fence`](super::fence) for writers.
+//! The fence for readers (invariant S37), on the key of the [`fence`] for writers.
 //!
 //! Readers keep a note in `RESOURCE:read:1`: two tokens of 19 digits, or one if no writer came before.
 //! To fence a read, read the data first and call [`admit`] afterwards.
