@@ -49,8 +49,9 @@ pub(crate) fn record(folder: &Path) -> Result<()> {
 /// Reads the rustdoc JSON of every published library.
 fn read(folder: &Path) -> Result<Crates> {
     let mut crates = Crates::new();
-    // The command has no library.
-    for package in package::published()?.iter().filter(|package| package.name != "tenure-cli") {
+    // The command has no library, and the C client's interface is its pinned header.
+    let has_rust_api = |name: &str| !matches!(name, "tenure-cli" | "tenure-c-client");
+    for package in package::published()?.iter().filter(|package| has_rust_api(&package.name)) {
         let name = package.name.replace('-', "_");
         let file = folder.join(&name).with_extension("json");
         let json = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
