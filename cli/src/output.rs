@@ -50,13 +50,13 @@ pub(crate) fn json_line(value: &Value) -> String {
 /// Writes to standard error, which may be gone, with the terminal that it was on. Leaves out what nobody
 /// reads: nothing renews the lease while we wait for that.
 pub(crate) fn write_error(text: &str) {
-    let patience = PollTimeout::from(100_u8);
+    let timeout = PollTimeout::from(100_u8);
     let stderr = stderr();
     // While the command has the terminal, a word to it could stop us: see `stty tostop`.
     let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);
     // A pipe that takes anything takes as much as this.
     for part in text.as_bytes().chunks(PIPE_BUF) {
-        let ready = poll(&mut [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)], patience);
+        let ready = poll(&mut [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)], timeout);
         if ready != Ok(1) || (&stderr).write_all(part).is_err() {
             break;
         }

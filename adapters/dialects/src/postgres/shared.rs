@@ -23,13 +23,13 @@ const BREAK: &str =
 /// [`CHANNEL`](super::CHANNEL) is notified when the last reader leaves, and when a full list has
 /// room again. Wake all waiting readers of the lock, not only one.
 #[must_use]
-pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, Step<'_, Reply>) {
-    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, patience)
+pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, Step<'_, Reply>) {
+    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, timeout)
 }
 
 /// Returns the statement that removes the reader with `token`. It selects the reader's remaining TTL
 /// in microseconds, or no row if there is no such reader.
 #[must_use]
-pub fn break_reader(lock: Key, token: Token, patience: Duration) -> Statement<'static> {
-    Statement::new(BREAK, [lock.into(), token.into(), millis(patience).into()])
+pub fn break_reader(lock: Key, token: Token, timeout: Duration) -> Statement<'static> {
+    Statement::new(BREAK, [lock.into(), token.into(), millis(timeout).into()])
 }
