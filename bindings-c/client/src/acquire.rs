@@ -104,7 +104,7 @@ unsafe fn acquire(
 
 fn in_mode(lock: Lock, member: &tenure_client_member) -> Result<Member> {
     Ok(match (member.shared != 0, member.limit, member.slots_only != 0) {
-        (false, 0, false) => Member::writer(lock),
+        (false, 0, false) => Member::lazy_writer(lock),
         (true, 0, false) => Member::reader(lock)?,
         (_, 0, true) => return Err(Error::argument("`slots_only` needs a `limit`")),
         (true, ..) => return Err(Error::argument("set either `shared` or `limit`, not both")),

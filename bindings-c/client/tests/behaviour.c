@@ -264,6 +264,30 @@ static void readers_share_a_lock_and_are_fenced(void)
     OK(tenure_client_release(writer));
 }
 
+static void *write_once(void *unused)
+{
+    OK(tenure_client_release(take(store, "waited", NULL)));
+    return unused;
+}
+
+static void a_waiter_takes_the_turnstile_only_to_hold_off_readers(void)
+{
+    tenure_client_lease holder = take(store, "waited", NULL);
+    pthread_t waiter = start(write_once, NULL);
+    sleep_ms(1000);
+    REQUIRE(!is_busy(store, "waited~turnstile", NULL));
+    OK(tenure_client_release(holder));
+    join(waiter);
+    if (!given.shared)
+        return;
+    holder = take(store, "waited", READER);
+    waiter = start(write_once, NULL);
+    for (int64_t end = now_ms() + LONG; !is_busy(store, "waited", READER); sleep_ms(50))
+        REQUIRE(now_ms() < end);
+    OK(tenure_client_release(holder));
+    join(waiter);
+}
+
 static void a_semaphore_admits_its_limit(void)
 {
     tenure_client_options options = {.limit = 2};
@@ -342,6 +366,7 @@ static void (*cases[])(void) = {
     a_fence_rejects_lower_tokens,
     observers_see_the_leader_and_its_value,
     readers_share_a_lock_and_are_fenced,
+    a_waiter_takes_the_turnstile_only_to_hold_off_readers,
     a_semaphore_admits_its_limit,
     a_multi_lock_takes_all_or_nothing_in_any_order,
     a_required_guarantee_is_enforced,

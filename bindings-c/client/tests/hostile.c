@@ -45,7 +45,7 @@ static void mistakes_are_named(void)
     twice[0] = twice[1] = (tenure_client_member){.name = long_name, .name_length = sizeof long_name};
     EXPECT(INVALID_ARGUMENT, tenure_client_acquire_all(store, twice, 2, NULL, 0, &lease));
     EXPECT(INVALID_ARGUMENT, tenure_client_fence_admit(store, BYTES("fence"), 0));
-    refuses(OPTIONS(.ttl_ms = UINT64_MAX), "365");
+    refuses(OPTIONS(.ttl_ms = UINT64_MAX), "a TTL of");
     refuses(OPTIONS(.at_most_ms = 100, .grace_ms = 200), "grace");
     refuses(OPTIONS(.limit = 65), "64");
     refuses(OPTIONS(.limit = 2, .shared = 1), "not both");

@@ -238,6 +238,13 @@ impl Member {
         Self(sharing::Member::writer(lock.inner))
     }
 
+    /// Like [`writer`](Self::writer), for a lock that may never have readers: the blocking form of
+    /// [`tenure::Member::lazy_writer`](crate::Member::lazy_writer).
+    #[must_use]
+    pub fn lazy_writer(lock: Lock) -> Self {
+        Self(sharing::Member::lazy_writer(lock.inner))
+    }
+
     /// Returns the plain lock of this name, which has the member's store and settings.
     #[must_use]
     pub fn lock(&self) -> Lock {

@@ -8,6 +8,7 @@ import "C"
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"time"
 	"unsafe"
@@ -74,7 +75,7 @@ func (s *Store) Acquire(ctx context.Context, name string, ttl, grace time.Durati
 	if err := call(func() C.tenure_client_status {
 		return C.tenure_client_acquire(s.handle, text, C.size_t(len(name)), &options, C.TENURE_CLIENT_FOREVER, &handle)
 	}); err != nil && ctx.Err() != nil {
-		return nil, ctx.Err()
+		return nil, fmt.Errorf("%w: %v", ctx.Err(), err)
 	} else if err != nil {
 		return nil, err
 	}
