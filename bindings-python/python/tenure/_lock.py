@@ -189,11 +189,15 @@ class Lock(Generic[L]):
         The frame identifies a `with` statement even in a generator that changes threads. An
         `ExitStack` enters and leaves from different frames, but usually in one thread or task.
         """
-        blocks = [hold for hold in self._holds[::-1] if hold.frame is not None]
+        holds = self._holds[::-1]
+        for hold in holds:
+            if hold.frame is frame:
+                self._holds.remove(hold)
+                return hold
+        blocks = [hold for hold in holds if hold.frame is not None]
         if len(blocks) != 1:
             owner = _owner()
-            same_frame = [hold for hold in blocks if hold.frame is frame]
-            blocks = same_frame or [hold for hold in blocks if hold.owner == owner]
+            blocks = [hold for hold in blocks if hold.owner == owner]
         if not blocks:
             raise RuntimeError("a block must end in the thread or task in which it began")
         self._holds.remove(blocks[0])
@@ -245,10 +249,9 @@ class _Canceller:
 
 def _owner() -> object:
     """Return what identifies the running task, or else the thread."""
-    try:
-        return asyncio.current_task() or threading.get_ident()
-    except RuntimeError:
-        return threading.get_ident()
+    # Unlike `get_running_loop`, this does not raise in a thread without a loop.
+    loop = asyncio._get_running_loop()
+    return (loop and asyncio.current_task(loop)) or threading.get_ident()
 
 
 def _report_loss(lease: BaseLease, error: BaseException | None) -> None:

@@ -74,7 +74,7 @@ class _Process:
                 self.flush(0)
 
     def flush(self, timeout: float) -> None:
-        if not self.logging.acquire(timeout=timeout):
+        if not (self.logging.acquire(False) or self.logging.acquire(True, timeout)):
             return
         try:
             for level, message, fields in self.events.take():
