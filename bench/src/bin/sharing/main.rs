@@ -40,7 +40,7 @@ fn main() -> Result<()> {
         duration,
     };
     let (paused, unpaused) = (all(Kind::Permit, MS), all(Kind::Permit, Duration::ZERO));
-    let mixed = all(Kind::Mixed, MS);
+    let (slots, mixed) = (all(Kind::Slot, Duration::ZERO), all(Kind::Mixed, MS));
     let hold = 50 * MS;
     let readers = Clients { count: CLIENTS - 1, kind: Kind::Read, hold, pause: Duration::ZERO };
     let writer = Clients { count: 1, kind: Kind::Write, hold: MS, pause: 70 * MS };
@@ -52,6 +52,7 @@ fn main() -> Result<()> {
     for (aim, name, workload, server, peer) in [
         ("Semaphore, times redis-semaphore's rate", "Semaphore", &paused, &redis, &peers::NPM),
         ("The same without a pause", "Semaphore, no pause", &unpaused, &redis, &peers::NPM),
+        ("The same with `slots_only`", "Slots only, no pause", &slots, &redis, &peers::NPM),
         ("Semaphore, times Curator's rate", "Semaphore", &paused, &zookeeper, &peers::CURATOR),
         (
             "Readers and writers, times Curator's rate",

@@ -48,14 +48,16 @@ async fn take_turns(
     start: Instant,
     duration: Duration,
 ) -> Result<Vec<Turn>> {
-    let (shared, permits) = (RwLock::from_lock(lock.clone())?, Semaphore::from_lock(lock, LIMIT)?);
+    let semaphore =
+        if plan.kind == Kind::Slot { Semaphore::slots_only } else { Semaphore::from_lock };
+    let (shared, permits) = (RwLock::from_lock(lock.clone())?, semaphore(lock, LIMIT)?);
     let (now, mut turns) = (|| start.elapsed().as_secs_f64(), Vec::new());
     while start.elapsed() < duration {
         let round = client + turns.len();
         let writes = plan.kind == Kind::Write
             || plan.kind == Kind::Mixed && round.is_multiple_of(WRITE_EVERY);
         let asked = now();
-        let guard: MultiGuard = if plan.kind == Kind::Permit {
+        let guard: MultiGuard = if plan.kind.has_limit() {
             permits.acquire().await?.into()
         } else if writes {
             shared.write().await?.into()

@@ -4,7 +4,7 @@ use anyhow::{Result, bail, ensure};
 
 use crate::{
     turns::Turn,
-    workload::{Kind, LIMIT, WRITE_EVERY, Workload},
+    workload::{LIMIT, WRITE_EVERY, Workload},
 };
 
 /// Another project's library, and its program in `bench/peers`.
@@ -29,7 +29,7 @@ impl Peer {
     /// Runs a workload whose clients are all alike. The program prints one line for each turn.
     pub(crate) fn run(&self, port: u16, workload: &Workload) -> Result<Vec<Turn>> {
         let [clients] = workload.clients[..] else { bail!("a peer runs one kind of client") };
-        let limit = if clients.kind == Kind::Permit { LIMIT } else { 0 };
+        let limit = if clients.kind.has_limit() { LIMIT } else { 0 };
         let times = [clients.hold, clients.pause, 2 * workload.duration];
         let output = Command::new(self.interpreter)
             .args(self.options)

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 
-use crate::workload::{Kind, LIMIT, Workload};
+use crate::workload::{LIMIT, Workload};
 
 /// One grant. Times are in seconds since the start of the run.
 #[derive(Clone, Copy)]
@@ -32,7 +32,7 @@ impl Outcome {
     /// Fails if the turns show holders that must exclude each other.
     pub(crate) fn of(workload: &Workload, mut all: Vec<Turn>) -> Result<Self> {
         all.sort_by(|one, other| one.granted.total_cmp(&other.granted));
-        let has_limit = workload.clients.iter().any(|clients| clients.kind == Kind::Permit);
+        let has_limit = workload.clients.iter().any(|clients| clients.kind.has_limit());
         let mut holders: Vec<Turn> = Vec::new();
         for turn in &all {
             holders.retain(|holder| holder.ended > turn.granted);

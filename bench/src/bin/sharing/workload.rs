@@ -24,7 +24,15 @@ pub(crate) struct Clients {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Permit,
+    /// A permit that does not exclude an exclusive lock, as those of the peers do not.
+    Slot,
     Read,
     Write,
     Mixed,
+}
+
+impl Kind {
+    pub(crate) const fn has_limit(self) -> bool {
+        matches!(self, Self::Permit | Self::Slot)
+    }
 }
