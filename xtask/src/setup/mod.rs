@@ -6,7 +6,9 @@ mod local;
 mod moto;
 mod system;
 
-use anyhow::{Result, bail};
+use std::thread;
+
+use anyhow::{Result, anyhow, bail};
 
 pub(crate) use self::{
     conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
@@ -129,6 +131,17 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
         }
     }
     system::install(packages)?;
+    // npm takes about as long as the rest, and uses one core.
+    let (npm, others): (Vec<_>, Vec<_>) =
+        needs.into_iter().partition(|need| matches!(need, Need::Npm(_)));
+    thread::scope(|scope| {
+        let npm = scope.spawn(|| install_locally(&npm));
+        install_locally(&others)?;
+        npm.join().map_err(|_| anyhow!("the installation of the npm packages panicked"))?
+    })
+}
+
+fn install_locally(needs: &[Need]) -> Result<()> {
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
             Need::System(_) | Need::CrossTargets => {}
