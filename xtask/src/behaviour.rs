@@ -72,7 +72,12 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     };
     if let Some(server) = CURRENT_SERVERS.iter().find(|server| server.name == name) {
         setup::require(name)?;
-        return report::of(|report| on_current_server(report, server));
+        return report::of(|report| {
+            on_current_server(report, server);
+            if server.name == setup::MYSQL.name {
+                mysql_adapter(report);
+            }
+        });
     }
     let store = store_of(name).with_context(|| {
         let names = [STORES, &CURRENT_SERVERS.map(|server| server.name)].concat();
@@ -119,14 +124,21 @@ pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
             let mut suite = suite(server.store);
             report.tests(
                 &step,
-                suite.args(["--", "--skip", LOAD_CASE]).env(server.selector, &programs),
+                suite.args(["--", "--skip", LOAD_CASE]).env(server.selector, programs),
             );
-            if server.store == "mysql" {
-                // The adapter's tests of what MySQL does differently from MariaDB.
-                let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));
-                tests.args(["--test=real_server", "both_servers"]).env(server.selector, programs);
-                report.tests(&format!("tests: {}", server.name), &mut tests);
-            }
+        }
+        Err(error) => report.step(&step, || Err(error)),
+    }
+}
+
+/// Runs the adapter's tests of what MySQL does differently from MariaDB.
+pub(crate) fn mysql_adapter(report: &mut Report) {
+    let step = format!("tests: {}", setup::MYSQL.name);
+    match setup::MYSQL.programs() {
+        Ok(programs) => {
+            let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));
+            tests.args(["--test=real_server", "both_servers"]).env(setup::MYSQL.selector, programs);
+            report.tests(&step, &mut tests);
         }
         Err(error) => report.step(&step, || Err(error)),
     }

@@ -27,11 +27,7 @@ pub(crate) fn lints(report: &mut Report) {
         let scope = ["clippy", "--workspace", "--all-targets", "--all-features", "--locked"];
         run(cargo(scope).args(["--", "-D", "warnings"]))
     });
-    report.step("check: docs", || {
-        let scope = ["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"];
-        run(cargo(scope).env("RUSTDOCFLAGS", "-D warnings"))
-    });
-    report.step("check: the released Rust API still exists", api::is_compatible);
+    report.step("check: rustdoc's lints, and the released Rust API", api::is_compatible);
 }
 
 /// Lints the crates that have features with each of them.

@@ -48,9 +48,9 @@ Test tiers
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
                           or protocol, c, python, wasm or embedded
   ci                      lints, simulation, the stores and the bindings
-  long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
-                          cloud, load, store-mutants, interop, chaos, crowd, elections, command,
-                          compat, package, wheel, examples, c, portability
+  long [PART…]            everything, or only: quick, ci, workspace, features, protocol, servers,
+                          embedded, cloud, load, store-mutants, interop, chaos, crowd, elections,
+                          command, compat, package, wheel, examples, c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`

@@ -52,18 +52,29 @@ impl Report {
         tests: impl FnOnce(&mut Self),
         builds: impl FnOnce(&mut Self) + Send,
     ) {
-        let built = thread::scope(|scope| {
-            let builder = scope.spawn(|| {
-                // On Linux this applies to the calling thread and to the processes that it starts.
-                let _ = rustix::process::nice(19);
+        self.side_by_side(tests, |report| {
+            // On Linux this applies to the calling thread and to the processes that it starts.
+            let _ = rustix::process::nice(19);
+            builds(report);
+        });
+    }
+
+    /// Runs two sequences of steps at the same time.
+    pub(crate) fn side_by_side(
+        &mut self,
+        first: impl FnOnce(&mut Self),
+        second: impl FnOnce(&mut Self) + Send,
+    ) {
+        let other = thread::scope(|scope| {
+            let other = scope.spawn(|| {
                 let mut report = Self::default();
-                builds(&mut report);
+                second(&mut report);
                 report
             });
-            tests(self);
-            builder.join()
+            first(self);
+            other.join()
         });
-        match built {
+        match other {
             Ok(report) => self.steps.extend(report.steps),
             Err(_) => self.step("the background steps", || bail!("they panicked")),
         }

@@ -1,5 +1,7 @@
 //! The test tiers: quick, one part, CI, the long suite and the soak test.
 
+use std::process::Command;
+
 use anyhow::{Context as _, Result};
 
 use crate::{
@@ -127,9 +129,10 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 20] = [
+const LONG: [(&str, Steps); 21] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", ci_steps),
+    ("workspace", |report, _| workspace(report)),
     ("features", |report, _| check::features(report)),
     ("protocol", |report, _| protocol(report)),
     ("servers", |report, _| {
@@ -183,29 +186,65 @@ pub(crate) fn soak() -> Result<()> {
     })
 }
 
+/// The integration tests that CI runs. The long suite's part `workspace` runs all of them.
+const CI_TESTS: [&str; 10] = [
+    // The behaviour suite, the command on servers, and the stored data.
+    "stores",
+    "command",
+    "layout",
+    // The command's tests that the quick tier cannot run on every store's address.
+    "usage",
+    "secrets",
+    // The guide's programs.
+    "local",
+    "servers",
+    // The C headers, and the recorded traces through the C ABI.
+    "header",
+    "client_header",
+    "vectors",
+];
+
 fn ci_steps(report: &mut Report, length: Length) {
-    report.step("build: the tests", || shell::run(cargo_test(&WORKSPACE).arg("--no-run")));
-    let mut workspace = cargo_test(&WORKSPACE);
-    workspace.args(["--", "--skip", behaviour::LOAD_CASE]);
-    let slow = behaviour::CLOUD_TESTS.iter().chain(&behaviour::VARIANTS);
-    workspace.args(slow.flat_map(|name| ["--skip", name]));
-    workspace.env("TENURE_PYTHON", setup::python_program());
+    let selected = || {
+        let mut tests = cargo_test(&WORKSPACE);
+        tests.args(CI_TESTS.map(|name| format!("--test={name}")));
+        tests
+    };
+    report.step("build: the tests", || shell::run(selected().arg("--no-run")));
     report.overlapped(
         |report| {
-            report.tests("tests: every store, the library and the command", &mut workspace);
             behaviour::on_current_server(report, &setup::MYSQL);
+            report.tests("tests: every store and the command", without_slow_cases(&mut selected()));
         },
         |report| {
+            // These two have a build folder of their own, so the tests do not wait for its lock.
+            report.step("build: the WebAssembly modules", wasm::compile);
+            cross::step(report, Compiler::find(), cross::MICROCONTROLLER);
             check::lints(report);
             sim::step(report, length.seeds);
             sim::sharing_step(report, length.seeds / 50);
-            cross::step(report, Compiler::find(), cross::MICROCONTROLLER);
-            report.step("build: the WebAssembly modules", wasm::compile);
         },
     );
-    c::steps(report, length.c_calls);
-    python::steps(report);
-    wasm::steps(report);
+    report.side_by_side(wasm::steps, |report| {
+        c::steps(report, length.c_calls);
+        python::steps(report);
+    });
+}
+
+/// Runs each crate's unit, integration and documentation tests.
+fn workspace(report: &mut Report) {
+    let mut tests = cargo_test(&WORKSPACE);
+    // The part `ci` runs the behaviour suite on the other stores.
+    tests.env("TENURE_TEST_STORE", "memory");
+    report.tests("tests: every crate", without_slow_cases(&mut tests));
+    behaviour::mysql_adapter(report);
+}
+
+/// Leaves out the cases of the parts `load`, `cloud` and `servers`.
+fn without_slow_cases(tests: &mut Command) -> &mut Command {
+    let slow = behaviour::CLOUD_TESTS.iter().chain(&behaviour::VARIANTS);
+    tests.args(["--", "--skip", behaviour::LOAD_CASE]).args(slow.flat_map(|name| ["--skip", name]));
+    tests.env("TENURE_PYTHON", setup::python_program())
 }
 
 fn protocol(report: &mut Report) {

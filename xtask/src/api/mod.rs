@@ -16,11 +16,13 @@ use crate::{
 /// One file for each crate, with one line for each released item.
 const RELEASED: &str = "tests/released-api";
 
-/// Fails if a line of the released listings is missing from the current ones.
+/// Fails if rustdoc warns, or if a line of the released listings is missing from the current ones.
 pub(crate) fn is_compatible() -> Result<()> {
     let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
+    // An example brings in the features that the tests enable, so clippy's build is reused.
+    doc.args(["--example", "nightly"]);
     doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
-    run(doc.env("RUSTDOCFLAGS", "-Zunstable-options --output-format=json"))?;
+    run(doc.env("RUSTDOCFLAGS", "-D warnings -Zunstable-options --output-format=json"))?;
     let crates = read(&target().join("doc"))?;
     let mut missing = Vec::new();
     for entry in fs::read_dir(root().join(RELEASED))? {
