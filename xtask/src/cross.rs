@@ -9,8 +9,7 @@ use crate::{
     shell::{cargo, command, run, succeeds, target},
 };
 
-pub(crate) const MICROCONTROLLER: &str = "thumbv7m-none-eabi";
-const TARGETS: [&str; 2] = [MICROCONTROLLER, "wasm32-unknown-unknown"];
+const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
 pub(crate) const CRATES: [&str; 6] =
     ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 
@@ -76,7 +75,7 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 }
 
 /// Builds the `no_std` crates for one target.
-pub(crate) fn step(report: &mut Report, compiler: Compiler, target: &str) {
+fn step(report: &mut Report, compiler: Compiler, target: &str) {
     report.step(&format!("cross: {target}"), || {
         build(compiler, target, &["-p", "tenure-c", "--no-default-features"])?;
         build(compiler, target, &["--all-features"])

@@ -81,6 +81,11 @@ fn quick_steps(report: &mut Report) {
     let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
     tests.args(["--package=tenure", "--no-default-features"]);
     tests.arg("--features=tenure/file,tenure-core/heapless,tenure-core/serde");
+    // Without servers, optimising these takes longer than it saves.
+    for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
+        tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
+    }
+    tests.args(["--", "--skip", behaviour::LOAD_CASE]);
     report.tests("tests: the core, the library and the command, without servers", &mut tests);
     sim::step(report, 1_000);
 }
@@ -217,9 +222,8 @@ fn ci_steps(report: &mut Report, length: Length) {
             report.tests("tests: every store and the command", without_slow_cases(&mut selected()));
         },
         |report| {
-            // These two have a build folder of their own, so the tests do not wait for its lock.
+            // This has a build folder of its own, so the tests do not wait for cargo's lock.
             report.step("build: the WebAssembly modules", wasm::compile);
-            cross::step(report, Compiler::find(), cross::MICROCONTROLLER);
             check::lints(report);
             sim::step(report, length.seeds);
             sim::sharing_step(report, length.seeds / 50);
