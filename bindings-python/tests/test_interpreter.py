@@ -131,6 +131,18 @@ def test_a_forked_child_does_not_renew_the_lease_of_a_dead_parent(redis_store, r
             assert not is_free(redis_store, name + "-own")
 
 
+def test_a_forked_child_that_takes_no_lock_still_logs(redis_url, name):
+    source = """
+        import logging
+        if os.fork():
+            assert os.wait()[1] == 0
+        else:
+            logging.basicConfig(stream=sys.stdout)
+            store.status(name)
+    """
+    assert "`colour`" in output_of(source, redis_url + "&colour=red", name)
+
+
 def test_forks_while_other_threads_take_locks_and_log(redis_url, name):
     source = """
         import logging, multiprocessing

@@ -9,7 +9,7 @@ from . import _native
 from ._arguments import Name, Settings, encode
 from ._lease import Leadership
 from ._lock import Lock
-from ._waiting import run, run_async
+from ._process import request, request_async
 
 
 @dataclass(frozen=True)
@@ -33,23 +33,23 @@ class Election:
 
     def leader(self) -> Leader | None:
         """Read the current leader from the store."""
-        return _leader(run(self._native.leader()))
+        return _leader(request(self._native.leader()))
 
     async def leader_async(self) -> Leader | None:
         """Like `leader`, for asyncio."""
-        return _leader(await run_async(self._native.leader()))
+        return _leader(await request_async(self._native.leader()))
 
     def observe(self) -> Iterator[Leader | None]:
         """Yield each new leader and each new value, and `None` when the leader is gone."""
         observer = self._native.observe()
         while True:
-            yield _leader(run(observer.changed()))
+            yield _leader(request(observer.changed()))
 
     async def observe_async(self) -> AsyncIterator[Leader | None]:
         """Like `observe`, for asyncio."""
         observer = self._native.observe()
         while True:
-            yield _leader(await run_async(observer.changed()))
+            yield _leader(await request_async(observer.changed()))
 
 
 def _leader(found: tuple[int, bytes] | None) -> Leader | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from . import _native
-from ._waiting import run, run_async
+from ._process import request, request_async
 
 
 class Fence:
@@ -19,32 +19,32 @@ class Fence:
 
     def install(self, token: int) -> None:
         """Reject lower tokens from now on."""
-        run(self._store.fence(self._name, token, read=False, install=True))
+        request(self._store.fence(self._name, token, read=False, install=True))
 
     async def install_async(self, token: int) -> None:
         """Like `install`, for asyncio."""
-        await run_async(self._store.fence(self._name, token, read=False, install=True))
+        await request_async(self._store.fence(self._name, token, read=False, install=True))
 
     def admit(self, token: int) -> None:
         """Check a writer's token, and reject lower ones from now on."""
-        run(self._store.fence(self._name, token, read=False, install=False))
+        request(self._store.fence(self._name, token, read=False, install=False))
 
     async def admit_async(self, token: int) -> None:
         """Like `admit`, for asyncio."""
-        await run_async(self._store.fence(self._name, token, read=False, install=False))
+        await request_async(self._store.fence(self._name, token, read=False, install=False))
 
     def install_read(self, read_token: int) -> None:
         """Reject the writers before this reader from now on."""
-        run(self._store.fence(self._name, read_token, read=True, install=True))
+        request(self._store.fence(self._name, read_token, read=True, install=True))
 
     async def install_read_async(self, read_token: int) -> None:
         """Like `install_read`, for asyncio."""
-        await run_async(self._store.fence(self._name, read_token, read=True, install=True))
+        await request_async(self._store.fence(self._name, read_token, read=True, install=True))
 
     def admit_read(self, read_token: int) -> None:
         """Check that no writer came after this reader."""
-        run(self._store.fence(self._name, read_token, read=True, install=False))
+        request(self._store.fence(self._name, read_token, read=True, install=False))
 
     async def admit_read_async(self, read_token: int) -> None:
         """Like `admit_read`, for asyncio."""
-        await run_async(self._store.fence(self._name, read_token, read=True, install=False))
+        await request_async(self._store.fence(self._name, read_token, read=True, install=False))

@@ -10,9 +10,15 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from typing import TYPE_CHECKING, TypeVar
 
 from . import _native
-from ._waiting import run
+from ._waiting import run, run_async
+
+if TYPE_CHECKING:
+    from ._native import Operation
+
+T = TypeVar("T")
 
 logger = logging.getLogger("tenure")
 
@@ -27,6 +33,18 @@ def prepare() -> None:
         if _processes.setdefault(os.getpid(), new) is new:
             new.start()
     _native.log_debug_events(logger.isEnabledFor(logging.DEBUG))
+
+
+def request(operation: Operation[T]) -> T:
+    """Like `run`, for an operation that may be the first of its process."""
+    prepare()
+    return run(operation)
+
+
+async def request_async(operation: Operation[T]) -> T:
+    """Like `request`, for a task."""
+    prepare()
+    return await run_async(operation)
 
 
 def flush_events(timeout: float) -> None:

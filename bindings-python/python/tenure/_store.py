@@ -14,9 +14,8 @@ from ._errors import InvalidArgument
 from ._fence import Fence
 from ._lease import Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock
-from ._process import prepare
+from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
-from ._waiting import run, run_async
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -26,24 +25,22 @@ Address = Union[str, "os.PathLike[str]"]
 
 def connect(address: Address) -> Store:
     """Connect to the store at a URL, a connection string or a folder, and run its self-check."""
-    prepare()
-    return Store(run(_native.connect(_text(address))))
+    return Store(request(_native.connect(_text(address))))
 
 
 async def connect_async(address: Address) -> Store:
     """Like `connect`, for asyncio. The store from either function serves threads and tasks."""
-    prepare()
-    return Store(await run_async(_native.connect(_text(address))))
+    return Store(await request_async(_native.connect(_text(address))))
 
 
 def init(address: Address) -> None:
     """Create the tables or the container that a store needs, and keep what exists."""
-    run(_native.init(_text(address)))
+    request(_native.init(_text(address)))
 
 
 async def init_async(address: Address) -> None:
     """Like `init`, for asyncio."""
-    await run_async(_native.init(_text(address)))
+    await request_async(_native.init(_text(address)))
 
 
 def schema(address: str) -> str:
@@ -141,17 +138,17 @@ class Store:
 
     def status(self, name: Name) -> LockStatus:
         """Return who holds a lock. This is for monitoring; never base a decision to write on it."""
-        return lock_status(run(self._native.status(encode("name", name))))
+        return lock_status(request(self._native.status(encode("name", name))))
 
     async def status_async(self, name: Name) -> LockStatus:
         """Like `status`, for asyncio."""
-        return lock_status(await run_async(self._native.status(encode("name", name))))
+        return lock_status(await request_async(self._native.status(encode("name", name))))
 
     def list(self, prefix: Name = "") -> Iterator[LockStatus]:
         """Yield the held locks whose names start with `prefix`. A lock may appear twice."""
         cursor = None
         while True:
-            locks, cursor = run(self._native.list_page(encode("prefix", prefix), cursor))
+            locks, cursor = request(self._native.list_page(encode("prefix", prefix), cursor))
             yield from map(lock_status, locks)
             if cursor is None:
                 return
@@ -160,7 +157,7 @@ class Store:
         """Like `list`, for asyncio."""
         cursor = None
         while True:
-            locks, cursor = await run_async(
+            locks, cursor = await request_async(
                 self._native.list_page(encode("prefix", prefix), cursor)
             )
             for lock in locks:
@@ -173,11 +170,11 @@ class Store:
 
         Its holder relies on the lease until its next renewal fails, so two holders can overlap.
         """
-        return run(self._native.break_lock(encode("name", name), token))
+        return request(self._native.break_lock(encode("name", name), token))
 
     async def break_lock_async(self, name: Name, token: int) -> bool:
         """Like `break_lock`, for asyncio."""
-        return await run_async(self._native.break_lock(encode("name", name), token))
+        return await request_async(self._native.break_lock(encode("name", name), token))
 
 
 def _text(address: Address) -> str:
