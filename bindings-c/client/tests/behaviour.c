@@ -172,7 +172,7 @@ static void the_warning_and_the_loss_arrive_in_all_three_ways(void)
 
     EXPECT(STOPPING, tenure_client_wait_stopping(lease, FOREVER));
     REQUIRE(readable(stopping_fd, LONG));
-    EVENTUALLY(warned);
+    EVENTUALLY(atomic_load(&warned));
     REQUIRE(warned == TENURE_CLIENT_STOPPING && !lost && !readable(lost_fd, 0));
     OK(tenure_client_held(lease, NULL));
     OK(tenure_client_wait_lost(lease, 0));
