@@ -92,7 +92,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
         expires: false,
         dies: true,
         leads: false,
-        start: || Ground::of("zookeeper", "?layout=kazoo", vec![zookeeper::start(&[])?]),
+        start: || Ground::of("zookeeper", "?layout=kazoo", vec![start_zookeeper()?]),
         program: || python("kazoo_lock.py"),
         lock: |name| format!("/{name}"),
     },
@@ -102,7 +102,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
         expires: false,
         dies: true,
         leads: false,
-        start: || Ground::of("zookeeper", "", vec![zookeeper::start(&[])?]),
+        start: || Ground::of("zookeeper", "", vec![start_zookeeper()?]),
         program: || Ok(java(&[], "Curator.java")),
         lock: |name| format!("/{name}"),
     },
@@ -112,7 +112,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
         expires: false,
         dies: true,
         leads: false,
-        start: || Ground::of("zookeeper", "?layout=curator-rw", vec![zookeeper::start(&[])?]),
+        start: || Ground::of("zookeeper", "?layout=curator-rw", vec![start_zookeeper()?]),
         program: || Ok(java(&["-Drw=true"], "Curator.java")),
         lock: |name| format!("/{name}"),
     },
@@ -122,7 +122,7 @@ pub(crate) const OPPONENTS: &[Opponent] = &[
         expires: false,
         dies: true,
         leads: true,
-        start: || Ground::of("zookeeper", "?layout=latch", vec![zookeeper::start(&[])?]),
+        start: || Ground::of("zookeeper", "?layout=latch", vec![start_zookeeper()?]),
         program: || Ok(java(&[], "Latch.java")),
         lock: |name| format!("/{name}"),
     },
@@ -263,6 +263,11 @@ fn java(options: &[&str], program: &str) -> Command {
     let mut java = Command::new("java");
     java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", CURATOR]).args(options);
     with(java, program)
+}
+
+/// By default the server would cut the scenarios' long TTL to 10 s, which a busy machine can miss.
+fn start_zookeeper() -> Result<Server> {
+    zookeeper::start(&["maxSessionTimeout=60000"])
 }
 
 fn variable(name: &str) -> Result<Command> {
