@@ -9,4 +9,5 @@ ON DUPLICATE KEY UPDATE
         WHEN nonce = ? THEN token
         ELSE 0 END)),
     nonce = IF(expires_at <= UTC_TIMESTAMP(6), ?, nonce),
-    expires_at = IF(expires_at <= UTC_TIMESTAMP(6), UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND, expires_at)
+    expires_at = IF(expires_at <= UTC_TIMESTAMP(6), UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND,
+        expires_at + INTERVAL (LAST_INSERT_ID() > 0) MICROSECOND)

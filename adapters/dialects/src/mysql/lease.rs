@@ -13,6 +13,9 @@ use crate::sql::{
 /// The statements of a lock, for a driver that prepares them ahead.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
+/// A repeat adds a microsecond to the expiry, because a statement that changes nothing does not wait
+/// for the disk. Without a binary log, InnoDB shows the first request's commit before it is durable
+/// (MySQL bug 74303).
 const ACQUIRE: &str = include_str!("acquire.sql");
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");

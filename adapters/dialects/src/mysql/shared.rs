@@ -44,6 +44,8 @@ pub struct Decision<'a> {
     /// The remaining TTL of the reader that the write removes.
     pub removed: Option<Duration>,
     reply: Reply,
+    /// The write draws the reader's token.
+    joins: bool,
 }
 
 /// Space for the text that a write sends.
@@ -104,7 +106,7 @@ impl<'a> Operation<'a> {
         'a: 'b,
     {
         let row = Row::read(row).ok_or(Trouble::Garbled)?;
-        let unwritten = |reply| Ok(Decision { write: None, removed: None, reply });
+        let unwritten = |reply| Ok(Decision { write: None, removed: None, reply, joins: false });
         let Some(before) = row.list() else {
             let retry_after = Some(Duration::from_micros(row.expires_at.saturating_sub(row.now)));
             let acquires = matches!(self.request, Request::Acquire { .. });
@@ -128,13 +130,24 @@ impl<'a> Operation<'a> {
                 outcome.reply(MARKER, Duration::ZERO)
             }
         };
-        if !outcome.changed() {
-            return unwritten(reply);
-        }
         let (old, new) = (self.own_entry(&before), self.own_entry(&after));
+        if !outcome.changed() {
+            let (Some(own), Reply::Granted { .. }) = (old, reply) else { return unwritten(reply) };
+            // Like an exclusive one, a repeated acquire changes the row, so that it waits for the disk.
+            let entry = Cursor::new(buffer).entry(own).ok_or(Trouble::Garbled)?;
+            let (key, later) = (self.key.into(), time(row.expires_at.saturating_add(1)));
+            let write =
+                Statement::new(RENEW, [entry, entry, later, key, entry, time(own.expires_at)]);
+            return Ok(Decision { write: Some(write), removed: None, reply, joins: false });
+        }
         let removed = old.filter(|_| outcome == Outcome::Removed).map(|old| before.remaining(old));
         let write = self.write(&row, (old, new), &after, Cursor::new(buffer));
-        Ok(Decision { write: Some(write.ok_or(Trouble::Garbled)?), removed, reply })
+        Ok(Decision {
+            write: Some(write.ok_or(Trouble::Garbled)?),
+            removed,
+            reply,
+            joins: old.is_none(),
+        })
     }
 
     fn own_entry(&self, list: &ReaderList) -> Option<Reader> {
@@ -197,7 +210,9 @@ impl Decision<'_> {
             return Some(self.reply);
         }
         let token = written?;
-        if let Reply::Granted { nonce, promise, .. } = self.reply {
+        if self.joins
+            && let Reply::Granted { nonce, promise, .. } = self.reply
+        {
             return Some(Reply::Granted { nonce, token, promise });
         }
         Some(self.reply)

@@ -31,7 +31,6 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
     let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
     assert!(matches!(ask(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(store.inspect(&other).await.unwrap(), Inspection::Free);
     for (lock, request) in
         [(&other, renew(1)), (&other, release(1)), (&lock, renew(2)), (&lock, release(2))]
@@ -47,6 +46,35 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     admin.query_drop(EXPIRE).await.unwrap();
     assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
     assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+/// InnoDB may show a commit before it is on disk, and only a statement that changes a row waits for it.
+#[tokio::test]
+async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
+    let database = Database::new().await;
+    let (store, mut admin) = (database.store().await, database.client().await);
+    let readers = store.shared().unwrap();
+    let mut expiry = async |lock: &str| -> i64 {
+        let select = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
+                      FROM tenure_v1_lease WHERE name = ?";
+        admin.exec_first(select, (lock,)).await.unwrap().unwrap()
+    };
+    ask(&store, &name("a"), acquire(1)).await.unwrap();
+    let before = expiry("a").await;
+    assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert!(matches!(ask(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert_eq!(expiry("a").await, before + 1);
+
+    for reader in [1, 2] {
+        ask(&readers, &name("b"), acquire(reader)).await.unwrap();
+    }
+    let before = expiry("b").await;
+    assert_eq!(ask(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(expiry("b").await, before + 1);
+    for reader in [1, 2] {
+        assert_eq!(ask(&readers, &name("b"), release(reader)).await.unwrap(), Reply::Released);
+    }
+    assert_eq!(store.inspect(&name("b")).await.unwrap(), Inspection::Free);
 }
 
 #[tokio::test]
