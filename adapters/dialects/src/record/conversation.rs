@@ -179,11 +179,12 @@ impl Conversation {
         let record = self.seen.map(|seen| seen.record).unwrap_or_default();
         let left = self.seen.and_then(|seen| seen.remaining(now));
         match (record.holder, left) {
-            // Asked again: the term counts from the first time (D2).
-            (Some(holder), _) if holder.nonce == nonce => self.sure(|| match record.token {
-                Some(token) => Ok(granted(nonce, token, holder.term)),
-                None => Err(Trouble::NoRecord),
-            }),
+            // A repeat, whose TTL counts from the first send (D2). It writes the record again, because
+            // a read from one replica does not show that the first write is durable.
+            (Some(holder), _) if holder.nonce == nonce => match record.token {
+                Some(token) => self.write(record, granted(nonce, token, holder.term)),
+                None => self.sure(|| Err(Trouble::NoRecord)),
+            },
             (Some(_), Some(left)) => {
                 self.sure(|| Ok(Reply::Busy { retry_after: Some(left), holder: record.token }))
             }

@@ -20,6 +20,9 @@
 //! therefore stores a counter, [`Operation::writes`], which a driver passes back with the version
 //! ([`Version::with_writes`]). The [`probe`] checks this, and that conditions are enforced.
 //!
+//! A grant always follows a write, also for a repeated acquire: only the reply to a write shows that
+//! the record is durable.
+//!
 //! # Late requests
 //!
 //! A request whose response was lost may arrive late, and succeeds if the version is unchanged. A

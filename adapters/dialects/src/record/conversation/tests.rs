@@ -93,6 +93,17 @@ fn who_remembers_the_record_needs_one_request() {
     assert_eq!(store.ask(acquire(2), &mut seen, at(4)), (grant(2, 2), 1), "asked again");
 }
 
+#[test]
+fn a_repeated_acquire_is_granted_only_by_a_write() {
+    let (mut conversation, _) = start(acquire(1), None, at(0));
+    let holder = Some(Holder { nonce: nonce(1), term: TERM });
+    let (record, version) = (Record { token: Token::new(7), holder }, Version::read("1").unwrap());
+    let step = conversation.next(Answer::Found(record, version, Duration::ZERO), at(1));
+    assert_eq!(step, Step::Send(Operation::Replace(record, version)));
+    let step = conversation.next(Answer::Written(Version::read("2").unwrap()), at(2));
+    assert_eq!(step, Step::Done(Ok(grant(1, 7))));
+}
+
 /// D6: the recorded term and not one's own, from after the answer, and lengthened.
 #[test]
 fn a_candidate_waits_the_recorded_term_by_its_own_clock() {
