@@ -29,6 +29,18 @@ static uint64_t now(void)
 /* Whether the connection has passed the check, and has no statement in flight. */
 static int usable;
 
+/* Whether the last statement's commit stopped waiting for the synchronous standby. */
+static int unreplicated;
+
+static void on_notice(void *unused, const PGresult *notice)
+{
+    const char *routine = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
+    (void)unused;
+    if (routine != NULL && tenure_postgres_is_unreplicated(routine, strlen(routine)))
+        unreplicated = 1;
+    fputs(PQresultErrorMessage(notice), stderr);
+}
+
 static int ready(int socket, short event, uint64_t until)
 {
     struct pollfd wanted = {socket, event, 0};
@@ -133,6 +145,7 @@ static int check(PGconn *server, uint64_t until)
         result = tenure_settings_read_sql(&settings, &answer);
         PQclear(said);
     }
+    tenure_settings_sees_notices(&settings);
     if (tenure_settings_verdict(&settings, &refused, text, sizeof text) != TENURE_OK)
         return 0;
     fputs(text, stderr);
@@ -161,6 +174,7 @@ static void ask(PGconn *server, const char *lock, const tenure_request *request,
         fprintf(stderr, "%s\n", tenure_result_text(result));
         exit(2);
     }
+    unreplicated = 0;
     if (!usable || !send_statement(server, &statement))
         return;
     input->failure.kind = TENURE_FAILURE_UNKNOWN;
@@ -168,7 +182,8 @@ static void ask(PGconn *server, const char *lock, const tenure_request *request,
         return;
     fputs(PQresultErrorMessage(said), stderr);
     read_answer(said, &answer, cells);
-    tenure_postgres_decode(request, &answer, input);
+    if (!unreplicated) /* Otherwise a failover may undo it, so the outcome stays unknown. */
+        tenure_postgres_decode(request, &answer, input);
     PQclear(said);
 }
 
@@ -221,6 +236,7 @@ int main(int argc, char **argv)
         PQfinish(server);
         return 2;
     }
+    PQsetNoticeReceiver(server, on_notice, NULL);
     PQclear(PQexec(server, "SET client_min_messages = warning"));
     PQclear(PQexec(server, tenure_postgres_schema()));
     PQclear(PQexec(server, "CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS value"));

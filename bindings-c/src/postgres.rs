@@ -2,7 +2,7 @@ use core::{ffi::c_char, time::Duration};
 
 use tenure_core::RequestKind;
 use tenure_dialects::{
-    postgres::{SCHEMA, lease},
+    postgres::{SCHEMA, lease, replication},
     sql::{Conversation as _, Step, Trouble},
 };
 
@@ -69,4 +69,19 @@ pub unsafe extern "C" fn tenure_postgres_decode(
         input.put(tenure_input::outcome(request.op, outcome));
         Ok(())
     })
+}
+
+/// Returns 1 if a notice reports a commit that the synchronous standby has not confirmed, and
+/// otherwise 0. `routine` is the notice's field PG_DIAG_SOURCE_FUNCTION.
+///
+/// PostgreSQL reports success after that notice, although a failover may undo the commit. Do not
+/// decode the response: report TENURE_FAILURE_UNKNOWN for every request in flight on the connection.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_postgres_is_unreplicated(
+    routine: *const c_char,
+    routine_length: usize,
+) -> u32 {
+    // SAFETY: as the header says.
+    let routine = unsafe { bytes(routine.cast(), routine_length) };
+    routine.is_ok_and(|routine| replication::notice(routine).is_some()).into()
 }

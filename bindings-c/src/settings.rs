@@ -220,6 +220,26 @@ pub unsafe extern "C" fn tenure_settings_read_http(
     })
 }
 
+/// Declares that PostgreSQL's notices reach your program, and that it passes each one to
+/// tenure_postgres_is_unreplicated(). Without this, the verdict on a server with synchronous standbys
+/// warns that a failover may lose a lease. Call it after the last query; before that, it returns
+/// TENURE_INCOMPLETE.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_settings_sees_notices(
+    settings: *mut tenure_settings,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let check = unsafe { open(settings) }?;
+        match (check.query(), &mut check.known) {
+            (None, Known::Postgres(known, _)) => *known = known.sees_notices(true),
+            (Some(_), Known::Postgres(..)) => return Err(TENURE_INCOMPLETE),
+            _ => return Err(TENURE_ERROR_UNSUPPORTED),
+        }
+        Ok(())
+    })
+}
+
 /// Writes the verdict, or returns TENURE_INCOMPLETE while a query is pending.
 ///
 /// If `refused` is 1, do not use the server: `text` gives the reason. If it is 0, `text` has one

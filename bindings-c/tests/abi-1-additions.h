@@ -43,3 +43,5 @@ tenure_result tenure_shared_fence_install_read(tenure_shared_fence *fence, uint6
 tenure_result tenure_shared_fence_admit_read(const tenure_shared_fence *fence, uint64_t read_token);
 tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
                                        tenure_shared_fence_state *state);
+uint32_t tenure_postgres_is_unreplicated(const char *routine, size_t routine_length);
+tenure_result tenure_settings_sees_notices(tenure_settings *settings);

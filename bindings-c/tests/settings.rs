@@ -117,6 +117,29 @@ fn postgres_standby_is_refused() {
 }
 
 #[test]
+fn synchronous_standbys_need_a_program_that_sees_notices() {
+    let is_warned = |declares: bool| {
+        let row = ["f", "180001", "t", "t", "on", "t", "1", "read committed", "f", "f", "1", "t"];
+        let (_, text) = check(TENURE_STORE_POSTGRES, |settings, query| {
+            assert_eq!(unsafe { tenure_settings_sees_notices(settings) }, TENURE_INCOMPLETE);
+            if query != "SELECT pg_backend_pid()" {
+                return rows(settings, &[&row]);
+            }
+            rows(settings, &[&["7"]]);
+            if declares {
+                assert_eq!(unsafe { tenure_settings_sees_notices(settings) }, TENURE_OK);
+            }
+        });
+        text.contains("notices do not reach")
+    };
+    assert_eq!([is_warned(false), is_warned(true)], [true, false]);
+    let routines = [c"SyncRepWaitForLSN", c"exec_stmt_raise", c""];
+    let verdicts = routines
+        .map(|name| unsafe { tenure_postgres_is_unreplicated(name.as_ptr(), name.count_bytes()) });
+    assert_eq!(verdicts, [1, 0, 0]);
+}
+
+#[test]
 fn read_only_mysql_is_refused() {
     let mut variables: &[&[&str]] = &[&["version", "9.6.0"], &["read_only", "ON"]];
     let (refused, text) =

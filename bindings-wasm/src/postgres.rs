@@ -11,7 +11,7 @@ use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
         leader::{self, Kind},
-        lease,
+        lease, replication,
         settings::{Concern, QUERY, Settings},
         shared,
     },
@@ -47,7 +47,8 @@ js_struct! {
 
 js_struct! {
     /// The first row with each cell as text or bytes, or an SQLSTATE. Neither is set if there is no row.
-    struct SqlResponse: FromJs { row: Option<Vec<Option<Bytes>>>, error: Option<String> }
+    /// `notices` has the routine of each notice that arrived meanwhile.
+    struct SqlResponse: FromJs { row: Option<Vec<Option<Bytes>>>, error: Option<String>, notices: Vec<Bytes> }
 }
 
 js_struct! {
@@ -106,7 +107,12 @@ dialect! {
 
     /// The session is the application's and keeps its settings, like one behind a pooler.
     fn postgres_settings((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<String, Stop> {
-        let settings = Settings::read(&query(QUERY, exchange)?.cells());
+        let mut settings = Settings::read(&query(QUERY, exchange)?.cells());
+        if settings.has_synchronous_standbys() {
+            // If the server refuses the probe, no notice arrives.
+            let probed = exchange.send(|| plain(replication::PROBE))?;
+            settings = settings.sees_notices(!probed.notices.is_empty());
+        }
         let concerns = settings.concerns().filter(|&concern| concern != Concern::Pooled);
         Ok(lines(concerns.map(|concern| {
             let is_standby = concern == Concern::Standby;
@@ -131,7 +137,7 @@ fn text(concern: Concern) -> &'static str {
     }
     texts!(
         Standby TooOld Unknown FsyncOff FullPageWritesOff UnloggedTable CrashMarkerLogged
-        AsynchronousCommit StrictIsolation SynchronousStandbys Unmaintained
+        AsynchronousCommit StrictIsolation SynchronousStandbys Unmaintained NoticesUnseen
     )
 }
 
@@ -179,13 +185,21 @@ fn send(statement: &Statement<'_>, exchange: &mut Postgres) -> Result<SqlRespons
 }
 
 fn query(text: &str, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
-    accepted(exchange.send(|| SqlStatement { text: text.into(), values: Vec::new() })?)
+    accepted(exchange.send(|| plain(text))?)
+}
+
+fn plain(text: &str) -> SqlStatement {
+    SqlStatement { text: text.into(), values: Vec::new() }
 }
 
 /// Every operation here ends at its first error.
 fn accepted(response: SqlResponse) -> Result<SqlResponse, Stop> {
-    let Some(state) = &response.error else { return Ok(response) };
-    Err(failed(Trouble::Answered(postgres::error(ErrorCode::state(state.as_bytes())))))
+    let unreplicated = response.notices.iter().find_map(|routine| replication::notice(&routine.0));
+    let refused = || Some(postgres::error(ErrorCode::state(response.error.as_ref()?.as_bytes())));
+    match unreplicated.or_else(refused) {
+        Some(error) => Err(failed(Trouble::Answered(error))),
+        None => Ok(response),
+    }
 }
 
 #[inline(never)]

@@ -108,7 +108,8 @@ export async function startEtcd() {
 }
 
 /** The superuser is `postgres`, without a password. Other users need theirs. */
-export async function startPostgres() {
+/** `extra` are settings, such as `"work_mem=1MB"`. With the port of a `primary`, it is a standby of that server. */
+export async function startPostgres(extra = [], primary = undefined) {
   const [port, cwd] = [await freePort(), folder()];
   const versions = "/usr/lib/postgresql";
   const installed = () =>
@@ -117,21 +118,25 @@ export async function startPostgres() {
   // PostgreSQL refuses to run as root.
   const user = process.getuid() === 0 ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"] : [];
   if (user.length > 0) await run("chown", ["postgres", cwd]);
-  const [program, ...args] = [...user, join(bin, "initdb"), "--no-sync", "-U", "postgres", "-E", "UTF8", "-D", "data"];
+  const create = primary
+    ? [join(bin, "pg_basebackup"), "-R", "-c", "fast", "-h", "127.0.0.1", "-p", `${primary}`]
+    : [join(bin, "initdb"), "-E", "UTF8"];
+  const [program, ...args] = [...user, ...create, "--no-sync", "-U", "postgres", "-D", "data"];
   await run(program, args, { cwd });
-  const rules = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
-  writeFileSync(join(cwd, "data/pg_hba.conf"), rules);
-  const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off"].flatMap((one) => [
-    "-c",
-    one,
-  ]);
-  await start(
-    [...user, join(bin, "postgres"), "-D", "data", "-p", `${port}`, ...settings],
+  const rules = [
+    "all postgres 127.0.0.1/32 trust",
+    "replication postgres 127.0.0.1/32 trust",
+    "all all 127.0.0.1/32 scram-sha-256",
+  ];
+  writeFileSync(join(cwd, "data/pg_hba.conf"), rules.map((rule) => `host ${rule}\n`).join(""));
+  const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off", ...extra];
+  const stop = await start(
+    [...user, join(bin, "postgres"), "-D", "data", "-p", `${port}`, ...settings.flatMap((one) => ["-c", one])],
     cwd,
     /ready to accept/,
     "SIGQUIT",
   );
-  return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres` };
+  return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop };
 }
 
 /** Creates a CA, and one certificate for 127.0.0.1 that servers and clients can use. */

@@ -3,7 +3,10 @@
 use std::{error::Error as _, fmt::Display, io};
 
 use tenure_core::Failure;
-use tenure_dialects::{postgres, sql::ErrorCode};
+use tenure_dialects::{
+    postgres,
+    sql::{ErrorCode, ErrorReply},
+};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{server_text, tls::handshake_failure};
 use tokio_postgres::{
@@ -138,6 +141,13 @@ pub(crate) fn quote(
     StoreError::new(failure, format!("{at}: {text} (SQLSTATE {state}); {remedy}"))
         .with_kind(kind)
         .with_code(state)
+}
+
+/// Returns the error for a request that was in flight when a commit stopped waiting for the standby.
+pub(crate) fn unreplicated(address: &Address, error: ErrorReply) -> StoreError {
+    StoreError::new(error.failure(), format!("{address}: {error}"))
+        .with_kind(ErrorKind::Unreachable)
+        .with_code(error.code())
 }
 
 /// Returns the error for a search path that leads to no lease table.

@@ -9,6 +9,7 @@ mod errors;
 pub mod fence;
 mod init;
 mod lease;
+mod notices;
 mod parameter;
 mod pinning;
 mod scope;

@@ -56,7 +56,11 @@ pub(crate) async fn self_check(
     tenancy: Tenancy,
 ) -> Result<Checked, ConnectError> {
     let session = Session::open(address, ()).await.map_err(ConnectError::Unreachable)?;
-    let settings = read_settings(&session).await.map_err(ConnectError::Unreachable)?;
+    let mut settings = read_settings(&session).await.map_err(ConnectError::Unreachable)?;
+    if settings.has_synchronous_standbys() {
+        let seen = session.sees_notices().await.map_err(ConnectError::Unreachable)?;
+        settings = settings.sees_notices(seen);
+    }
     let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
     // Only a server that is otherwise acceptable is probed.
     assess(settings, false, tenancy).map_err(|error| {
@@ -170,7 +174,7 @@ mod tests {
             Cell::Integer(1),
             flag(true),
         ];
-        super::assess(Settings::read(&row), pooled, tenancy)
+        super::assess(Settings::read(&row).sees_notices(true), pooled, tenancy)
     }
 
     fn good() -> Facts {

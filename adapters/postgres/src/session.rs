@@ -10,7 +10,10 @@ use std::{
 
 use futures_util::{TryStreamExt as _, future::try_join_all};
 use tenure_core::Failure;
-use tenure_dialects::sql::{Cell, Conversation, Statement, Step};
+use tenure_dialects::{
+    postgres::replication,
+    sql::{Cell, Conversation, Statement, Step},
+};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
     race_connect,
@@ -30,7 +33,8 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::{
     address::Address,
     converse::{Channel, converse},
-    errors::{is_read_only_host, not_connected, statement_failed},
+    errors::{is_read_only_host, not_connected, statement_failed, unreplicated},
+    notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
 };
 
@@ -48,6 +52,8 @@ const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One connection. Statements are pipelined, and run even if their caller has gone. Dropping the
 /// session closes it at once.
+///
+/// An unreplicated commit makes the outcome of every request in flight unknown, and breaks the session.
 pub(crate) struct Session {
     address: Address,
     client: Client,
@@ -55,6 +61,7 @@ pub(crate) struct Session {
     opened: Instant,
     broken: Arc<AtomicBool>,
     io_task: AbortHandle,
+    notices: Arc<NoticeLog>,
     notifications: watch::Receiver<String>,
     /// Present if statements are sent one at a time. `true`: a reply may still be outstanding.
     in_flight: Option<Mutex<bool>>,
@@ -80,13 +87,18 @@ impl Session {
         let (client, mut connection) = connect(address).await?;
         let broken = Arc::new(AtomicBool::new(false));
         let (latest, notifications) = watch::channel(String::new());
+        let notices = Arc::new(NoticeLog::default());
         let io_task = tokio::spawn({
-            let broken = Arc::clone(&broken);
+            let (broken, notices) = (Arc::clone(&broken), Arc::clone(&notices));
             async move {
                 while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
                     if let AsyncMessage::Notification(notification) = message {
                         listener.notified(notification.payload());
                         latest.send_modify(|last| notification.payload().clone_into(last));
+                    } else if let AsyncMessage::Notice(notice) = message
+                        && notices.record(&notice)
+                    {
+                        broken.store(true, Ordering::Relaxed);
                     }
                 }
                 broken.store(true, Ordering::Relaxed);
@@ -100,6 +112,7 @@ impl Session {
             opened: Instant::now(),
             broken,
             io_task: io_task.abort_handle(),
+            notices,
             notifications,
             in_flight: None,
         })
@@ -127,12 +140,16 @@ impl Session {
         &self,
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
-        converse(&self.address, self, operation).await
+        let before = self.notices.received();
+        let reply = converse(&self.address, self, operation).await;
+        self.check_replicated_since(before).and(reply)
     }
 
     /// Sends one statement, and returns all its rows.
     pub(crate) async fn all_rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let before = self.notices.received();
         let rows = self.ask(statement).await;
+        self.check_replicated_since(before)?;
         let rows = rows.map_err(|error| statement_failed(&self.address, &error))?;
         let owned = |cell| match cell {
             Cell::Integer(number) => Datum::Integer(number),
@@ -140,6 +157,20 @@ impl Session {
             Cell::Null | _ => Datum::Null,
         };
         Ok(rows.iter().map(|row| cells(row).into_iter().map(owned).collect()).collect())
+    }
+
+    /// Fails if any commit of this session was not confirmed by the synchronous standby.
+    pub(crate) fn check_replicated(&self) -> Result<(), StoreError> {
+        self.check_replicated_since(Received::default())
+    }
+
+    /// Returns whether the server's notices arrive. A pooler may drop them.
+    pub(crate) async fn sees_notices(&self) -> Result<bool, StoreError> {
+        match self.client.batch_execute(replication::PROBE).await {
+            // If the server refuses the probe, nothing is proven.
+            Err(error) if error.code().is_none() => Err(not_connected(&self.address, &error)),
+            Ok(()) | Err(_) => Ok(self.notices.received().any()),
+        }
     }
 
     /// Returns a receiver of the latest notification's payload.
@@ -189,6 +220,11 @@ impl Session {
 
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Relaxed) || self.client.is_closed()
+    }
+
+    fn check_replicated_since(&self, before: Received) -> Result<(), StoreError> {
+        let error = self.notices.received().error_since(before);
+        error.map_or(Ok(()), |error| Err(unreplicated(&self.address, error)))
     }
 
     /// Reads the whole reply, because the commit may still fail after a row has arrived.

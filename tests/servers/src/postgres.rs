@@ -29,7 +29,17 @@ pub fn start(settings: &[(&str, &str)]) -> Result<Server> {
 /// It does not start.
 pub fn start_with(files: &[(&str, &str)], settings: &[(&str, &str)]) -> Result<Server> {
     let settings = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    Server::start(Postgres { programs: programs()?, files: owned(files), settings })
+    Server::start(Postgres { programs: programs()?, files: owned(files), settings, primary: None })
+}
+
+/// Starts a standby that streams from `primary`.
+///
+/// # Errors
+///
+/// It does not start.
+pub fn standby_of(primary: &Server) -> Result<Server> {
+    let (files, settings, primary) = (Vec::new(), Vec::new(), Some(primary.port()));
+    Server::start(Postgres { programs: programs()?, files, settings, primary })
 }
 
 /// A `pgbouncer` with these settings, before the `postgres` on this port.
@@ -49,6 +59,8 @@ struct Postgres {
     programs: PathBuf,
     files: Vec<(String, String)>,
     settings: Vec<String>,
+    /// The port of the server that a standby is copied from.
+    primary: Option<u16>,
 }
 
 impl Recipe for Postgres {
@@ -57,16 +69,23 @@ impl Recipe for Postgres {
 
     fn prepare(&self, place: &Place) -> Result<()> {
         give(&place.folder)?;
-        let mut initdb = unprivileged(&self.programs.join("initdb"));
-        initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "-D"]);
-        let made = initdb
+        let program = if self.primary.is_some() { "pg_basebackup" } else { "initdb" };
+        let mut create = unprivileged(&self.programs.join(program));
+        match self.primary {
+            Some(port) => create
+                .args(["--write-recovery-conf", "--checkpoint=fast", "--host=127.0.0.1"])
+                .arg(format!("--port={port}")),
+            None => create.args(["--auth=trust", "--encoding=UTF8"]),
+        };
+        let made = create
+            .args(["--no-sync", "--username=postgres", "-D"])
             .arg(place.folder.join("data"))
             .current_dir(&place.folder)
             .stdin(Stdio::null())
             .output()
-            .context("cannot run initdb")?;
+            .with_context(|| format!("cannot run {program}"))?;
         if !made.status.success() {
-            bail!("initdb: {}", String::from_utf8_lossy(&made.stderr));
+            bail!("{program}: {}", String::from_utf8_lossy(&made.stderr));
         }
         self.files.iter().try_for_each(|(name, content)| {
             let file = place.folder.join("data").join(name);

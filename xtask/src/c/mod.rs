@@ -8,6 +8,7 @@ mod life;
 mod parallel;
 mod programs;
 mod refusals;
+mod replication;
 mod sanitisers;
 mod stores;
 mod toolchain;
@@ -70,6 +71,7 @@ fn consumer_steps(report: &mut Report, profile: Profile) {
     report.step("c: the examples, in each language and with each compiler", || {
         let programs = [programs::sans_io()?, programs::client()?];
         parallel::all(programs.iter().flatten().flat_map(Program::tests))?;
+        replication::of_the_example()?;
         refusals::of_the_examples()
     });
     report.step("c: the client's core cases, hostile calls, signals and fork", client::shared);

@@ -1,8 +1,10 @@
 WITH limits AS MATERIALIZED (
-    SELECT set_config('lock_timeout', $5::bigint::text, true)
+    SELECT set_config('lock_timeout', $5::bigint::text, true), set_config('client_min_messages', 'warning', true)
 ), seen AS MATERIALIZED (
-    SELECT nonce, token, expires_at FROM tenure_v1_lease
-    WHERE key = $1::bytea AND expires_at > clock_timestamp()
+    -- Only another client's lease is answered by a read. A repeated acquire writes, so that its commit
+    -- waits for the standby: the first commit may be visible without having been replicated.
+    SELECT token, expires_at FROM tenure_v1_lease
+    WHERE key = $1::bytea AND expires_at > clock_timestamp() AND nonce IS DISTINCT FROM $3::bytea
 ), taken AS (
     INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
     SELECT $1, encode($2::bytea, 'escape'),
@@ -28,6 +30,5 @@ WITH limits AS MATERIALIZED (
 )
 SELECT 1::bigint AS granted, token, NULL::bigint AS remaining FROM taken
 UNION ALL
-SELECT (nonce = $3)::integer, token,
-    ceil(extract(epoch FROM expires_at - clock_timestamp()) * 1000000)::bigint
+SELECT 0, token, ceil(extract(epoch FROM expires_at - clock_timestamp()) * 1000000)::bigint
 FROM seen

@@ -1,14 +1,15 @@
 WITH limits AS MATERIALIZED (
-    SELECT set_config('lock_timeout', $3::bigint::text, true)
+    SELECT set_config('lock_timeout', $3::bigint::text, true), set_config('client_min_messages', 'warning', true)
 ), asked AS MATERIALIZED (
     SELECT place, substr($1::bytea, 64 * place + 1, 32) AS key, substr($1, 64 * place + 33, 16) AS nonce,
         ('x' || encode(substr($1, 64 * place + 49, 8), 'hex'))::bit(64)::bigint AS term,
         ('x' || encode(substr($1, 64 * place + 57, 8), 'hex'))::bit(64)::bigint AS name
     FROM generate_series(0, length($1::bytea) / 64 - 1) AS place
 ), seen AS MATERIALIZED (
+    -- As in acquire.sql, a repeated acquire must write.
     SELECT asked.*, held.* FROM asked LEFT JOIN LATERAL (
-        SELECT nonce AS holder, token, expires_at FROM tenure_v1_lease
-        WHERE key = asked.key AND expires_at > clock_timestamp() LIMIT 1
+        SELECT token, expires_at FROM tenure_v1_lease
+        WHERE key = asked.key AND expires_at > clock_timestamp() AND nonce IS DISTINCT FROM asked.nonce LIMIT 1
     ) AS held ON true
 ), taken AS (
     -- Rows are locked in the order of their keys, so two batches cannot deadlock.
@@ -35,7 +36,7 @@ WITH limits AS MATERIALIZED (
     ON CONFLICT DO NOTHING
 )
 SELECT string_agg(
-    boolsend(coalesce(taken.nonce, seen.holder, '') = seen.nonce)
+    boolsend(coalesce(taken.nonce, '') = seen.nonce)
     || int8send(coalesce(taken.token, seen.token, 0))
     || int8send(coalesce(ceil(
         date_part('epoch', coalesce(taken.expires_at, seen.expires_at) - clock_timestamp()) * 1000000

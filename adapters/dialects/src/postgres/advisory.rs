@@ -7,6 +7,9 @@
 //! A holder publishes its token by taking a second, shared lock. That lock's number consists of the
 //! family's 24 bits and the token's lower 40 bits.
 //!
+//! A session that has had an [unreplicated commit](super::replication) must grant no more locks. It
+//! would draw tokens from a block that the standby may not know.
+//!
 //! A reader takes the lock in the server's shared mode, and draws and publishes its token in the
 //! same way. Each reader of a lock therefore needs a session of its own.
 
@@ -193,7 +196,8 @@ pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i
 /// throughout.
 #[must_use]
 pub fn draw() -> (Draw, Step<'static, Token>) {
-    (Draw, Step::Send(Statement::new("SELECT tenure_next_token()", [])))
+    let text = "SELECT tenure_next_token() WHERE set_config('client_min_messages', 'warning', true) IS NOT NULL";
+    (Draw, Step::Send(Statement::new(text, [])))
 }
 
 /// Starts reading the state of `lock` without acquiring it. The statement returns one row for each

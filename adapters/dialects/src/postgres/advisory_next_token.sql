@@ -5,6 +5,7 @@ SELECT token, current_setting('tenure.reserved', true), pg_backend_pid() FROM (
         -- The first one may be from before the sequence was set right.
         SELECT nextval('tenure_v1_token')
         WHERE ($3::bigint = 0 OR set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL)
+            AND set_config('client_min_messages', 'warning', true) IS NOT NULL
             AND pg_advisory_unlock_shared($1::bigint) IS NOT NULL
         OFFSET 0
     ) AS again (token)

@@ -8,6 +8,11 @@ pub(super) fn read(code: ErrorCode) -> ErrorReply {
 /// A lock wait exceeded `lock_timeout`.
 pub(super) const LOCK_NOT_AVAILABLE: ErrorCode = ErrorCode::state(b"55P03");
 
+/// The [warning](super::replication) of a commit that stopped waiting for the standby.
+#[rustfmt::skip]
+pub(super) const UNREPLICATED: Rule =
+    rule("01000", Meaning::Unknown, "the wait for the synchronous standby was cancelled, so a failover may undo this request: check the standby in pg_stat_replication");
+
 /// A statement outside a transaction is rolled back by an error, so most errors mean "not executed".
 /// That does not hold if the session itself ends (57P01 and similar), because the server may have
 /// committed first. See <https://www.postgresql.org/docs/current/errcodes-appendix.html>.

@@ -19,7 +19,7 @@
 //! `tenure_v1_reserve` and `tenure_v1_intact` keep these tokens from repeating after a crash. The
 //! `1` is the version of the layout, so that two versions can coexist.
 //!
-//! Check a server with [`settings`] before using it.
+//! Check a server with [`settings`] before using it, and pass its notices to [`replication`].
 //!
 //! # Two kinds of lock
 //!
@@ -72,6 +72,7 @@ pub mod leader;
 pub mod lease;
 pub mod prune;
 pub mod renewals;
+pub mod replication;
 pub mod settings;
 pub mod shared;
 

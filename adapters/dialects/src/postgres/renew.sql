@@ -1,5 +1,5 @@
 WITH limits AS MATERIALIZED (
-    SELECT set_config('lock_timeout', $4::bigint::text, true)
+    SELECT set_config('lock_timeout', $4::bigint::text, true), set_config('client_min_messages', 'warning', true)
 )
 UPDATE tenure_v1_lease AS lease
 SET expires_at = GREATEST(lease.expires_at, clock_timestamp() + $3::bigint * interval '1 microsecond')

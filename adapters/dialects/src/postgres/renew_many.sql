@@ -16,4 +16,4 @@ SELECT string_agg(CASE WHEN place IN (SELECT place FROM kept) THEN '1' ELSE coal
     SELECT '0' FROM tenure_v1_lease
     WHERE key = asked.key AND nonce = asked.nonce AND expires_at > clock_timestamp()
 ), '2') END, '' ORDER BY place)
-FROM asked
+FROM asked WHERE (SELECT set_config('client_min_messages', 'warning', true)) IS NOT NULL

@@ -28,6 +28,7 @@ pub struct Settings {
     server: Option<Server>,
     advisory: bool,
     pinned: bool,
+    sees_notices: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,9 +73,17 @@ impl Settings {
         Self { pinned, ..self }
     }
 
+    /// Sets whether the client receives the server's notices, and passes them to
+    /// [`replication::notice`](super::replication::notice). It matters only if the server
+    /// [has synchronous standbys](Self::has_synchronous_standbys).
+    #[must_use]
+    pub const fn sees_notices(self, sees_notices: bool) -> Self {
+        Self { sees_notices, ..self }
+    }
+
     /// Returns everything that is wrong with these settings, the unsafe concerns first.
     pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
-        let Self { server, advisory, pinned } = *self;
+        let Self { server, advisory, pinned, sees_notices } = *self;
         let is = |test: fn(Server) -> bool| server.is_some_and(test);
         [
             (is(|s| s.standby), Concern::Standby),
@@ -91,6 +100,7 @@ impl Settings {
             (!pinned && is(|s| !s.read_committed), Concern::StrictIsolation),
             (!pinned && !advisory, Concern::Pooled),
             (!advisory && is(|s| s.synchronous_standbys), Concern::SynchronousStandbys),
+            (!sees_notices && is(|s| s.synchronous_standbys), Concern::NoticesUnseen),
             (is(|s| s.major >= 12 && s.major < 14), Concern::Unmaintained),
         ]
         .into_iter()
@@ -118,11 +128,18 @@ impl Settings {
         self.server.is_none_or(|s| s.standbys || s.synchronous_standbys)
     }
 
+    /// Returns whether commits may wait for a standby.
+    #[must_use]
+    pub fn has_synchronous_standbys(&self) -> bool {
+        self.server.is_some_and(|s| s.synchronous_standbys)
+    }
+
     /// Returns whether a held lock survives the promotion of a synchronous standby.
     #[must_use]
     pub fn survives_failover(&self) -> bool {
         self.server.is_some_and(|s| {
-            !self.advisory && s.synchronous_standbys && !s.commit_skips_standby && self.flushes(s)
+            let waits = s.synchronous_standbys && !s.commit_skips_standby && self.flushes(s);
+            waits && self.sees_notices && !self.advisory
         })
     }
 
@@ -191,6 +208,9 @@ pub enum Concern {
     SynchronousStandbys,
     /// The server is older than PostgreSQL 14.
     Unmaintained,
+    /// The server has synchronous standbys, and the client would miss an
+    /// [unreplicated commit](super::replication).
+    NoticesUnseen,
 }
 
 impl Concern {
@@ -273,6 +293,11 @@ impl Concern {
                  a lease only if that one's clock is right: keep all clocks in step"
             }
             Self::Unmaintained => "versions before 14 are no longer maintained: upgrade",
+            Self::NoticesUnseen => {
+                "the server's notices do not reach Tenure, so a commit whose wait for the \
+                 synchronous standby is cancelled counts as replicated, and a failover may lose a \
+                 lease or repeat a token: use a client and pooler that pass notices on"
+            }
         }
     }
 }
@@ -290,7 +315,7 @@ mod tests {
         let mut row =
             ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
         changes.iter().for_each(|&(column, text)| row[column] = text);
-        Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true)
+        Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true).sees_notices(true)
     }
 
     fn concerns(settings: Settings) -> Vec<(Concern, bool)> {
@@ -326,6 +351,17 @@ mod tests {
             assert_eq!(concerns(settings.advisory(true)), [(concern, true)]);
             assert!(!settings.concerns().any(Concern::is_unsafe), "the lease table is safe");
         }
+    }
+
+    #[test]
+    fn a_lease_survives_a_failover_only_if_notices_arrive() {
+        let replicated = server(&[(5, "t")]);
+        assert!(replicated.survives_failover());
+        let deaf = replicated.sees_notices(false);
+        assert!(!deaf.survives_failover());
+        assert!(deaf.concerns().eq([Concern::SynchronousStandbys, Concern::NoticesUnseen]));
+        assert!(deaf.advisory(true).concerns().eq([Concern::NoticesUnseen]));
+        assert_eq!(concerns(server(&[]).sees_notices(false)), []);
     }
 
     #[test]

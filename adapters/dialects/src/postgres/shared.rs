@@ -10,13 +10,24 @@ use tenure_core::{Reply, RequestKind, Token};
 use super::lease::{Lease, millis};
 use crate::sql::{Key, Statement, Step};
 
-const ACQUIRE: &str = "SELECT * FROM tenure_v1_share('acquire', $1::bytea, $2::bytea, $3::bytea, $4::bigint, $5::bigint)";
-const RENEW: &str =
-    "SELECT done FROM tenure_v1_share('renew', $1::bytea, '', $2::bytea, $3::bigint, $4::bigint)";
-const RELEASE: &str =
-    "SELECT done FROM tenure_v1_share('release', $1::bytea, '', $2::bytea, 0, $3::bigint)";
-const BREAK: &str =
-    "SELECT remaining FROM tenure_v1_share('break', $1::bytea, '', '', $2::bigint, $3::bigint)";
+/// Selects `$columns` of a call of the function.
+macro_rules! share {
+    ($columns:literal, $arguments:literal) => {
+        concat!(
+            "SELECT ",
+            $columns,
+            " FROM tenure_v1_share(",
+            $arguments,
+            ") WHERE set_config('client_min_messages', 'warning', true) IS NOT NULL",
+        )
+    };
+}
+
+const ACQUIRE: &str =
+    share!("*", "'acquire', $1::bytea, $2::bytea, $3::bytea, $4::bigint, $5::bigint");
+const RENEW: &str = share!("done", "'renew', $1::bytea, '', $2::bytea, $3::bigint, $4::bigint");
+const RELEASE: &str = share!("done", "'release', $1::bytea, '', $2::bytea, 0, $3::bigint");
+const BREAK: &str = share!("remaining", "'break', $1::bytea, '', '', $2::bigint, $3::bigint");
 
 /// Starts executing a reader's `request` for `lock`, like [`lease::start`](super::lease::start).
 ///

@@ -131,6 +131,8 @@ impl Backend {
         };
         match locked {
             Ok(Locked::Granted { token, backend, .. }) => {
+                // The token may be from a block that an earlier request reserved.
+                connection.session.check_replicated()?;
                 let (connection, notices) = (Arc::clone(connection), call.notices.clone());
                 if pending.hold(Holding { connection, token, backend, notices }) {
                     Ok(granted(token, attempt))

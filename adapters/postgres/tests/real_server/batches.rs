@@ -13,7 +13,7 @@ use crate::{asking::*, database::Database};
 const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = now() - interval '1s' WHERE name";
 
 /// Sends `requests` of one kind in one batch, behind the acquires that a store sends alone at first.
-async fn together(
+pub(crate) async fn together(
     store: &PostgresStore,
     requests: &[(&str, RequestKind)],
 ) -> Vec<Result<Reply, StoreError>> {
@@ -52,8 +52,7 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
     }
     ask(&store, &name("released"), release(1)).await.unwrap();
     database.run(&format!("{EXPIRE} LIKE '%expired'")).await;
-    let untouched =
-        "SELECT count(*) FROM tenure_v1_lease WHERE name IN ('held', 'mine') AND xmax = 0";
+    let untouched = "SELECT count(*) FROM tenure_v1_lease WHERE name = 'held' AND xmax = 0";
     let requests = [
         ("größe", acquire(2)),
         ("mine", acquire(1)),
@@ -69,7 +68,7 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
     assert_eq!(got[..6], grants.map(|(nonce, token)| granted(nonce, token)));
     assert_busy(got[6], 1);
     assert_busy(got[7], 1);
-    assert_eq!(database.number(untouched).await, 2, "held rows are not locked");
+    assert_eq!(database.number(untouched).await, 1, "another holder's row is not locked");
     for lock in ["größe", "expired", "mine expired", "released"] {
         assert!(remaining(&store, lock).await <= TERM);
     }

@@ -15,6 +15,7 @@ mod migrations;
 mod pooler;
 mod prune;
 mod readers;
+mod replication;
 mod scope;
 mod statements;
 mod transaction;

@@ -42,6 +42,7 @@ async fn an_expired_lease_is_gone_even_for_its_holder() {
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(ask(&store, &other, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { expand } from "../texts.js";
+import { NoticeLog } from "./notices.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -22,6 +23,7 @@ export interface Extras {
   getTransactionStatus?(): string | null;
   isInTransaction?(): boolean;
   exec?(text: string): Promise<unknown>;
+  prependListener?(event: string, listener: (value: any) => void): unknown;
   connection?: { on?(event: string, listener: (message: { status: string }) => void): unknown };
 }
 
@@ -55,6 +57,7 @@ export function databaseOf(client: PostgresClient): Database {
 export class Database {
   readonly isPool: boolean;
   readonly #client: PostgresClient & Extras;
+  readonly #notices: NoticeLog;
   /** The last query on a single connection, which takes one at a time. */
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
@@ -62,6 +65,7 @@ export class Database {
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
     this.isPool = typeof client.totalCount === "number";
+    this.#notices = new NoticeLog(client, this.isPool);
     if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
     // Older versions of `pg` do not keep the status.
     if (!client.getTransactionStatus) client.connection?.on?.("readyForQuery", ({ status }) => (this.#status = status));
@@ -81,15 +85,16 @@ export class Database {
   ): Promise<Dialects[Name]["result"]> {
     let said: { code: string; text: string } | undefined;
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
+      const notices = this.#notices.record();
       try {
         const [row] = (await query(expand(text, texts), values)).rows;
-        return { row: row && Object.values(row).map(toCell) };
+        return { row: row && Object.values(row).map(toCell), notices: notices() };
       } catch (error) {
         if (error instanceof StoreError) throw error;
         const { code, message, syscall } = Object(error) as Record<string, string | undefined>;
         if (syscall || !/^[\dA-Z]{2}[\dP][\dA-Z]{2}$/.test(code ?? "")) throw this.clientError(error);
         said = { code: code!, text: message ?? "" };
-        return { error: code };
+        return { error: code, notices: notices() };
       }
     };
     try {

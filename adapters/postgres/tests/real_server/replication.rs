@@ -1,0 +1,248 @@
+//! A primary with a synchronous standby: a result counts only if the standby has it.
+
+use std::{fmt::Debug, net::Ipv4Addr};
+
+use tenure_core::{Failure, Leader, ReadToken, Reply};
+use tenure_postgres::{
+    PgXactLock, PostgresAdvisoryStore, PostgresStore, init, tokio_postgres::Client,
+};
+use tenure_servers::{Server, postgres};
+use tenure_store::{
+    Failover, FenceError, Fences as _, Leaders as _, Renewal, Store as _, StoreError,
+};
+use tokio::{
+    io::{self, AsyncReadExt as _, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+};
+
+use crate::{
+    advisory::held,
+    asking::*,
+    batches::together,
+    database::{client, url},
+};
+
+struct Cluster {
+    primary: Server,
+    standby: Server,
+}
+
+impl Cluster {
+    /// By default, its sessions are sent no warnings.
+    async fn start() -> Self {
+        let settings = [("synchronous_standby_names", "*"), ("client_min_messages", "error")];
+        let primary = postgres::start(&settings).unwrap();
+        let cluster = Self { standby: postgres::standby_of(&primary).unwrap(), primary };
+        // The commit of this waits until the standby is streaming.
+        cluster.client().await.batch_execute("CREATE TABLE started ()").await.unwrap();
+        init(&cluster.url()).await.unwrap();
+        cluster
+    }
+
+    fn url(&self) -> String {
+        url(self.primary.port(), "postgres")
+    }
+
+    async fn client(&self) -> Client {
+        client(&self.url()).await
+    }
+
+    async fn store(&self) -> PostgresStore {
+        PostgresStore::connect(&self.url()).await.unwrap()
+    }
+
+    /// Runs `request`, and cancels its wait for the standby. It must wait.
+    async fn cancel_wait<T: Debug>(&self, request: impl Future<Output = T>) -> T {
+        let client = self.client().await;
+        let cancel =
+            "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+        let mut request = Box::pin(request);
+        let cancelled =
+            soon(async { while client.query(cancel, &[]).await.unwrap().is_empty() {} });
+        let mut cancelled = Box::pin(cancelled);
+        tokio::select! {
+            () = &mut cancelled => request.await,
+            result = &mut request => {
+                // The result may overtake the reply to the cancellation.
+                let shown = format!("{result:?}");
+                assert!(shown.contains("Err("), "it succeeded without the standby: {shown}");
+                result
+            }
+        }
+    }
+
+    async fn assert_unknown<T: Debug>(&self, request: impl Future<Output = Result<T, StoreError>>) {
+        assert_unreplicated(&self.cancel_wait(request).await.unwrap_err());
+    }
+
+    /// Loses the primary, and returns the URL of the promoted standby.
+    async fn fail_over(&mut self) -> String {
+        self.primary.kill();
+        self.standby.restart().unwrap();
+        let url = url(self.standby.port(), "postgres");
+        client(&url).await.batch_execute("SELECT pg_promote()").await.unwrap();
+        url
+    }
+}
+
+#[track_caller]
+fn assert_unreplicated(error: &StoreError) {
+    assert_eq!(error.failure(), Failure::Unknown, "{error}");
+    assert!(error.to_string().contains("synchronous standby was cancelled"), "{error}");
+}
+
+#[tokio::test]
+async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
+    let mut cluster = Cluster::start().await;
+    let (store, lock) = (cluster.store().await, name("a"));
+    assert_eq!(store.guarantees().failover, Failover::Keeps);
+    cluster.standby.kill();
+    // The first commit is visible after this, and the second finds its own nonce.
+    for _ in 0..2 {
+        cluster.assert_unknown(ask(&store, &lock, acquire(1))).await;
+    }
+    let poll = ask(&store, &lock, acquire(2)).await.unwrap();
+    assert!(matches!(poll, Reply::Busy { .. }), "a poll waits for no standby: {poll:?}");
+
+    cluster.standby.restart().unwrap();
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let promoted = PostgresStore::connect(&cluster.fail_over().await).await.unwrap();
+    match ask(&promoted, &lock, acquire(2)).await.unwrap() {
+        Reply::Busy { holder, .. } => assert_eq!(holder, Some(token(1))),
+        expired => assert_eq!(expired, granted(2, 2)),
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_acquire_waits_for_the_standby_in_a_batch() {
+    let mut cluster = Cluster::start().await;
+    let store = cluster.store().await;
+    // What `together` sends first is then busy, and commits nothing.
+    for lock in ["f1", "f2", "f3", "f4", "a", "b"] {
+        ask(&store, &name(lock), acquire(1)).await.unwrap();
+    }
+    cluster.standby.kill();
+    let requests = [("a", acquire(1)), ("b", acquire(1))];
+    for result in cluster.cancel_wait(together(&store, &requests)).await {
+        assert_unreplicated(&result.unwrap_err());
+    }
+}
+
+#[tokio::test]
+async fn an_unreplicated_renewal_extends_nothing() {
+    let mut cluster = Cluster::start().await;
+    let (store, locks) = (cluster.store().await, ["a", "b"].map(name));
+    for lock in &locks {
+        ask(&store, lock, acquire(1)).await.unwrap();
+    }
+    let forever = "UPDATE tenure_v1_lease SET expires_at = now() + interval '1h'";
+    cluster.client().await.batch_execute(forever).await.unwrap();
+    cluster.standby.kill();
+    cluster.assert_unknown(ask(&store, &locks[0], renew(1))).await;
+    let renewals = locks.each_ref().map(|lock| Renewal { lock, nonce: nonce(1), term: TERM });
+    let batch = store.renewals().unwrap();
+    for result in cluster.cancel_wait(batch.renew(&renewals, TIME_LEFT)).await {
+        assert_unreplicated(&result.unwrap_err());
+    }
+}
+
+#[tokio::test]
+async fn readers_wait_for_the_standby() {
+    let mut cluster = Cluster::start().await;
+    let (readers, lock) = (cluster.store().await.shared().unwrap(), name("a"));
+    cluster.standby.kill();
+    for request in [acquire(1), acquire(1), renew(1)] {
+        cluster.assert_unknown(ask(&readers, &lock, request)).await;
+    }
+}
+
+/// The record of a period is a fence, so this covers periods too.
+#[tokio::test]
+async fn fences_and_leader_values_wait_for_the_standby() {
+    let mut cluster = Cluster::start().await;
+    let (store, lock) = (cluster.store().await, name("a"));
+    let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    cluster.standby.kill();
+    let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+    cluster.assert_unknown(store.proclaim(&lock, leader, b"value")).await;
+    let reader = ReadToken::from_grant(token(6));
+    // The last is stale, but only by a commit that a failover would undo.
+    for check in [
+        store.install(b"a", token(5)),
+        store.admit(b"a", token(5)),
+        advisory.admit(b"a", token(5)),
+        store.install_read(b"a", reader),
+        store.install_read(b"a", reader),
+        store.admit(b"a", token(4)),
+    ] {
+        let result = cluster.cancel_wait(check).await;
+        let Err(FenceError::Store(error)) = result else { panic!("{result:?}") };
+        assert_unreplicated(&error);
+    }
+}
+
+#[tokio::test]
+async fn no_advisory_token_comes_from_an_unreplicated_block() {
+    let mut cluster = Cluster::start().await;
+    let (store, lock) = (PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap(), name("a"));
+    let (leases, mut client) = (cluster.store().await, cluster.client().await);
+    cluster.standby.kill();
+    // The first session has reserved a block after this, and must not use it.
+    for lock in ["a", "b"].map(name) {
+        cluster.assert_unknown(ask(&store, &lock, acquire(1))).await;
+    }
+    let transaction = client.transaction().await.unwrap();
+    let taken = PgXactLock::try_acquire(&transaction, &name("c")).await.unwrap().unwrap();
+    cluster.assert_unknown(taken.token(&leases)).await;
+
+    cluster.standby.restart().unwrap();
+    let before = held(2, ask(&store, &lock, wait(2)).await);
+    let promoted = PostgresAdvisoryStore::connect(&cluster.fail_over().await).await.unwrap();
+    assert!(held(3, ask(&promoted, &lock, acquire(3)).await) > before);
+}
+
+#[tokio::test]
+async fn the_warning_is_seen_through_pgbouncer() {
+    let mut cluster = Cluster::start().await;
+    let pooler = postgres::pool(cluster.primary.port(), &[("pool_mode", "transaction")]).unwrap();
+    let store = PostgresStore::connect(&url(pooler.port(), "postgres")).await.unwrap();
+    assert_eq!(store.guarantees().failover, Failover::Keeps);
+    cluster.standby.kill();
+    for _ in 0..2 {
+        cluster.assert_unknown(ask(&store, &name("a"), acquire(1))).await;
+    }
+}
+
+#[tokio::test]
+async fn a_pooler_that_drops_notices_lowers_the_guarantee() {
+    let cluster = Cluster::start().await;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let (port, server) = (listener.local_addr().unwrap().port(), cluster.primary.port());
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(forward_without_notices(client, server));
+        }
+    });
+    let url = format!("{}?sslmode=disable", url(port, "postgres"));
+    let store = PostgresStore::connect(&url).await.unwrap();
+    let guarantees = store.guarantees();
+    assert_eq!(guarantees.failover, Failover::MayLose);
+    let explained = guarantees.findings.iter().any(|one| one.text.contains("notices do not reach"));
+    assert!(explained, "{guarantees:?}");
+}
+
+async fn forward_without_notices(client: TcpStream, server: u16) -> io::Result<()> {
+    let (mut from_client, mut to_client) = client.into_split();
+    let (mut from_server, mut to_server) =
+        TcpStream::connect((Ipv4Addr::LOCALHOST, server)).await?.into_split();
+    tokio::spawn(async move { io::copy(&mut from_client, &mut to_server).await });
+    loop {
+        let (kind, length) = (from_server.read_u8().await?, from_server.read_u32().await?);
+        let mut body = vec![0; length as usize - 4];
+        from_server.read_exact(&mut body).await?;
+        if kind != b'N' {
+            to_client.write_all(&[&[kind][..], &length.to_be_bytes(), &body].concat()).await?;
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The libpq example on a primary whose synchronous standby is away.
+
+use std::{process::Stdio, thread::sleep, time::Duration};
+
+use anyhow::{Result, bail, ensure};
+use tenure_servers::postgres;
+
+use super::{
+    programs::POSTGRES,
+    toolchain::{C, compiled, pkg_config},
+};
+use crate::shell::command;
+
+/// Cancels every wait for the standby, and counts those of acquires.
+const CANCEL: &str = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid) AND query LIKE 'WITH %taken%') \
+                      FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+/// Checks that the example works only on a grant that the standby has.
+pub(super) fn of_the_example() -> Result<()> {
+    let example = compiled("gcc", &C, POSTGRES, &pkg_config(&["--libs", "tenure", "libpq"])?)?;
+    let primary = postgres::start(&[("synchronous_standby_names", "*")])?;
+    let mut standby = postgres::standby_of(&primary)?;
+    standby.kill();
+    let address = format!("host=127.0.0.1 port={} user=postgres", primary.port());
+    let mut process = command("timeout");
+    process.arg("120").arg(example).args([&address, "lock", "0"]);
+    let mut process = process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+
+    // A third acquire shows that neither the first nor its repeat counted as a grant.
+    let mut acquires = 0;
+    while acquires < 3 {
+        if process.try_wait()?.is_some() {
+            bail!("it ended without the standby: {:?}", process.wait_with_output()?);
+        }
+        let cancelled = command("psql").args([&address, "-XAtc", CANCEL]).output()?;
+        acquires += String::from_utf8(cancelled.stdout)?.trim().parse::<u32>()?;
+        sleep(Duration::from_millis(20));
+    }
+    standby.restart()?;
+    let ended = process.wait_with_output()?;
+    let warned = String::from_utf8_lossy(&ended.stderr).contains("notices do not reach");
+    ensure!(ended.stdout.starts_with(b"acquired with token") && !warned, "{ended:?}");
+    Ok(())
+}
