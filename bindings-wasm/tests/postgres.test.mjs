@@ -97,6 +97,33 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.equal(await next, 2n);
   });
 
+  test("a proxy that caches reads answers no request", limit, async (t) => {
+    const [own, cacheable] = [pool(t), new Set()];
+    // Hyperdrive's documented rule: it caches a statement that neither writes nor names a volatile function it knows.
+    const query = (text, values) => {
+      if (!/\b(INSERT|UPDATE|DELETE)\b|\b(random|now|timeofday|lastval)\(/i.test(text)) cacheable.add(text);
+      return own.query(text, values);
+    };
+    const [client, fence] = [{ query }, new PostgresFence("cached")];
+    const store = postgres(client, quiet);
+    const call = { lock: "cached", signal: AbortSignal.timeout(50_000) };
+    for (const locks of [store, store.sharing.readers]) {
+      const replies = [];
+      for (const kind of ["acquire", "renew", "release"]) {
+        const request = { kind, nonce: 1n, term: 600_000_000, block: false };
+        replies.push((await locks.ask({ ...call, request })).kind);
+      }
+      assert.deepEqual(replies, ["granted", "renewed", "released"]);
+    }
+    assert.equal(await store.sharing.turnstile.isTaken("cached", call), false);
+    assert.equal(await store.leaders.look("cached", call.signal), undefined);
+    await fence.installRead(client, 1n);
+    await fence.admitRead(client, 1n);
+    await fence.install(client, 3n);
+    await assert.rejects(fence.install(client, 2n), { name: "StaleTokenError" });
+    assert.deepEqual([...cacheable], []);
+  });
+
   test("a fence admits a transaction, and a newer holder waits for it", limit, async (t) => {
     const [fence, own, old] = [new PostgresFence("orders"), pool(t), await connect(t)];
     await fence.install(own, 33n);

@@ -92,7 +92,7 @@ impl<'a> Conversation<'a> for Offer {
             Answer::Done { .. } if !self.refused => {
                 self.refused = true;
                 Step::Send(Statement::new(
-                    "SELECT token FROM tenure_v1_fence WHERE key = $1::bytea",
+                    "SELECT token FROM tenure_v1_fence WHERE key = $1::bytea AND random() >= 0",
                     [self.key.into()],
                 ))
             }

@@ -40,6 +40,12 @@
 //! | `a` | -3848465438864589366 |
 //! | `größe` (UTF-8) | -3219050744914661377 |
 //!
+//! # Caches
+//!
+//! A proxy such as Cloudflare Hyperdrive answers a `SELECT` from its cache unless the text names a
+//! function that it knows to be volatile. So each `SELECT` that decides about a lease or a fence
+//! calls `random()`.
+//!
 //! # Example
 //!
 //! ```

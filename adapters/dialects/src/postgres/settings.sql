@@ -12,3 +12,4 @@ SELECT pg_is_in_recovery() AS standby, current_setting('server_version_num')::in
     (SELECT count(*) FROM pg_class WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't') AS counters,
     EXISTS (SELECT FROM pg_class AS counter JOIN pg_class AS reserve USING (relnamespace)
         WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve')) AS own_counter
+WHERE random() >= 0

@@ -18,7 +18,7 @@ macro_rules! share {
             $columns,
             " FROM tenure_v1_share(",
             $arguments,
-            ") WHERE set_config('client_min_messages', 'warning', true) IS NOT NULL",
+            ") WHERE random() >= 0 AND set_config('client_min_messages', 'warning', true) IS NOT NULL",
         )
     };
 }
