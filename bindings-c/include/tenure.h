@@ -871,6 +871,13 @@ tenure_result tenure_postgres_decode(const tenure_request *request,
                                      const tenure_answer *answer,
                                      tenure_input *input);
 
+// Returns 1 if a notice reports a commit that the synchronous standby has not confirmed, and
+// otherwise 0. `routine` is the notice's field PG_DIAG_SOURCE_FUNCTION.
+//
+// PostgreSQL reports success after that notice, although a failover may undo the commit. Do not
+// decode the response: report TENURE_FAILURE_UNKNOWN for every request in flight on the connection.
+uint32_t tenure_postgres_is_unreplicated(const char *routine, size_t routine_length);
+
 // Returns the SQL statements that create Tenure's tables in a MySQL or MariaDB database. They are
 // safe to run repeatedly and concurrently.
 const char *tenure_mysql_schema(void);
@@ -961,6 +968,12 @@ tenure_result tenure_settings_read_sql(tenure_settings *settings, const tenure_a
 // temporary and the query stays pending.
 tenure_result tenure_settings_read_http(tenure_settings *settings,
                                         const tenure_http_answer *answer);
+
+// Declares that PostgreSQL's notices reach your program, and that it passes each one to
+// tenure_postgres_is_unreplicated(). Without this, the verdict on a server with synchronous standbys
+// warns that a failover may lose a lease. Call it after the last query; before that, it returns
+// TENURE_INCOMPLETE.
+tenure_result tenure_settings_sees_notices(tenure_settings *settings);
 
 // Writes the verdict, or returns TENURE_INCOMPLETE while a query is pending.
 //
