@@ -61,11 +61,14 @@ async fn asked_again_the_same_attempt_gets_the_same_grant_and_no_longer_term() {
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
     assert_eq!(ask(&store, &lock, asked(TERM)).await.unwrap(), grant(TERM));
     let mut client = database.client().await;
-    let record = "SELECT token, HEX(nonce), CAST(expires_at AS CHAR) FROM tenure_v1_lease";
-    let before: (i64, String, String) = client.query_first(record).await.unwrap().unwrap();
+    let record = "SELECT token, HEX(nonce), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
+                  FROM tenure_v1_lease";
+    let mut expected: (i64, String, i64) = client.query_first(record).await.unwrap().unwrap();
     for term in [TERM, TERM * 100] {
         assert_eq!(ask(&store, &lock, asked(term)).await.unwrap(), grant(term));
-        assert_eq!(client.query_first(record).await.unwrap().as_ref(), Some(&before));
+        // A repeat adds a microsecond, so that it waits for the disk.
+        expected.2 += 1;
+        assert_eq!(client.query_first(record).await.unwrap().as_ref(), Some(&expected));
     }
 }
 

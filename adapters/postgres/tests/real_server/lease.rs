@@ -51,7 +51,8 @@ async fn asked_again_the_same_attempt_gets_the_same_grant_and_no_longer_term() {
     assert_eq!(ask(&store, &lock, asked(TERM)).await.unwrap(), grant(TERM));
     let client = database.client().await;
     let record = async || {
-        let row = client.query_one("SELECT xmin::text, token, nonce FROM tenure_v1_lease", &[]);
+        let row =
+            client.query_one("SELECT expires_at::text, token, nonce FROM tenure_v1_lease", &[]);
         let row = row.await.unwrap();
         (row.get::<_, String>(0), row.get::<_, i64>(1), row.get::<_, Vec<u8>>(2))
     };
