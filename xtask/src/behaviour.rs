@@ -30,35 +30,6 @@ pub(crate) const STORES: &[&str] = &[
 /// The case that loads the machine for longest. Only the long suite's part `load` runs it.
 pub(crate) const LOAD_CASE: &str = "a_thousand_leases_are_kept_by_one_client";
 
-/// Parts of the names of the tests that CI leaves to the long suite's part `cloud`: the behaviour
-/// suite on MinIO, and whatever needs moto or Kubernetes' servers.
-pub(crate) const CLOUD_TESTS: [&str; 3] = ["s3::", "moto::", "kubernetes::"];
-
-/// The configurations whose behaviour cases CI leaves to the long suite's part `servers`. Each
-/// shares nearly all of its code with one that CI tests.
-pub(crate) const VARIANTS: [&str; 4] =
-    ["redis-cluster-queue::", "redis-sentinel::", "azure-table::", "sqlserver-applock::"];
-
-/// Runs the cases of [`VARIANTS`].
-pub(crate) fn variants(report: &mut Report) {
-    let mut suite = cargo_test(&shell::WORKSPACE);
-    suite.args(["--test=stores", "--", "--skip", LOAD_CASE]);
-    for name in VARIANTS.map(|name| name.trim_end_matches(':')) {
-        report.tests(&format!("behaviour: {name}"), suite.env("TENURE_TEST_STORE", name));
-    }
-}
-
-/// Runs [`CLOUD_TESTS`].
-pub(crate) fn cloud(report: &mut Report) {
-    for name in CLOUD_TESTS {
-        let mut tests = cargo_test(&shell::WORKSPACE);
-        report.tests(
-            &format!("tests: {}", name.trim_end_matches(':')),
-            tests.args(["--tests", name]),
-        );
-    }
-}
-
 /// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let name = match args {
@@ -132,7 +103,7 @@ pub(crate) fn on_current_server(report: &mut Report, server: &CurrentServer) {
 }
 
 /// Runs the adapter's tests of what MySQL does differently from MariaDB.
-pub(crate) fn mysql_adapter(report: &mut Report) {
+fn mysql_adapter(report: &mut Report) {
     let step = format!("tests: {}", setup::MYSQL.name);
     match setup::MYSQL.programs() {
         Ok(programs) => {

@@ -6,7 +6,9 @@ mod bench;
 mod c;
 mod chaos;
 mod check;
+mod ci;
 mod compat;
+mod cpu_time;
 mod cross;
 mod crowd;
 mod determinism;
@@ -47,16 +49,17 @@ Test tiers
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
                           or protocol, c, python, wasm or embedded
-  ci                      lints, simulation, the stores and the bindings
-  long [PART…]            everything, or only: quick, ci, workspace, features, protocol, servers,
-                          embedded, cloud, load, store-mutants, interop, chaos, crowd, elections,
-                          command, compat, package, wheel, examples, c, portability
+  ci                      every crate's tests on real servers, the bindings, lints and simulation
+  long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
+                          load, store-mutants, interop, chaos, crowd, elections, command, compat,
+                          package, wheel, examples, c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`
 
 Single steps
-  check [--quick]         format, lints, docs, API and feature sets; --quick compiles nothing
+  check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
+                          sets, and --quick compiles nothing
   api [--record FOLDER]   compare the public Rust API with the released one; --record replaces
                           the listing by that of the rustdoc JSON files in FOLDER
   behaviour [--store NAME]
@@ -118,6 +121,7 @@ fn main() -> ExitCode {
         ["api", "--record", folder] => api::record(folder.as_ref()),
         ["package"] => package::all().map(drop),
         ["check"] => report::of(check::steps),
+        ["check", "--ci"] => report::of(check::lints),
         ["check", "--quick"] => report::of(check::quick_steps),
         ["cross"] => report::of(|report| cross::steps(report, cross::Compiler::find())),
         ["cross", "--distribution"] => {

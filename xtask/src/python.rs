@@ -68,7 +68,7 @@ fn debug_package() -> Result<PathBuf> {
         // An example brings in the features that the tests enable.
         build.args(["--example", "nightly"]);
     }
-    run(&mut build)?;
+    shell::run_build(&mut build)?;
     let folder = emptied(target().join("python-package"))?;
     run(command("cp").arg("-R").arg(source().join("python/tenure")).arg(&folder))?;
     let library = format!("debug/{}tenure_python{}", consts::DLL_PREFIX, consts::DLL_SUFFIX);

@@ -1,14 +1,16 @@
-//! What each step came to, and how long it took.
+//! Runs steps, and lists their results and times.
 
 use std::{
-    process::Command,
+    fs, iter,
+    process::{Command, Stdio},
+    sync::{Mutex, mpsc},
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::shell;
+use crate::{cpu_time, shell};
 
 /// Runs steps one after another, then lists them. An error when one of them failed.
 pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
@@ -45,49 +47,34 @@ impl Report {
         });
     }
 
-    /// Runs `tests`, which mostly wait, while `builds` uses the idle processors at the lowest
-    /// priority. Nothing in `builds` may depend on timing.
-    pub(crate) fn overlapped(
-        &mut self,
-        tests: impl FnOnce(&mut Self),
-        builds: impl FnOnce(&mut Self) + Send,
-    ) {
-        self.side_by_side(tests, |report| {
-            // On Linux this applies to the calling thread and to the processes that it starts.
-            let _ = rustix::process::nice(19);
-            builds(report);
+    /// Runs the jobs of all `queues` at the same time. Each queue has a number of lanes, and a lane
+    /// takes its queue's next job when it has finished one.
+    pub(crate) fn jobs(&mut self, queues: impl IntoIterator<Item = (usize, Vec<Job>)>) {
+        let queues = queues.into_iter().map(|(lanes, jobs)| (lanes, Mutex::new(jobs.into_iter())));
+        let queues: Vec<_> = queues.collect();
+        let (finished, steps) = mpsc::channel();
+        thread::scope(|scope| {
+            for queue in queues.iter().flat_map(|(lanes, queue)| iter::repeat_n(queue, *lanes)) {
+                let finished = finished.clone();
+                let next = || queue.lock().ok()?.next();
+                scope.spawn(move || {
+                    iter::from_fn(next).try_for_each(|job| finished.send(job.run()))
+                });
+            }
         });
-    }
-
-    /// Runs two sequences of steps at the same time.
-    pub(crate) fn side_by_side(
-        &mut self,
-        first: impl FnOnce(&mut Self),
-        second: impl FnOnce(&mut Self) + Send,
-    ) {
-        let other = thread::scope(|scope| {
-            let other = scope.spawn(|| {
-                let mut report = Self::default();
-                second(&mut report);
-                report
-            });
-            first(self);
-            other.join()
-        });
-        match other {
-            Ok(report) => self.steps.extend(report.steps),
-            Err(_) => self.step("the background steps", || bail!("they panicked")),
-        }
+        self.steps.extend(steps.try_iter());
     }
 
     /// Lists the steps; the last line counts what passed and what failed.
     pub(crate) fn finish(self) -> Result<()> {
-        println!();
+        println!("\n{:6} {:>9} {:>9}", "", "wall", "CPU");
         for step in &self.steps {
             let outcome = if step.error.is_some() { "FAILED" } else { "ok" };
-            println!("{outcome:>6} {:>7.1} s  {}", step.took.as_secs_f64(), step.name);
+            let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f64());
+            let cpu = step.cpu.map(seconds).unwrap_or_default();
+            println!("{outcome:>6} {:>9} {cpu:>9}  {}", seconds(step.took), step.name);
             if let Some(error) = &step.error {
-                println!("{:18}{error:#}", "");
+                println!("{:28}{error:#}", "");
             }
         }
         let passed: u32 = self.steps.iter().map(|step| step.count.passed).sum();
@@ -101,21 +88,55 @@ impl Report {
 
     fn counted(&mut self, name: &str, step: impl FnOnce(&mut Count) -> Result<()>) {
         eprintln!("\n== {name}");
-        let started = now();
-        let mut count = Count::default();
-        let error = step(&mut count).err();
-        if error.is_some() {
-            count.failed = count.failed.max(1);
-        }
-        self.steps.push(Step { name: name.to_owned(), took: started.elapsed(), count, error });
+        let before = cpu_time::of_children();
+        let mut step = Step::run(name, step);
+        step.cpu = cpu_time::of_children().zip(before).map(|(after, before)| after - before);
+        self.steps.push(step);
+    }
+}
+
+/// A command that runs beside others. Its output is shown when it has ended.
+pub(crate) struct Job {
+    pub(crate) name: String,
+    pub(crate) command: Command,
+}
+
+impl Job {
+    fn run(mut self) -> Step {
+        eprintln!("== started: {}", self.name);
+        let mut cpu = None;
+        let step = Step::run(&self.name, |count| {
+            let log = tempfile::NamedTempFile::new()?;
+            let command = self.command.stdin(Stdio::null());
+            command.stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
+            let mut child = command.spawn()?;
+            cpu = cpu_time::at_exit(&child);
+            let status = child.wait()?;
+            let output = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
+            println!("\n== {}\n{output}", self.name);
+            let counted = Count::of_output(&output);
+            *count = counted.unwrap_or(Count { passed: status.success().into(), failed: 0 });
+            shell::success(command, status)
+        });
+        Step { cpu, ..step }
     }
 }
 
 struct Step {
     name: String,
     took: Duration,
+    cpu: Option<Duration>,
     count: Count,
     error: Option<anyhow::Error>,
+}
+
+impl Step {
+    fn run(name: &str, step: impl FnOnce(&mut Count) -> Result<()>) -> Self {
+        let (started, mut count) = (now(), Count::default());
+        let error = step(&mut count).err();
+        count.failed = count.failed.max(error.is_some().into());
+        Self { name: name.to_owned(), took: started.elapsed(), cpu: None, count, error }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -125,6 +146,19 @@ pub(crate) struct Count {
 }
 
 impl Count {
+    /// Reads the total that [`Report::finish`] prints, or else adds up the summaries of tests.
+    fn of_output(output: &str) -> Option<Self> {
+        let total = output.lines().rev().find_map(|line| {
+            let (passed, failed) = line.strip_suffix(" failed")?.split_once(" passed, ")?;
+            Some(Self { passed: passed.parse().ok()?, failed: failed.parse().ok()? })
+        });
+        total.or_else(|| {
+            let mut count = Self::default();
+            output.lines().for_each(|line| count.add_summary(line));
+            output.contains("test result: ").then_some(count)
+        })
+    }
+
     /// Adds a line like `test result: ok. 3 passed; 0 failed; 0 ignored; …`; others count nothing.
     pub(crate) fn add_summary(&mut self, line: &str) {
         let Some(summary) = line.strip_prefix("test result: ") else { return };
@@ -169,12 +203,23 @@ mod tests {
         assert_eq!(count, Count { passed: 0, failed: 1 });
     }
 
+    fn job(script: &str) -> Job {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]);
+        Job { name: script.to_owned(), command }
+    }
+
     #[test]
-    fn a_failed_background_step_fails_the_whole() {
-        let passes = |report: &mut Report| report.step("tests", || Ok(()));
-        assert!(of(|report| report.overlapped(passes, passes)).is_ok());
-        let fails = |report: &mut Report| report.step("lints", || bail!("broken"));
-        assert!(of(|report| report.overlapped(passes, fails)).is_err());
+    fn every_job_runs_and_is_counted() {
+        let mut report = Report::default();
+        let tests = "echo 'test result: ok. 3 passed; 0 failed;'";
+        let nested = format!("{tests}; echo '5 passed, 0 failed'");
+        report.jobs([(2, vec![job(tests), job("exit 1"), job(&nested)]), (1, vec![job("true")])]);
+        let mut counts: Vec<_> =
+            report.steps.iter().map(|step| (step.count.passed, step.count.failed)).collect();
+        counts.sort_unstable();
+        assert_eq!(counts, [(0, 1), (1, 0), (3, 0), (5, 0)]);
+        assert!(report.finish().is_err());
     }
 
     #[test]

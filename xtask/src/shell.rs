@@ -56,28 +56,34 @@ pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
     test
 }
 
-/// Every crate but the protocol's, whose tests need no server and are run on their own.
-pub(crate) const WORKSPACE: [&str; 7] = [
-    "--workspace",
-    "--all-features",
-    "--exclude=tenure-core",
-    "--exclude=tenure-sim",
-    "--exclude=tenure-model",
-    "--exclude=tenure-vectors",
-    "--exclude=tenure-fuzz-replay",
-];
+/// Every crate, with every feature.
+pub(crate) const WORKSPACE: [&str; 2] = ["--workspace", "--all-features"];
 
-static SHARED_BUILD: AtomicBool = AtomicBool::new(false);
+/// The environment variable that does what [`share_one_build`] does.
+pub(crate) const SHARED_BUILD: &str = "TENURE_SHARED_BUILD";
+
+/// The value of [`SHARED_BUILD`] in a job of the CI tier, which has built everything in advance.
+pub(crate) const ALREADY_BUILT: &str = "built";
+
+static IS_SHARED: AtomicBool = AtomicBool::new(false);
 
 /// Makes every later step select [`WORKSPACE`]. Cargo builds a dependency again for each set of
 /// features, so one large build is quicker for a suite than a small one for each of its steps.
 pub(crate) fn share_one_build() {
-    SHARED_BUILD.store(true, Ordering::Relaxed);
+    IS_SHARED.store(true, Ordering::Relaxed);
 }
 
-/// Returns whether [`share_one_build`] was called.
+/// Returns whether the build is [shared](share_one_build).
 pub(crate) fn is_build_shared() -> bool {
-    SHARED_BUILD.load(Ordering::Relaxed)
+    IS_SHARED.load(Ordering::Relaxed) || env::var_os(SHARED_BUILD).is_some()
+}
+
+/// Runs a cargo command that builds a part of the workspace, unless that is [`ALREADY_BUILT`].
+pub(crate) fn run_build(build: &mut Command) -> Result<()> {
+    if env::var(SHARED_BUILD).is_ok_and(|value| value == ALREADY_BUILT) {
+        return Ok(());
+    }
+    run(build)
 }
 
 /// Returns the cargo arguments that select packages: `own`, unless the build is shared.
@@ -102,7 +108,7 @@ pub(crate) fn build(programs: &[&str]) -> Result<()> {
         // An example brings in the features that the tests enable.
         build.args(["--example", "nightly"]);
     }
-    run(build.args(programs.iter().flat_map(|program| ["--bin", program])))
+    run_build(build.args(programs.iter().flat_map(|program| ["--bin", program])))
 }
 
 /// Whether a probe succeeds, in silence. A program that is not there does not.

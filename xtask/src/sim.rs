@@ -4,12 +4,13 @@ use anyhow::Result;
 
 use crate::{
     report::Report,
-    shell::{build, cargo, command, run, target},
+    shell::{build, command, run, target},
 };
 
 /// Passes the arguments on to it.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
-    run(cargo(["run", "--quiet", "--package", "tenure-sim", "--"]).args(args))
+    build(&["tenure-sim"])?;
+    run(command(target().join("debug/tenure-sim")).args(args))
 }
 
 /// Runs that many seeds; every invariant must hold in each.
@@ -22,10 +23,4 @@ pub(crate) fn step(report: &mut Report, seeds: u32) {
 pub(crate) fn sharing_with(args: &[&str]) -> Result<()> {
     build(&["tenure-sim-sharing"])?;
     run(command(target().join("debug/tenure-sim-sharing")).args(args))
-}
-
-/// Runs that many of its seeds.
-pub(crate) fn sharing_step(report: &mut Report, seeds: u32) {
-    let name = format!("simulation of shared locks: {seeds} seeds");
-    report.step(&name, || sharing_with(&["--seeds", &seeds.to_string()]));
 }

@@ -1,18 +1,16 @@
 //! The test tiers: quick, one part, CI, the long suite and the soak test.
 
-use std::process::Command;
-
 use anyhow::{Context as _, Result};
 
 use crate::{
-    behaviour, bench, c, chaos, check, compat,
+    behaviour, bench, c, chaos, check, ci, compat,
     cross::{self, Compiler},
     crowd, determinism, elections, examples, firmware, fuzz, interop, model, package, portability,
     python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
-    shell::{self, WORKSPACE, cargo, cargo_test},
+    shell::{self, cargo, cargo_test},
     sim, store_mutants, wasm,
 };
 
@@ -52,13 +50,19 @@ Not run, because they need more than Rust or take longer:
   cargo xtask test python      the Python package
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
-  cargo xtask ci               lints, the stores and the bindings
+  cargo xtask ci               every crate's tests, the bindings and the lints
   cargo xtask long             everything, including chaos, interop, packaging and upgrades
 
 Each names what it is missing, and `cargo xtask setup PART` installs that.";
 
-/// Runs the tests that need only Rust.
+/// Runs the tests that need only Rust. In `.ci/run`, they are those of the workspace build.
 pub(crate) fn quick() -> Result<()> {
+    if shell::is_build_shared() {
+        return report::of(|report| {
+            readme::steps(report);
+            ci::quick_steps(report);
+        });
+    }
     let outcome = report::of(quick_steps);
     println!("{LEFT_OUT}");
     outcome
@@ -66,20 +70,8 @@ pub(crate) fn quick() -> Result<()> {
 
 fn quick_steps(report: &mut Report) {
     readme::steps(report);
-    let crates = [
-        "core",
-        "dialects",
-        "store",
-        "memory",
-        "file",
-        "cli",
-        "behaviour",
-        "catalogue",
-        "vectors",
-        "fuzz-replay",
-    ];
-    let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
-    tests.args(["--package=tenure", "--no-default-features"]);
+    let mut tests = cargo_test(&ci::QUICK_PACKAGES.map(|name| format!("--package={name}")));
+    tests.args(["--package=tenure-catalogue", "--no-default-features"]);
     tests.arg("--features=tenure/file,tenure-core/heapless,tenure-core/serde");
     // Without servers, optimising these takes longer than it saves.
     for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
@@ -95,6 +87,9 @@ pub(crate) fn part(name: &str) -> Result<()> {
     let name = behaviour::store_of(name).unwrap_or(name);
     let steps: Box<dyn FnOnce(&mut Report)> = match name {
         "protocol" => Box::new(|report| {
+            let crates = ["core", "sim", "sim-sharing", "model", "vectors", "fuzz-replay"];
+            let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
+            report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
             sim::step(report, NORMAL.seeds);
             protocol(report);
         }),
@@ -124,29 +119,26 @@ pub(crate) fn part(name: &str) -> Result<()> {
     report::of(steps)
 }
 
-/// Runs what `.ci/run` runs after the quick tests.
+/// Runs every crate's tests, the bindings' tests and the lints. In `.ci/run`, it leaves out the
+/// tests that [`quick`] has run.
 pub(crate) fn ci() -> Result<()> {
     setup::require("ci")?;
-    shell::share_one_build();
-    report::of(|report| ci_steps(report, NORMAL))
+    report::of(|report| ci::steps(report, shell::is_build_shared(), NORMAL.seeds))
 }
 
 type Steps = fn(&mut Report, Length);
 
-/// The parts of the long suite, in order. The first two are what `.ci/run` runs.
-const LONG: [(&str, Steps); 21] = [
+/// The parts of the long suite, in order.
+const LONG: [(&str, Steps); 19] = [
     ("quick", |report, _| quick_steps(report)),
-    ("ci", ci_steps),
-    ("workspace", |report, _| workspace(report)),
+    ("ci", |report, length| ci::steps(report, false, length.seeds)),
     ("features", |report, _| check::features(report)),
     ("protocol", |report, _| protocol(report)),
     ("servers", |report, _| {
-        behaviour::variants(report);
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
     }),
     ("embedded", |report, _| embedded(report)),
-    ("cloud", |report, _| behaviour::cloud(report)),
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
     ("interop", |report, _| interop::steps(report)),
@@ -161,7 +153,7 @@ const LONG: [(&str, Steps); 21] = [
     ("package", |report, _| package::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
     ("examples", |report, _| examples::steps(report)),
-    ("c", |report, _| c::long_steps(report)),
+    ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("portability", |report, _| portability::steps(report)),
 ];
 
@@ -191,70 +183,7 @@ pub(crate) fn soak() -> Result<()> {
     })
 }
 
-/// The integration tests that CI runs. The long suite's part `workspace` runs all of them.
-const CI_TESTS: [&str; 10] = [
-    // The behaviour suite, the command on servers, and the stored data.
-    "stores",
-    "command",
-    "layout",
-    // The command's tests that the quick tier cannot run on every store's address.
-    "usage",
-    "secrets",
-    // The guide's programs.
-    "local",
-    "servers",
-    // The C headers, and the recorded traces through the C ABI.
-    "header",
-    "client_header",
-    "vectors",
-];
-
-fn ci_steps(report: &mut Report, length: Length) {
-    let selected = || {
-        let mut tests = cargo_test(&WORKSPACE);
-        tests.args(CI_TESTS.map(|name| format!("--test={name}")));
-        tests
-    };
-    report.step("build: the tests", || shell::run(selected().arg("--no-run")));
-    report.overlapped(
-        |report| {
-            behaviour::on_current_server(report, &setup::MYSQL);
-            report.tests("tests: every store and the command", without_slow_cases(&mut selected()));
-        },
-        |report| {
-            // This has a build folder of its own, so the tests do not wait for cargo's lock.
-            report.step("build: the WebAssembly modules", wasm::compile);
-            check::lints(report);
-            sim::step(report, length.seeds);
-            sim::sharing_step(report, length.seeds / 50);
-        },
-    );
-    report.side_by_side(wasm::steps, |report| {
-        c::steps(report, length.c_calls);
-        python::steps(report);
-    });
-}
-
-/// Runs each crate's unit, integration and documentation tests.
-fn workspace(report: &mut Report) {
-    let mut tests = cargo_test(&WORKSPACE);
-    // The part `ci` runs the behaviour suite on the other stores.
-    tests.env("TENURE_TEST_STORE", "memory");
-    report.tests("tests: every crate", without_slow_cases(&mut tests));
-    behaviour::mysql_adapter(report);
-}
-
-/// Leaves out the cases of the parts `load`, `cloud` and `servers`.
-fn without_slow_cases(tests: &mut Command) -> &mut Command {
-    let slow = behaviour::CLOUD_TESTS.iter().chain(&behaviour::VARIANTS);
-    tests.args(["--", "--skip", behaviour::LOAD_CASE]).args(slow.flat_map(|name| ["--skip", name]));
-    tests.env("TENURE_PYTHON", setup::python_program())
-}
-
 fn protocol(report: &mut Report) {
-    let crates = ["core", "sim", "sim-sharing", "model", "vectors", "fuzz-replay"];
-    let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
-    report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
     let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];
     report.tests("tests: the core without features", &mut cargo(core));
     sabotage::steps(report);

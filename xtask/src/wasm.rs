@@ -113,7 +113,7 @@ fn tests() -> Command {
 
 fn traces() -> Result<()> {
     let mut cargo = shell::cargo(["build", "--quiet", "--locked", "--example", "traces"]);
-    run(cargo.args(shell::selection(&["--package=tenure-wasm".into()])))?;
+    shell::run_build(cargo.args(shell::selection(&["--package=tenure-wasm".into()])))?;
     run(command(target().join("debug/examples/traces")).arg(target().join(TRACES)))
 }
 
@@ -139,7 +139,7 @@ fn page() -> Result<()> {
 }
 
 /// Compiles both modules, and the tool that generates their glue.
-pub(crate) fn compile() -> Result<()> {
+fn compile() -> Result<()> {
     fs::create_dir_all(target().join("wasm"))?;
     // Link-time optimisation uses one core, so the tool is compiled meanwhile.
     thread::scope(|scope| {

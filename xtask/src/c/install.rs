@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::shell::{cargo, root, run, selection, target};
+use crate::shell::{cargo, root, run, run_build, selection, target};
 
 /// What a program must link besides a static library: the output of `--print native-static-libs`.
 pub(super) const STATIC: &str = "-lgcc_s -lutil -lrt -lpthread -lm -ldl -lc";
@@ -74,7 +74,7 @@ pub(super) fn with_options(prefix: &Path, mut options: &[&str]) -> Result<()> {
 /// workspace's tests, this builds nothing.
 pub(super) fn client_of_the_tests(prefix: &Path) -> Result<()> {
     let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
-    run(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
+    run_build(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
     CLIENT.copy_shared(prefix, &target().join("debug/deps"), STATIC)
 }
 

@@ -56,7 +56,8 @@ pub(crate) fn steps(report: &mut Report, calls: u64) {
 }
 
 /// The steps that need a build of their own, or the .NET SDK.
-pub(crate) fn long_steps(report: &mut Report) {
+pub(crate) fn long_steps(report: &mut Report, calls: u64) {
+    report.step(&format!("c: {calls} sequences of hostile calls"), || hostile::calls(calls));
     installed_steps(report, Profile::Release);
     sanitiser_steps(report);
 }

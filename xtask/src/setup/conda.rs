@@ -86,11 +86,16 @@ pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
 ];
 
 impl CurrentServer {
+    /// Returns where its programs are, once it is installed.
+    pub(crate) fn folder(&self) -> PathBuf {
+        let own = || tools().join(self.name).join("bin");
+        env::var_os(self.installation).map_or_else(own, PathBuf::from)
+    }
+
     /// Returns the folder of its programs, or says how to install them.
     pub(crate) fn programs(&self) -> Result<PathBuf> {
         let Self { name, installation, program, .. } = self;
-        let own = || tools().join(name).join("bin");
-        let folder = env::var_os(installation).map_or_else(own, PathBuf::from);
+        let folder = self.folder();
         ensure!(
             folder.join(program).exists(),
             "{name} is missing: run `cargo xtask setup {name}`, or set {installation} to the \

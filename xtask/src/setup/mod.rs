@@ -39,7 +39,7 @@ enum Need {
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 12] = [
+const CI: [&str; 13] = [
     "redis",
     "postgres",
     "mysql",
@@ -48,7 +48,8 @@ const CI: [&str; 12] = [
     "etcd",
     "zookeeper",
     "cosmos",
-    "minio",
+    "s3",
+    "kubernetes",
     "c",
     "python",
     "wasm",
@@ -95,17 +96,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "portability" => vec![Need::PortableRust],
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
-            &[
-                "ci",
-                "embedded",
-                "s3",
-                "kubernetes",
-                "postgres-18",
-                "redis-8",
-                "valkey-9",
-                "dotnet",
-                "portability",
-            ],
+            &["ci", "embedded", "postgres-18", "redis-8", "valkey-9", "dotnet", "portability"],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
         "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
