@@ -20,6 +20,7 @@ pub mod redis_cluster;
 pub mod redis_sentinel;
 pub mod s3;
 mod server;
+mod template;
 pub mod this_program;
 mod url;
 pub mod zookeeper;

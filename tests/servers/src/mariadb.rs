@@ -1,11 +1,11 @@
 //! MariaDB.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::Result;
 use rustix::process::geteuid;
 
-use crate::{Place, Server, chosen, mysql, server::Recipe};
+use crate::{Place, Server, chosen, mysql, server::Recipe, template};
 
 /// A `mariadbd` whose user `root` has no password, with these options besides. Starts
 /// MySQL instead if [`chosen::MYSQL`] is set.
@@ -36,15 +36,9 @@ impl Recipe for MariaDb {
         let mut install = Command::new("mariadb-install-db");
         install.arg("--no-defaults").args(as_user()).arg(own_tmpdir(place));
         install.args(["--auth-root-authentication-method=normal", "--skip-test-db"]);
-        let made = install
-            .arg(format!("--datadir={}", place.folder.join("data").display()))
-            .stdin(Stdio::null())
-            .output()
-            .context("cannot run mariadb-install-db (Debian: mariadb-server)")?;
-        if !made.status.success() {
-            bail!("mariadb-install-db: {}", String::from_utf8_lossy(&made.stderr));
-        }
-        Ok(())
+        let data = place.folder.join("data");
+        install.arg(format!("--datadir={}", data.display()));
+        template::fill(&data, "mariadbd".as_ref(), || template::run(&mut install))
     }
 
     fn command(&self, place: &Place) -> Command {

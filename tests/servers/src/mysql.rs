@@ -1,14 +1,15 @@
 //! MySQL.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Command,
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::Result;
 use rustix::process::geteuid;
 
-use crate::{Place, Server, server::Recipe};
+use crate::{Place, Server, server::Recipe, template};
 
 /// Starts the `mysqld` in the folder `programs` with these additional options. Its user `root` has no
 /// password.
@@ -42,10 +43,11 @@ impl Recipe for MySql {
     const NAME: &'static str = "mysqld";
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        let made = self.mysqld(place).arg("--initialize-insecure").stdin(Stdio::null()).output();
-        let made = made.with_context(|| format!("cannot run {}", self.mysqld.display()))?;
-        ensure!(made.status.success(), "mysqld: {}", String::from_utf8_lossy(&made.stderr));
-        Ok(())
+        let data = place.folder.join("data");
+        let initialise = || template::run(self.mysqld(place).arg("--initialize-insecure"));
+        template::fill(&data, &self.mysqld, initialise)?;
+        // Without this file, the server draws a UUID of its own.
+        Ok(fs::remove_file(data.join("auto.cnf"))?)
     }
 
     fn command(&self, place: &Place) -> Command {

@@ -4,13 +4,13 @@ use std::{
     fs,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Command,
 };
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use rustix::process::{Signal, geteuid};
 
-use crate::{Place, Server, chosen, server::Recipe};
+use crate::{Place, Server, chosen, server::Recipe, template};
 
 /// A `postgres` whose superuser is `postgres`, without a password, with these settings besides.
 ///
@@ -69,23 +69,18 @@ impl Recipe for Postgres {
 
     fn prepare(&self, place: &Place) -> Result<()> {
         give(&place.folder)?;
-        let program = if self.primary.is_some() { "pg_basebackup" } else { "initdb" };
-        let mut create = unprivileged(&self.programs.join(program));
-        match self.primary {
-            Some(port) => create
-                .args(["--write-recovery-conf", "--checkpoint=fast", "--host=127.0.0.1"])
-                .arg(format!("--port={port}")),
-            None => create.args(["--auth=trust", "--encoding=UTF8"]),
+        let data = place.folder.join("data");
+        let create = |program: &str, args: &[&str]| {
+            let mut create = unprivileged(&self.programs.join(program));
+            create.args(args).args(["--no-sync", "--username=postgres", "-D"]).arg(&data);
+            template::run(create.current_dir(&place.folder))
         };
-        let made = create
-            .args(["--no-sync", "--username=postgres", "-D"])
-            .arg(place.folder.join("data"))
-            .current_dir(&place.folder)
-            .stdin(Stdio::null())
-            .output()
-            .with_context(|| format!("cannot run {program}"))?;
-        if !made.status.success() {
-            bail!("{program}: {}", String::from_utf8_lossy(&made.stderr));
+        if let Some(port) = self.primary {
+            let primary = format!("--dbname=host=127.0.0.1 port={port}");
+            create("pg_basebackup", &["--write-recovery-conf", "--checkpoint=fast", &primary])?;
+        } else {
+            let initdb = || create("initdb", &["--auth=trust", "--encoding=UTF8"]);
+            template::fill(&data, &self.programs.join("postgres"), initdb)?;
         }
         self.files.iter().try_for_each(|(name, content)| {
             let file = place.folder.join("data").join(name);

@@ -1,0 +1,47 @@
+//! Creates the data folder of an SQL server once, and copies it for each server.
+
+use std::{
+    env, fs,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    path::Path,
+    process::Command,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use rustix::process::geteuid;
+
+/// Fills the folder `data` from the template for the server `program`. If there is none yet, `create`
+/// fills it, and a copy becomes the template. Templates are kept beside the test's executable.
+pub(crate) fn fill(data: &Path, program: &Path, create: impl FnOnce() -> Result<()>) -> Result<()> {
+    let templates = env::current_exe()?.with_file_name("server-templates");
+    let version = Command::new(program).arg("--version").output();
+    let version = version.with_context(|| format!("cannot run {}", program.display()))?.stdout;
+    let key = (program, version, geteuid().as_raw());
+    let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(key);
+    let template = templates.join(format!("{key:016x}"));
+    if template.exists() {
+        return copy(&template, data);
+    }
+    create()?;
+    fs::create_dir_all(&templates)?;
+    let draft = tempfile::tempdir_in(&templates)?;
+    copy(data, &draft.path().join("data"))?;
+    // This fails if another test was faster, whose template is as good.
+    let _ = fs::rename(draft.path().join("data"), template);
+    Ok(())
+}
+
+/// Copies a folder with its owners and permissions.
+fn copy(from: &Path, to: &Path) -> Result<()> {
+    let copied = Command::new("cp").arg("-pR").arg(from).arg(to).output()?;
+    ensure!(copied.status.success(), "cp: {}", String::from_utf8_lossy(&copied.stderr));
+    Ok(())
+}
+
+/// Runs a program that creates a data folder.
+pub(crate) fn run(create: &mut Command) -> Result<()> {
+    let program = create.get_program().display().to_string();
+    let made = create.output().with_context(|| format!("cannot run {program}"))?;
+    ensure!(made.status.success(), "{program}: {}", String::from_utf8_lossy(&made.stderr));
+    Ok(())
+}
