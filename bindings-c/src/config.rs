@@ -7,7 +7,7 @@ use tenure_waiting::*;
 use crate::{
     boundary::{Place, call},
     input::kinds,
-    output::micros,
+    input::micros,
     tenure_result,
 };
 

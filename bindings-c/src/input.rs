@@ -1,7 +1,7 @@
 use core::time::Duration;
 
 use tenure_core::{
-    Failure, Input, Instant, NodeReply, Nonce, Promise, QuorumInput, Reply, Token, Wait,
+    Failure, Input, Instant, NodeReply, Nonce, OpId, Promise, QuorumInput, Reply, Token, Wait,
 };
 use tenure_failure_kind::*;
 use tenure_input_kind::*;
@@ -10,7 +10,6 @@ use tenure_reply_kind::*;
 
 use crate::{
     TENURE_NEVER,
-    output::{micros, tenure_op},
     tenure_result::{self, TENURE_ERROR_TOKEN, TENURE_ERROR_UNSUPPORTED},
 };
 
@@ -447,4 +446,30 @@ impl From<Failure> for tenure_failure {
             Failure::Unknown | _ => of(TENURE_FAILURE_UNKNOWN),
         }
     }
+}
+
+/// The identifier of one request.
+#[repr(C)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct tenure_op {
+    pub instance: u32,
+    pub generation: u32,
+    pub sequence: u32,
+}
+
+impl From<OpId> for tenure_op {
+    fn from(OpId { instance, generation, sequence }: OpId) -> Self {
+        Self { instance, generation, sequence }
+    }
+}
+
+impl From<tenure_op> for OpId {
+    fn from(tenure_op { instance, generation, sequence }: tenure_op) -> Self {
+        Self { instance, generation, sequence }
+    }
+}
+
+/// Never as much as "never".
+pub(crate) fn micros(span: Duration) -> u64 {
+    u64::try_from(span.as_micros()).unwrap_or(TENURE_NEVER).min(TENURE_NEVER - 1)
 }

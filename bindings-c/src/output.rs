@@ -13,7 +13,7 @@ use tenure_request_kind::*;
 
 use crate::{
     TENURE_NEVER,
-    input::{kinds, tenure_failure, token},
+    input::{kinds, micros, tenure_failure, tenure_op, token},
     tenure_result::{self, TENURE_ERROR_UNSUPPORTED},
 };
 
@@ -201,15 +201,6 @@ pub enum tenure_request_kind {
     TENURE_REQUEST_LOOK = 12,
 }
 
-/// The identifier of one request.
-#[repr(C)]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct tenure_op {
-    pub instance: u32,
-    pub generation: u32,
-    pub sequence: u32,
-}
-
 /// The state of a held lease.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -238,11 +229,6 @@ kinds!(tenure_request_kind {
     TENURE_REQUEST_PROCLAIM,
     TENURE_REQUEST_LOOK,
 });
-
-/// Never as much as "never".
-pub(crate) fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(TENURE_NEVER).min(TENURE_NEVER - 1)
-}
 
 impl From<Output> for tenure_output {
     fn from(output: Output) -> Self {
@@ -457,17 +443,5 @@ impl TryFrom<tenure_request> for NodeRequest {
             | TENURE_REQUEST_PROCLAIM
             | TENURE_REQUEST_LOOK => return Err(TENURE_ERROR_UNSUPPORTED),
         })
-    }
-}
-
-impl From<OpId> for tenure_op {
-    fn from(OpId { instance, generation, sequence }: OpId) -> Self {
-        Self { instance, generation, sequence }
-    }
-}
-
-impl From<tenure_op> for OpId {
-    fn from(tenure_op { instance, generation, sequence }: tenure_op) -> Self {
-        Self { instance, generation, sequence }
     }
 }

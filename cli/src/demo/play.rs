@@ -8,11 +8,9 @@ use tenure::{ConfigError, Fence, Instant, Token};
 use tenure_core::Event;
 
 use super::{
-    client::{Client, Who},
+    client::{Client, TERM, Who},
     store::Store,
 };
-
-pub(super) const TERM: Duration = Duration::from_secs(10);
 
 const BAD: Style = AnsiColor::Red.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default().bold();

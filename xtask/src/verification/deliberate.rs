@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
 
-use super::{has_test, page::Values, table::grouped};
+use super::{
+    table::grouped,
+    values::{Values, has_test},
+};
 use crate::{figures::transcript, sabotage::mutant};
 
 /// Every mistake of the list, with what the recorded run said of it.

@@ -3,8 +3,8 @@
 use anyhow::{Context as _, Result};
 
 use super::{
-    page::{Values, origin},
     table::{grouped, table},
+    values::{Values, origin},
 };
 use crate::figures::{read, transcript};
 

@@ -5,7 +5,11 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
-use super::{deliberate::Sabotage, has_test, page::Values, table::table};
+use super::{
+    deliberate::Sabotage,
+    table::table,
+    values::{Values, has_test},
+};
 use crate::{invariants, shell::root};
 
 const LIST: &str = "docs/faults.toml";

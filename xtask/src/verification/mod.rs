@@ -10,6 +10,7 @@ mod page;
 mod rules;
 mod simulated;
 mod table;
+mod values;
 
 use std::fs;
 
@@ -82,15 +83,6 @@ pub(crate) fn page_is_current() -> Result<()> {
         if page != current {
             bail!("{path} has extra text at its end: run `cargo xtask verification --page`");
         }
-    }
-    Ok(())
-}
-
-/// Whether the file, from the root of the workspace, has a test of that name.
-fn has_test(path: &str, name: &str) -> Result<()> {
-    let text = fs::read_to_string(root().join(path)).with_context(|| path.to_owned())?;
-    if !text.contains(&format!("fn {name}()")) {
-        bail!("{path} has no test {name}");
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Fills in the `{{names}}` of the page templates.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{fs, path::Path};
 
 use anyhow::{Context as _, Result, bail};
 
@@ -8,6 +8,7 @@ use super::{
     deliberate::Sabotage,
     explored, faults, rules, simulated,
     table::{grouped, table},
+    values::{Values, origin},
 };
 use crate::{
     figures::{read, transcript},
@@ -15,9 +16,6 @@ use crate::{
     report::Count,
     shell::root,
 };
-
-/// What the names in the page stand for.
-pub(super) type Values = BTreeMap<&'static str, String>;
 
 /// Each page's file name and template.
 const PAGES: [(&str, &str); 3] = [
@@ -42,11 +40,6 @@ pub(super) fn all() -> Result<Vec<(&'static str, String)>> {
     // Filled as one text, because a value need only be used on one of the pages.
     let text = fill(&PAGES.map(|(_, template)| template).join("\0"), &values)?;
     Ok(PAGES.iter().map(|(name, _)| *name).zip(text.split('\0').map(str::to_owned)).collect())
-}
-
-/// Returns the commit and machine in a log's header, if it names them.
-pub(super) fn origin(log: &str) -> Option<&str> {
-    log.lines().filter_map(|line| line.strip_prefix("# ")).find(|line| line.starts_with("at "))
 }
 
 fn fuzzed(values: &mut Values) -> Result<()> {

@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::Result;
 
-use super::{deliberate::Sabotage, page::Values, table::table};
+use super::{deliberate::Sabotage, table::table, values::Values};
 use crate::{invariants, shell::root};
 
 /// What may judge a rule, and where that is.

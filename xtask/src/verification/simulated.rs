@@ -3,8 +3,8 @@
 use anyhow::{Context as _, Result, bail};
 
 use super::{
-    page::Values,
     table::{grouped, table},
+    values::Values,
 };
 use crate::figures::{Run, transcript};
 
