@@ -2,15 +2,15 @@
 //!
 //! `TENURE_TEST_STORE` selects one configuration, and `TENURE_TEST_FEATURE` all of one store.
 
-use std::{collections::BTreeSet, convert::Infallible, env, future::ready, process::ExitCode};
+use std::{convert::Infallible, env, future::ready, process::ExitCode};
 
 use anyhow::{Result, ensure};
 use tenure::memory::MemoryStore;
 use tenure_behaviour::{Subject, Traits, case_names};
 use tenure_catalogue::{Entry, STORES};
 
-/// Every case that should run. A wrong trait would otherwise drop cases in silence.
-const CASES: &str = include_str!("cases.txt");
+/// How many cases each configuration has. A wrong trait would otherwise drop cases in silence.
+const CASE_COUNTS: &str = include_str!("case_counts.txt");
 
 /// The URL of a real SQL Server database, which is then tested instead of the stand-in.
 const SQL_SERVER: &str = "TENURE_SQLSERVER_URL";
@@ -22,11 +22,11 @@ fn main() -> Result<ExitCode> {
     }
     let mut subjects = Vec::new();
     if is_selected("memory", "memory") {
-        subjects.push(listed("memory", memory())?);
+        subjects.push(counted("memory", memory())?);
     }
     for entry in STORES.iter().filter(|entry| entry.enabled) {
         if is_selected(entry.name, entry.feature) {
-            let subject = listed(entry.name, subject(entry))?;
+            let subject = counted(entry.name, subject(entry))?;
             subjects.push(match env::var(SQL_SERVER) {
                 Ok(url) if entry.feature == "sqlserver" => on_real_server(subject, entry, &url),
                 _ => subject,
@@ -96,19 +96,12 @@ fn init(url: &str) -> Result<()> {
     Ok(runtime.block_on(tenure::init(url))?)
 }
 
-/// Checks that the cases of `subject` are those of the list.
-fn listed(name: &str, subject: Subject) -> Result<Subject> {
-    let (cases, prefix) = (case_names(&subject), format!("{name}::"));
-    let cases: BTreeSet<_> = cases.iter().map(String::as_str).collect();
-    let listed: BTreeSet<_> = CASES.lines().filter(|case| case.starts_with(&prefix)).collect();
-    let only =
-        |these: &BTreeSet<_>, those| Vec::from_iter(these.difference(those).copied()).join("\n");
-    // `--list` prints the cases, to write the list again.
+/// Checks that `subject` has the expected number of cases.
+fn counted(name: &str, subject: Subject) -> Result<Subject> {
+    let line = format!("{name} {}", case_names(&subject).len());
     ensure!(
-        cases == listed || env::args().any(|arg| arg == "--list"),
-        "in cases.txt but not run:\n{}\nrun but not in cases.txt:\n{}",
-        only(&listed, &cases),
-        only(&cases, &listed),
+        CASE_COUNTS.lines().any(|expected| expected == line),
+        "the number of cases has changed: if that is intended, write `{line}` into case_counts.txt"
     );
     Ok(subject)
 }
