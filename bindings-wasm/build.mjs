@@ -6,7 +6,6 @@ import { argv, execPath } from "node:process";
 import { promisify } from "node:util";
 
 import { assertServes, factory } from "./bindgen/glue.mjs";
-import { moveMessages, moveTexts } from "./bindgen/texts.mjs";
 import { declarations } from "./bindgen/types.mjs";
 
 const folder = resolve(argv[2]);
@@ -17,16 +16,11 @@ const glue = await read("tenure/tenure.js");
 assertServes(glue, await read("lease/tenure.js"));
 const { types, functions } = declarations(await read("tenure/tenure.d.ts"));
 
-await rm("dist", { recursive: true, force: true });
+for (const built of ["dist", "js/generated"]) await rm(built, { recursive: true, force: true });
 await mkdir("js/generated", { recursive: true });
 await writeFile("js/generated/types.ts", types);
 await writeFile("js/generated/glue.ts", factory(glue, functions));
 const [main, records] = await Promise.all(["tenure.wasm", "records.wasm"].map((name) => readFile(join(folder, name))));
-const dialects = "../adapters/dialects/src";
-for (const store of ["redis", "postgres"]) {
-  await writeFile(`js/generated/${store}-texts.ts`, await moveTexts([main, records], `${dialects}/${store}`));
-}
-await writeFile("js/generated/messages.ts", await moveMessages([main, records], dialects));
 const embedded = (module) => `export const base64: string = "${module.toString("base64")}";\n`;
 await writeFile("js/generated/wasm.ts", embedded(main));
 await writeFile("js/generated/records-wasm.ts", embedded(records));

@@ -33,20 +33,6 @@ const RUSTFLAGS: [&str; 3] = [
     "-Ctarget-feature=-reference-types",
 ];
 
-/// LLVM options that make the compressed module smaller. The first three, which replace runs of
-/// loads and stores with one instruction, save about 4 KB.
-const LLVM_OPTIONS: [(&str, &str); 9] = [
-    ("--max-store-memcpy", "1"),
-    ("--max-store-memmove", "1"),
-    ("--max-store-memset", "1"),
-    ("--enable-gvn-hoist", "true"),
-    ("--enable-pre", "false"),
-    ("--enable-load-pre", "false"),
-    ("--disable-lsr", "true"),
-    ("--phi-node-folding-threshold", "0"),
-    ("--two-entry-phi-node-folding-threshold", "1"),
-];
-
 /// The passes of `wasm-opt`. Inlining and reordering functions would make the module compress worse.
 const SHRINK: &str =
     "--one-caller-inline-max-function-size 0 --low-memory-unused --flatten --rereloop -Oz -Oz";
@@ -160,7 +146,8 @@ fn compile_module(name: &str, features: &str) -> Result<()> {
     let mut cargo = Compiler::find().cargo();
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
-    cargo.args(["--config", &rustflags()?, "--config", KEEP_NAMES]);
+    let rustflags = format!("target.wasm32-unknown-unknown.rustflags = {RUSTFLAGS:?}");
+    cargo.args(["--config", &rustflags, "--config", KEEP_NAMES]);
     if Compiler::find() == Compiler::Distribution {
         cargo.arg("-Zbuild-std=core,alloc");
     }
@@ -168,17 +155,6 @@ fn compile_module(name: &str, features: &str) -> Result<()> {
     let compiled = target().join("cross/wasm32-unknown-unknown/wasm/tenure_wasm.wasm");
     fs::copy(compiled, target().join(format!("wasm/{name}-unbound.wasm")))?;
     Ok(())
-}
-
-/// Returns cargo's setting for the flags, without the options that this compiler's LLVM lacks.
-fn rustflags() -> Result<String> {
-    let rustc = if Compiler::find() == Compiler::Rustup { "rustc" } else { "/usr/bin/rustc" };
-    let mut help = command(rustc);
-    let known = shell::output(help.args(["-Cllvm-args=--help-list-hidden", "/dev/null"]))?;
-    let options = LLVM_OPTIONS.iter().filter(|(option, _)| known.contains(option));
-    let options = options.map(|(option, value)| format!("-Cllvm-args={option}={value}"));
-    let flags: Vec<_> = RUSTFLAGS.map(String::from).into_iter().chain(options).collect();
-    Ok(format!("target.wasm32-unknown-unknown.rustflags = {flags:?}"))
 }
 
 /// Generates the glue of a compiled module in `wasm/NAME/`, and shrinks the module to `wasm/NAME.wasm`.

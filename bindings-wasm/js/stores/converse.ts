@@ -1,11 +1,9 @@
 // Runs one operation on a store. The dialect in the module decides what to send and what the responses mean.
 import { StoreError } from "../errors.js";
-import { texts as messages } from "../generated/messages.js";
 import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
 import { instance, isComplete, retireIfTrapped } from "../module.js";
 import type { Call, Sight } from "../store.js";
 import type { Failure, Reply } from "../vocabulary.js";
-import { expand } from "./texts.js";
 
 /** An operation and its responses so far: see src/conversation.rs. A response is in one of the two arrays. */
 interface History {
@@ -127,7 +125,7 @@ function replay<Name extends keyof Dialects>(
 
 /** Without a `message` from the dialect, there was no response, and `cause` says why. */
 function failed(failure: Failure, message: string | undefined, cause: unknown): StoreError {
-  if (message !== undefined) return new StoreError(failure, expand(message, messages), { cause });
+  if (message !== undefined) return new StoreError(failure, message, { cause });
   const { kind, code } = cause instanceof StoreError ? cause : { kind: undefined, code: undefined };
   return new StoreError(failure, cause instanceof Error ? cause.message : String(cause), { cause, kind, code });
 }

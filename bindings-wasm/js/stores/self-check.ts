@@ -1,8 +1,6 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
 import { StoreError } from "../errors.js";
-import { texts as messages } from "../generated/messages.js";
 import { httpKind } from "./failures.js";
-import { expand } from "./texts.js";
 
 /** Options that every built-in store takes. */
 export interface StoreOptions {
@@ -86,7 +84,7 @@ export class SelfCheck {
         code: error.code,
       });
     });
-    const lines = expand(concerns, messages).split("\n").filter(Boolean);
+    const lines = concerns.split("\n").filter(Boolean);
     const refusal = lines.find((line) => !line.startsWith("w"));
     if (refusal) {
       // A primary that became a replica is in a failover, which waiters outlast.

@@ -1,11 +1,9 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
-import { texts } from "../../generated/postgres-texts.js";
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../errors.js";
 import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
-import { expand } from "../texts.js";
 import { NoticeLog } from "./notices.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
@@ -87,7 +85,7 @@ export class Database {
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
       const notices = this.#notices.record();
       try {
-        const [row] = (await query(expand(text, texts), values)).rows;
+        const [row] = (await query(text, values)).rows;
         return { row: row && Object.values(row).map(toCell), notices: notices() };
       } catch (error) {
         if (error instanceof StoreError) throw error;

@@ -1,14 +1,12 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
 import { entropy } from "../../entropy.js";
 import { StoreError } from "../../errors.js";
-import { texts } from "../../generated/redis-texts.js";
 import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, permanent, withServerError } from "../failures.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
-import { expand } from "../texts.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
@@ -89,7 +87,6 @@ export class RedisServer {
       const repeated = request && this.#lastCommands.get(name, request);
       let last = repeated && (await connection.send(repeated, timeout));
       const send = async (command: Command) => {
-        if (command[0] === "EVAL") command[1] = expand(command[1] as string, texts);
         if (value !== undefined) command[command.length - 1] = value;
         if (request && !last) this.#lastCommands.set(name, request, command);
         last = await connection.send(command, timeout);
