@@ -1,6 +1,6 @@
 //! The crates without `std`, built for targets that have none.
 
-use std::process::Command;
+use std::{fs, path::Path, process::Command};
 
 use anyhow::Result;
 
@@ -8,6 +8,9 @@ use crate::{
     report::Report,
     shell::{cargo, command, run, succeeds, target},
 };
+
+/// The linker of Debian's compiler: a symbolic link, which may dangle.
+const LINKER: &str = "/usr/bin/rust-lld";
 
 const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
 pub(crate) const CRATES: [&str; 6] =
@@ -59,14 +62,21 @@ pub(crate) fn add_targets() -> Vec<&'static str> {
     if is_installed() || succeeds(command("rustup").args(["target", "add"]).args(TARGETS)) {
         return Vec::new();
     }
-    vec!["rustc-web", "cargo-web", "rust-web-src"]
+    vec!["rustc-web", "cargo-web", "rust-web-src", "rust-web-llvm"]
 }
 
-/// Whether the distribution's compiler, and the source of its `core`, are installed.
+/// Returns the package of the linker that `rust-web-llvm` links to, such as `lld-22`, if it is needed
+/// and missing. No package depends on it.
+pub(crate) fn missing_linker() -> Option<String> {
+    let package = fs::read_link(LINKER).ok().filter(|_| !is_installed())?;
+    Some(package.file_name()?.to_str()?.to_owned())
+}
+
+/// Whether the distribution's compiler, its linker and the source of its `core` are installed.
 fn distribution_has_compiler() -> bool {
     let library = "/usr/lib/rustlib/src/rust/library/core/Cargo.toml";
     succeeds(command("/usr/bin/cargo").arg("--version"))
-        && succeeds(command("test").args(["-e", library]))
+        && [library, LINKER].iter().all(|file| Path::new(file).exists())
 }
 
 /// Builds for every target, without features and with all of them. The C library has only one, for `std`.

@@ -122,6 +122,9 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
         }
     }
     system::install(packages)?;
+    if needs.iter().any(|need| matches!(need, Need::CrossTargets)) {
+        system::install(cross::missing_linker().as_deref().into_iter().collect())?;
+    }
     // npm takes about as long as the rest, and uses one core.
     let (npm, others): (Vec<_>, Vec<_>) =
         needs.into_iter().partition(|need| matches!(need, Need::Npm(_)));
