@@ -17,11 +17,9 @@ fn the_header_is_that_of_the_source() {
     abi::is_generated("include/tenure.h");
 }
 
-/// `abi-1.h` is the header of release 0.1.0 and never changes.
 #[test]
 fn what_is_declared_stays() {
-    let file = |suffix| format!("tests/abi-{TENURE_ABI_VERSION}{suffix}.h");
-    abi::is_pinned(&["", "-additions"].map(file));
+    abi::keeps_the_releases("tenure.h");
 }
 
 #[test]

@@ -1,8 +1,12 @@
-// Everything that release 0.1.0 exported is still there. types/released.mts checks the types.
+// Everything that a release exported is still there. types/released.mts checks the types of the first one.
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
+import { execPath } from "node:process";
 import { test } from "node:test";
+import { promisify } from "node:util";
 
 import { build } from "esbuild";
 
@@ -29,14 +33,44 @@ const load = {
   },
 };
 
-for (const [entry, { conditions, names }] of Object.entries(require("./released/exports.json"))) {
-  test(`${entry} keeps its released exports`, async () => {
-    assert.ok(existsSync(new URL(import.meta.resolve(entry))));
-    for (const condition of conditions) {
-      const present = await load[condition](entry);
-      const expected = names.filter((name) => condition !== "workerd" || !name.includes("."));
-      const missing = expected.filter((name) => !present.includes(name));
-      assert.deepEqual(missing, [], `missing with ${condition}`);
-    }
-  });
+/** Compiles only if each value of `entry` can replace the released one, and each type keeps its members. */
+function typeCheck(entry, { declarations, plain, generic }, folder) {
+  return `import type * as New from "${entry}";
+    import type * as Old from ${JSON.stringify(join(folder, declarations).replace(/\.d\.ts$/, ".js"))};
+    export type { ${generic.join(", ")} } from "${entry}";
+    type Fits<Now extends Before, Before> = [Now, Before];
+    export type Values = Fits<typeof New, typeof Old>;
+    export type Types = [
+      ${plain.map((name) => `Fits<New.${name}, Old.${name}>, Fits<keyof Old.${name}, keyof New.${name}>,`).join("\n")}
+    ];`;
+}
+
+async function compile(t, sources) {
+  // Inside this package, so that "tenure" resolves.
+  const project = mkdtempSync(join(import.meta.dirname, ".types-"));
+  t.after(() => rmSync(project, { recursive: true }));
+  sources.forEach((text, index) => writeFileSync(join(project, `${index}.mts`), text));
+  writeFileSync(join(project, "tsconfig.json"), '{ "extends": "../types/tsconfig.json", "include": ["*.mts"] }');
+  const tsc = join(import.meta.dirname, "../node_modules/typescript/bin/tsc");
+  await promisify(execFile)(execPath, [tsc, "--project", project]).catch(({ stdout }) => assert.fail(stdout));
+}
+
+const releases = join(import.meta.dirname, "../../tests/released");
+for (const release of readdirSync(releases).filter((name) => !name.includes("."))) {
+  const folder = join(releases, release, "npm");
+  const entries = Object.entries(require(join(folder, "exports.json")));
+  for (const [entry, { conditions, names }] of entries) {
+    test(`${entry} keeps the exports of ${release}`, async () => {
+      assert.ok(existsSync(new URL(import.meta.resolve(entry))));
+      for (const condition of conditions) {
+        const present = await load[condition](entry);
+        const expected = names.filter((name) => condition !== "workerd" || !name.includes("."));
+        const missing = expected.filter((name) => !present.includes(name));
+        assert.deepEqual(missing, [], `missing with ${condition}`);
+      }
+    });
+  }
+  const typed = entries.filter(([, { declarations }]) => declarations);
+  const sources = typed.map(([entry, listing]) => typeCheck(entry, listing, folder));
+  if (sources.length > 0) test(`the types of ${release} are kept`, (t) => compile(t, sources));
 }

@@ -27,6 +27,8 @@ mod package;
 mod portability;
 mod python;
 mod readme;
+mod record_release;
+mod releases;
 mod report;
 mod sabotage;
 mod servers;
@@ -60,8 +62,7 @@ Test tiers
 Single steps
   check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
                           sets, and --quick compiles nothing
-  api [--record FOLDER]   compare the public Rust API with the released one; --record replaces
-                          the listing by that of the rustdoc JSON files in FOLDER
+  api                     compare the public Rust API with that of each release
   behaviour [--store NAME]
                           the behaviour suite on every store, on one, or on a current server
                           (mysql-9, postgres-18, redis-8, valkey-9)
@@ -99,6 +100,7 @@ Single steps
   site                    build the page that demonstrates fencing
 
 Other
+  release                 record the interfaces and stored data of this commit in tests/released
   package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
@@ -118,7 +120,7 @@ fn main() -> ExitCode {
         ["long", parts @ ..] => suites::long(parts),
         ["soak"] => suites::soak(),
         ["api"] => api::is_compatible(),
-        ["api", "--record", folder] => api::record(folder.as_ref()),
+        ["release"] => record_release::run_on_head(),
         ["package"] => package::all().map(drop),
         ["check"] => report::of(check::steps),
         ["check", "--ci"] => report::of(check::lints),

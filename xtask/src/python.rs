@@ -37,6 +37,13 @@ pub(crate) fn install_steps(report: &mut Report) {
     });
 }
 
+/// Writes the package's public names and signatures into the file `listing`.
+pub(crate) fn record(listing: &Path) -> Result<()> {
+    let mut python = command(setup::python()?);
+    python.arg(source().join("tests/test_released.py")).env("PYTHONPATH", debug_package()?);
+    Ok(fs::write(listing, shell::output(&mut python)?)?)
+}
+
 /// Returns the command that runs the benchmark on the wheel, which it installs into `folder`.
 pub(crate) fn benchmark(folder: &Path) -> Result<Command> {
     let python = setup::python()?;

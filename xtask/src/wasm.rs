@@ -1,6 +1,11 @@
 //! The npm package: built, packed, and tested as its users get it.
 
-use std::{fs, path::PathBuf, process::Command, thread};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    thread,
+};
 
 use anyhow::{Result, anyhow};
 use tenure_servers::{etcd, redis};
@@ -75,6 +80,12 @@ pub(crate) fn steps(report: &mut Report) {
     report.tests("wasm: tests", tests.env("TENURE_PROGRAM", target().join("debug/tenure")));
 }
 
+/// Writes the package's exports and types into `listings`.
+pub(crate) fn record(listings: &Path) -> Result<()> {
+    package()?;
+    run(command("node").arg(folder().join("tests/record-release.mjs")).arg(listings))
+}
+
 /// Lints the repository's JavaScript and TypeScript, except for the files in `oxlint-exempt.txt`.
 pub(crate) fn lint(report: &mut Report) {
     report.step("wasm: oxlint", || {
@@ -82,7 +93,12 @@ pub(crate) fn lint(report: &mut Report) {
         let exempt = fs::read_to_string(folder().join("oxlint-exempt.txt"))?;
         let exempt = exempt.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut oxlint = command(folder().join("node_modules/.bin/oxlint"));
-        oxlint.args(["--deny-warnings", "--deny", "correctness"]);
+        oxlint.args([
+            "--deny-warnings",
+            "--deny",
+            "correctness",
+            "--ignore-pattern=tests/released",
+        ]);
         run(oxlint.args(exempt.map(|path| format!("--ignore-pattern={path}"))))
     });
 }

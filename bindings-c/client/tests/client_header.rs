@@ -9,8 +9,7 @@
 mod abi;
 
 use tenure_client::{
-    TENURE_CLIENT_ABI_VERSION, TENURE_CLIENT_VERSION_MAJOR, TENURE_CLIENT_VERSION_MINOR,
-    TENURE_CLIENT_VERSION_PATCH,
+    TENURE_CLIENT_VERSION_MAJOR, TENURE_CLIENT_VERSION_MINOR, TENURE_CLIENT_VERSION_PATCH,
 };
 
 #[test]
@@ -20,7 +19,7 @@ fn the_header_is_that_of_the_source() {
 
 #[test]
 fn what_is_declared_stays() {
-    abi::is_pinned(&[format!("tests/abi-{TENURE_CLIENT_ABI_VERSION}.h")]);
+    abi::keeps_the_releases("tenure_client.h");
 }
 
 #[test]

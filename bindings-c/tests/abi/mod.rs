@@ -11,17 +11,26 @@ pub(crate) fn is_generated(file: &str) {
     }
 }
 
-/// Fails unless the header declares the same names, numbers, fields and arguments as the files
-/// `pinned`. New declarations are added to the last of them by hand.
-pub(crate) fn is_pinned(pinned: &[String]) {
-    let last = pinned.last().unwrap();
-    let read = |file| declarations(&fs::read_to_string(here().join(file)).unwrap_or_default());
-    let (pinned, declared): (Vec<_>, _) =
-        (pinned.iter().flat_map(read).collect(), declarations(&generated()));
-    let gone = pinned.iter().find(|old| !declared.contains(old));
-    assert_eq!(gone, None, "a declaration was changed or removed, which breaks existing programs");
-    let new = declared.iter().find(|one| !pinned.contains(one));
-    assert_eq!(new, None, "add the new declaration to {last}");
+/// Fails unless the header declares every name, number, field and argument that a release's `header`
+/// in `tests/released` does.
+pub(crate) fn keeps_the_releases(header: &str) {
+    let mut folders = here().ancestors().map(|folder| folder.join("tests/released"));
+    let releases = fs::read_dir(folders.find(|folder| folder.exists()).unwrap()).unwrap();
+    let texts = releases.map(|release| fs::read_to_string(release?.path().join("c").join(header)));
+    let released: Vec<_> = texts.flatten().flat_map(|text| declarations(&text)).collect();
+    assert!(!released.is_empty(), "no release has {header}");
+    let declared = declarations(&generated());
+    let gone: Vec<_> = released.iter().filter(|old| !is_kept(old, &declared)).collect();
+    assert!(gone.is_empty(), "changed or removed, which breaks existing programs: {gone:#?}");
+}
+
+/// An enum may gain values at its end.
+fn is_kept(old: &str, declared: &[String]) -> bool {
+    let Some((values, name)) = old.split_once('}').filter(|_| old.starts_with("typedef enum"))
+    else {
+        return declared.iter().any(|new| new == old);
+    };
+    declared.iter().any(|new| new.starts_with(values) && new.ends_with(name))
 }
 
 /// Returns the declarations without comments and layout: cbindgen wraps a function's arguments

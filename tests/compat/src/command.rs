@@ -12,8 +12,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
-/// Prints the token, then runs until standard input is closed.
-const JOB: [&str; 4] = ["--", "sh", "-c", "echo $TENURE_TOKEN; exec cat"];
+/// Prints the token or the read token, then runs until standard input is closed.
+const JOB: [&str; 4] = ["--", "sh", "-c", "echo $TENURE_TOKEN$TENURE_READ_TOKEN; exec cat"];
 
 /// A build of the command, pointed at a store.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ impl Tenure {
     /// Returns the command in `TENURE_RELEASED`.
     pub fn released(url: &str) -> Result<Self> {
         let program = env::var_os("TENURE_RELEASED");
-        let program = program.context("set TENURE_RELEASED to the command built from 09fa933")?;
+        let program = program.context("set TENURE_RELEASED to the command built from a release")?;
         Ok(Self { program: program.into(), url: url.to_owned() })
     }
 
@@ -51,20 +51,17 @@ impl Tenure {
 
     /// Starts a job that waits for a lock and holds it until [`Running::release`].
     pub fn lock(&self, name: &str) -> Result<Running> {
-        self.start(&[&["run", name], &JOB[..]].concat())
+        self.lock_with(&[], name)
     }
 
-    /// Like [`lock`](Self::lock), for a reader. Only the current build has readers.
+    /// Like [`lock`](Self::lock), with these options of `tenure run`.
+    pub fn lock_with(&self, options: &[&str], name: &str) -> Result<Running> {
+        self.start(&[&["run"], options, &[name], &JOB].concat())
+    }
+
+    /// Like [`lock`](Self::lock), for a reader.
     pub fn read(&self, name: &str) -> Result<Running> {
-        self.start(&[
-            "run",
-            "--shared",
-            name,
-            "--",
-            "sh",
-            "-c",
-            "echo $TENURE_READ_TOKEN; exec cat",
-        ])
+        self.lock_with(&["--shared"], name)
     }
 
     /// Acquires and releases a lock, and returns its token.
@@ -166,7 +163,7 @@ impl Drop for Running {
 }
 
 /// Calls `attempt` with growing pauses until it returns a value, for about a minute.
-fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+pub fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<Option<T>>) -> Result<T> {
     for pause in 1..350 {
         if let Some(value) = attempt()? {
             return Ok(value);

@@ -4,7 +4,7 @@ mod command;
 mod dump;
 mod stores;
 
-pub use command::{Running, Tenure};
+pub use command::{Running, Tenure, poll};
 pub use stores::{Deployment, STORES, Store};
 
 /// Returns lock names that a store has to escape or hash: one with special characters, one long.

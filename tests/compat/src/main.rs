@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 use libtest_mimic::{Arguments, Trial};
-use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names};
+use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names, poll};
 
 /// The exit code for a busy lock.
 const BUSY: i32 = 75;
@@ -27,13 +27,19 @@ enum Order {
     Upgraded,
 }
 
-fn main() -> ExitCode {
+fn main() -> Result<ExitCode> {
+    let has_format_2 = Tenure::released("")?.exits(0, &["run", "--help"])?.contains("--shared");
     let mut trials = Vec::new();
     for store in STORES {
         let mut scenarios: Vec<(_, Scenario)> =
             vec![("exclusion", exclusion), ("tokens", tokens), ("leader", leader)];
         if store.has_fence {
             scenarios.push(("fence", fence));
+        }
+        if has_format_2 {
+            scenarios.extend([("permits", permits as Scenario), ("holders", holders)]);
+            scenarios.extend(store.has_fence.then_some(("periods", periods as Scenario)));
+            scenarios.extend(store.has_readers.then_some(("both_read", both_read as Scenario)));
         }
         // Started by the first trial that uses it, and dropped with the last.
         let deployment = Arc::default();
@@ -46,7 +52,7 @@ fn main() -> ExitCode {
             trials.push(trial(store, &Arc::default(), "readers", Order::Upgraded, readers));
         }
     }
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
 }
 
 fn trial(
@@ -105,6 +111,51 @@ fn readers(released: &Tenure, current: &Tenure, name: &str) -> Result<()> {
     let tokens = [before, earlier, later, writer.token()?];
     ensure!(tokens.is_sorted_by(|a, b| a < b), "{name}: the tokens {tokens:?} do not rise");
     writer.release()
+}
+
+/// Readers of both builds share the lock, and each keeps the other's writers out.
+fn both_read(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    let mut one = first.read(name)?;
+    let earlier = one.token()?;
+    second.exits(BUSY, &["run", "--no-wait", name, "--", "true"])?;
+    let mut other = second.read(name)?;
+    ensure!(other.token()? > earlier, "{name}: the read tokens do not rise");
+    one.release()?;
+    first.exits(BUSY, &["run", "--no-wait", name, "--", "true"])?;
+    other.release()
+}
+
+/// The permits of both builds count towards one limit.
+fn permits(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    let mut holders = Vec::new();
+    for build in [first, second] {
+        let mut holder = build.lock_with(&["--limit=2"], name)?;
+        holder.token()?;
+        holders.push(holder);
+    }
+    let third = ["run", "--no-wait", "--limit=2", name, "--", "true"];
+    first.exits(BUSY, &third)?;
+    second.exits(BUSY, &third)?;
+    holders.remove(0).release()?;
+    second.exits(0, &third)?;
+    holders.remove(0).release()
+}
+
+/// A job that one build has run is skipped by the other.
+fn periods(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    let job = ["run", "--at-least=1d", name, "--", "echo", "ran"];
+    let printed = [first.exits(0, &job)?, second.exits(0, &job)?];
+    ensure!(printed == ["ran\n", ""], "{name}: the jobs printed {printed:?}");
+    Ok(())
+}
+
+/// Each build reads the label of the other's holder.
+fn holders(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    let mut holder = first.lock_with(&["--label=größe"], name)?;
+    holder.token()?;
+    let is_named = || Ok(second.exits(BUSY, &["status", name])?.contains("größe").then_some(()));
+    poll("the holder's label", is_named)?;
+    holder.release()
 }
 
 /// A holder keeps the other build out, and its release lets the other build's waiter in.

@@ -9,43 +9,45 @@ use anyhow::{Context as _, Result, ensure};
 
 use self::listing::Crates;
 use crate::{
-    package,
+    package, releases,
     shell::{cargo, root, run, target},
 };
 
-/// One file for each crate, with one line for each released item.
-const RELEASED: &str = "tests/released-api";
-
-/// Fails if rustdoc warns, or if a line of the released listings is missing from the current ones.
+/// Fails if rustdoc warns, or if a line of a release's listings is missing from the current ones.
 pub(crate) fn is_compatible() -> Result<()> {
-    let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
-    // An example brings in the features that the tests enable, so clippy's build is reused.
-    doc.args(["--example", "nightly"]);
-    doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
-    run(doc.env("RUSTDOCFLAGS", "-D warnings -Zunstable-options --output-format=json"))?;
-    let crates = read(&target().join("doc"))?;
-    let mut missing = Vec::new();
-    for entry in fs::read_dir(root().join(RELEASED))? {
-        let file = entry?.path();
-        let name = file.file_stem().context("a listing has no name")?.display().to_string();
-        let current = list(&crates, &name)?;
-        let released = fs::read_to_string(&file)?;
-        let gone = released.lines().filter(|line| !current.contains(*line));
-        missing.extend(gone.map(|line| format!("{name}: {line}")));
+    let (crates, mut missing) = (document()?, Vec::new());
+    for release in releases::all()? {
+        for entry in fs::read_dir(releases::folder(&release).join("rust"))? {
+            let file = entry?.path();
+            let name = file.file_stem().context("a listing has no name")?.display().to_string();
+            let current = list(&crates, &name)?;
+            let released = fs::read_to_string(&file)?;
+            let gone = released.lines().filter(|line| !current.contains(*line));
+            missing.extend(gone.map(|line| format!("{release}: {name}: {line}")));
+        }
     }
     ensure!(missing.is_empty(), "released items were removed or changed:\n{}", missing.join("\n"));
     Ok(())
 }
 
-/// Replaces the released listings by those of the rustdoc JSON files in `folder`.
+/// Writes one file for each crate into `folder`, with one line for each public item.
 pub(crate) fn record(folder: &Path) -> Result<()> {
-    fs::create_dir_all(root().join(RELEASED))?;
-    let crates = read(folder)?;
+    let crates = document()?;
+    fs::create_dir_all(folder)?;
     for name in crates.keys() {
         let lines: String = list(&crates, name)?.into_iter().map(|line| line + "\n").collect();
-        fs::write(root().join(RELEASED).join(name).with_extension("txt"), lines)?;
+        fs::write(folder.join(name).with_extension("txt"), lines)?;
     }
     Ok(())
+}
+
+fn document() -> Result<Crates> {
+    let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
+    // An example brings in the features that the tests enable, so clippy's build is reused.
+    doc.args(["--example", "nightly"]);
+    doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
+    run(doc.env("RUSTDOCFLAGS", "-D warnings -Zunstable-options --output-format=json"))?;
+    read(&target().join("doc"))
 }
 
 /// Reads the rustdoc JSON of every published library.

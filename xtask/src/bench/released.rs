@@ -5,10 +5,13 @@ use std::{fmt::Write as _, fs, path::Path};
 use anyhow::{Context as _, Result};
 
 use crate::{
-    compat::{RELEASED, released_source},
+    compat::released_source,
     servers,
     shell::{cargo, command, root, run, target},
 };
+
+/// The release that the current code is compared with.
+const RELEASED: &str = "09fa933";
 
 const ROUNDS: usize = 3;
 
@@ -24,7 +27,7 @@ pub(super) fn compare(figures: &mut String) -> Result<()> {
     let build = ["build", "--release", "--quiet", "--package=tenure-bench"];
     let build = || cargo(build.into_iter().chain(["--bin=tenure-bench", "--bin=acquires"]));
     if !folders[0].join("release/acquires").exists() {
-        let (source, acquires) = (released_source()?, "bench/src/bin/acquires.rs");
+        let (source, acquires) = (released_source(RELEASED)?, "bench/src/bin/acquires.rs");
         fs::copy(root().join(acquires), source.path().join(acquires))?;
         run(build().current_dir(source.path()).env("CARGO_TARGET_DIR", &folders[0]))?;
     }

@@ -1,33 +1,38 @@
-//! The files in `fixtures`: one fact on each line.
+//! The recorded layouts in `tests/released`: one fact on each line.
 
-use std::{collections::BTreeSet, fs, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 
-/// Fails unless `dump` contains each line of the store's fixture.
-pub(crate) fn compare(store: &str, dump: &[String]) -> Result<()> {
-    let path = path(store);
-    let fixture = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-    ensure!(!fixture.trim().is_empty(), "{} is empty", path.display());
-    let released: BTreeSet<_> = fixture.lines().collect();
+/// Fails unless `dump` contains each line of every release's fixture `name`.
+pub(crate) fn compare(name: &str, dump: &[String]) -> Result<()> {
+    let releases = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../released"))?;
+    let fixtures = releases.flat_map(|release| fs::read_to_string(path(&release?.path(), name)));
+    let fixtures: String = fixtures.collect();
+    ensure!(!fixtures.trim().is_empty(), "no release has the layout {name}");
+    let released: BTreeSet<_> = fixtures.lines().collect();
     let current: BTreeSet<_> = dump.iter().map(String::as_str).collect();
     let missing: Vec<_> = released.difference(&current).copied().collect();
     let added: Vec<_> = current.difference(&released).copied().collect();
     ensure!(
         missing.is_empty(),
-        "the layout differs from {}\nmissing or changed:\n  {}\nnot in the fixture:\n  {}",
-        path.display(),
+        "the layout {name} has changed\nmissing or changed:\n  {}\nin no release:\n  {}",
         missing.join("\n  "),
         added.join("\n  ")
     );
     Ok(())
 }
 
-/// Replaces the store's fixture.
-pub(crate) fn record(store: &str, dump: &[String]) -> Result<()> {
-    Ok(fs::write(path(store), dump.join("\n") + "\n")?)
+/// Writes the fixture `name` into the folder of a release.
+pub(crate) fn record(release: &Path, name: &str, dump: &[String]) -> Result<()> {
+    fs::create_dir_all(release.join("layout"))?;
+    Ok(fs::write(path(release, name), dump.join("\n") + "\n")?)
 }
 
-fn path(store: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("fixtures/{store}.txt"))
+fn path(release: &Path, name: &str) -> PathBuf {
+    release.join(format!("layout/{name}.txt"))
 }

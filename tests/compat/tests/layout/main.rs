@@ -1,4 +1,4 @@
-//! Compares what the current command stores with what the released command stored.
+//! Compares what the current command stores with what each release stored.
 
 mod fixture;
 mod sqlserver;
@@ -7,12 +7,15 @@ use std::{env, process::ExitCode, thread::sleep, time::Duration};
 
 use anyhow::Result;
 use libtest_mimic::{Arguments, Trial};
-use tenure_compat::{STORES, Store, Tenure, awkward_names};
+use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names};
 
 fn main() -> ExitCode {
-    let mut trials: Vec<_> =
-        STORES.iter().map(|store| trial(store.name, || layout(store))).collect();
-    trials.push(trial("sqlserver", || fixture::compare("sqlserver", &sqlserver::columns())));
+    let mut trials =
+        vec![trial("sqlserver", || fixture::compare("sqlserver", &sqlserver::columns()))];
+    for store in STORES {
+        trials.push(trial(store.name, || locks(store)));
+        trials.push(trial(&format!("{}_sharing", store.name), || sharing(store)));
+    }
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
@@ -22,12 +25,10 @@ fn trial(store: &str, run: impl FnOnce() -> Result<()> + Send + 'static) -> Tria
     })
 }
 
-fn layout(store: &'static Store) -> Result<()> {
-    let records = env::var_os("TENURE_RECORD").is_some_and(|value| value == "1");
-    let build = if records { Tenure::released } else { Tenure::current };
-    let deployment = store.deploy(build)?;
-    let tenure = build(&deployment.url)?;
-
+/// What storage format 1 has.
+fn locks(store: &'static Store) -> Result<()> {
+    let deployment = store.deploy(Tenure::current)?;
+    let tenure = Tenure::current(&deployment.url)?;
     tenure.lock_once("released")?;
     tenure.lock_once("released")?;
     let [special, long] = awkward_names();
@@ -42,13 +43,35 @@ fn layout(store: &'static Store) -> Result<()> {
     }
     running.push(tenure.lead("election", "node-1:8080")?);
     running.push(tenure.lock("held")?);
+    settled(store.name, &deployment)
+}
 
-    // The last command is a waiter, and may not be queued yet.
-    if records {
-        sleep(Duration::from_secs(5));
-        return fixture::record(store.name, &deployment.dump()?);
+/// What storage format 2 adds: readers, permits, periods and the names of holders.
+fn sharing(store: &'static Store) -> Result<()> {
+    let deployment = store.deploy(Tenure::current)?;
+    let tenure = Tenure::current(&deployment.url)?;
+    if store.has_fence {
+        tenure.exits(0, &["run", "--at-least=1d", "daily", "--", "true"])?;
     }
-    let compare = || fixture::compare(store.name, &deployment.dump()?);
+    let mut running = Vec::new();
+    let readers = store.has_readers.then_some(("--shared", "read"));
+    for (option, name) in
+        [("--label=text", "named"), ("--limit=2", "permits")].into_iter().chain(readers)
+    {
+        let mut holder = tenure.lock_with(&[option], name)?;
+        holder.token()?;
+        running.push(holder);
+    }
+    settled(&format!("{}_sharing", store.name), &deployment)
+}
+
+/// Compares or records the stored data, once waiters are queued and holders have recorded their names.
+fn settled(name: &str, deployment: &Deployment) -> Result<()> {
+    if let Some(release) = env::var_os("TENURE_RECORD") {
+        sleep(Duration::from_secs(5));
+        return fixture::record(release.as_ref(), name, &deployment.dump()?);
+    }
+    let compare = || fixture::compare(name, &deployment.dump()?);
     for pause in 0..35 {
         if compare().is_ok() {
             return Ok(());

@@ -1,0 +1,114 @@
+//! The flags and JSON fields of each release in `tests/released` remain.
+//!
+//! With `TENURE_RECORD=FOLDER`, the tests write this build's listings into that folder.
+#![expect(clippy::unwrap_used, reason = "these are tests")]
+
+mod support;
+
+use std::{collections::BTreeSet, env, fs, path::Path};
+
+use serde_json::Value;
+use support::{Home, stderr, stdout};
+
+/// Returns the lines of every release's `listing`, after recording `current` if that is asked for.
+fn released(listing: &str, current: &BTreeSet<String>) -> BTreeSet<String> {
+    if let Some(folder) = env::var_os("TENURE_RECORD") {
+        let text: String = current.iter().map(|line| format!("{line}\n")).collect();
+        fs::write(Path::new(&folder).join(listing), text).unwrap();
+    }
+    let releases = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released")).unwrap();
+    let texts = releases.flat_map(|release| fs::read_to_string(release?.path().join(listing)));
+    let lines: BTreeSet<_> = texts.collect::<String>().lines().map(String::from).collect();
+    assert!(!lines.is_empty(), "no release has {listing}");
+    lines
+}
+
+/// Adds each flag that the help of `command` and its subcommands shows, after the command's words.
+fn flags(home: &Home, command: &str, found: &mut BTreeSet<String>) {
+    let help = stdout(&home.output(command.split_whitespace().chain(["-h"])));
+    let subcommands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let subcommands = subcommands.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+    for name in subcommands.filter(|name| !matches!(*name, "help" | "")) {
+        flags(home, &format!("{command}{name} "), found);
+    }
+    for line in help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"))
+    {
+        let names = line.split_whitespace().take_while(|word| word.starts_with('-'));
+        found.extend(names.map(|flag| format!("{command}{}", flag.trim_end_matches([',', '.']))));
+    }
+}
+
+/// A flag that is hidden from the help passes, if the parser still knows it.
+#[test]
+fn every_released_flag_is_known() {
+    let (home, mut shown) = (Home::new(), BTreeSet::new());
+    flags(&home, "", &mut shown);
+    let is_unknown = |line: &str| {
+        let said = stderr(&home.output(line.split(' ').chain(["--help"])));
+        said.contains("unexpected argument") || said.contains("unrecognized subcommand")
+    };
+    assert!(is_unknown("run --unheard-of") && is_unknown("unheard-of -h"));
+    let released = released("flags.txt", &shown);
+    let gone: Vec<_> = released.difference(&shown).filter(|line| is_unknown(line)).collect();
+    assert!(gone.is_empty(), "{gone:#?}");
+}
+
+/// Adds the path and type of each field of `value`.
+fn fields(path: &str, value: &Value, found: &mut BTreeSet<String>) {
+    let kind = match value {
+        Value::Object(object) => {
+            object.iter().for_each(|(name, field)| fields(&format!("{path}.{name}"), field, found));
+            "object"
+        }
+        Value::Array(items) => {
+            items.iter().for_each(|item| fields(&format!("{path}[]"), item, found));
+            "array"
+        }
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+    };
+    // Whether this machine's file system has findings is no part of the interface.
+    if !path.ends_with("findings[]") {
+        found.insert(format!("{path}: {kind}"));
+    }
+}
+
+#[test]
+fn every_released_json_field_keeps_its_type() {
+    let (home, mut found) = (Home::new(), BTreeSet::new());
+    let _holders = [
+        home.hold(&["--label", "text", "writer"]),
+        home.hold(&["--shared", "readers"]),
+        home.hold(&["--limit", "1", "permits"]),
+    ];
+    for line in [
+        "doctor --json",
+        "status --json free",
+        "status --json writer",
+        "status --json readers",
+        "status --json permits",
+        "list --json",
+        "leader --json free",
+        "run --json free -- true",
+        "run --json --shared readers -- true",
+        "run --json --limit 2 permits -- true",
+        "run --json --also other free -- true",
+        "run --json -n writer -- true",
+        "run --json --at-most 1s free -- sleep 1000",
+        "run --json --at-least 1d once -- true",
+        "run --json --at-least 1d once -- false",
+        "run --json free -- /no/such/command",
+    ] {
+        let output = home.output(line.split(' '));
+        for text in (stdout(&output) + &stderr(&output)).lines() {
+            let object: Value = serde_json::from_str(text).unwrap();
+            let event = object["event"].as_str().unwrap_or("answer");
+            fields(&format!("{line} | {event}"), &object, &mut found);
+        }
+    }
+    let released = released("json.txt", &found);
+    let gone: Vec<_> = released.difference(&found).collect();
+    assert!(gone.is_empty(), "{gone:#?}");
+}
