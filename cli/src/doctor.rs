@@ -15,6 +15,9 @@ use crate::{
 /// Looks at this name to measure the round trip. Looking creates nothing, and a Redis user with the
 /// least rights may read only keys under `__tenure:`.
 const PROBE: &str = "__tenure:1:doctor";
+/// The layout of the keys, tables and files that this version writes; see the changelog.
+const STORAGE_FORMAT: u32 = 2;
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 const ROUND_TRIPS: usize = 15;
 /// Long enough to see a clock that is being slewed or was set; short enough to wait for.
 const CLOCK_WATCH: Duration = Duration::from_millis(250);
@@ -31,6 +34,7 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         let object = json!({
             "store": address.to_string(),
             "scope": store.scope(),
+            "storage_format": STORAGE_FORMAT,
             "fencing": guarantees.fencing.to_string(),
             "tenancy": guarantees.tenancy.to_string(),
             "failover": guarantees.failover.to_string(),
@@ -50,7 +54,8 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         let (round_trip, scope) = (micros(round_trip), scope_line(&*store));
         format!(
             "store:    {address}\n{scope}sharing:  {sharing}\n{guarantees}\n\
-             look:     {round_trip} µs (median of {ROUND_TRIPS})\nclock:    {clock}\n"
+             look:     {round_trip} µs (median of {ROUND_TRIPS})\nclock:    {clock}\n\
+             client:   {VERSION}, storage format {STORAGE_FORMAT}\n"
         )
     };
     print(text.as_bytes())

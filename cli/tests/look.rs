@@ -36,6 +36,7 @@ fn doctor_tells_what_a_lock_is_worth() {
         assert!(told.contains(word), "{word} is not in {told}");
     }
     let json: Value = serde_json::from_slice(&home.output(["doctor", "--json"]).stdout).unwrap();
+    assert!(told.contains("storage format 2") && json["storage_format"] == 2, "{told}{json}");
     assert!(json["round_trip_us"].is_u64(), "{json}");
     assert!(json["clock"]["resolution_ns"].is_u64(), "{json}");
 }

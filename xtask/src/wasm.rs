@@ -46,7 +46,7 @@ const SHRINK: &str =
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
 /// Where `npm pack` leaves it, in the target folder.
-const TARBALL: &str = "wasm/tenure-0.1.0.tgz";
+const TARBALL: &str = concat!("wasm/tenure-", env!("CARGO_PKG_VERSION"), ".tgz");
 
 /// The recorded traces of `tests/vectors`, for the tests to replay.
 const TRACES: &str = "wasm/traces.json";
