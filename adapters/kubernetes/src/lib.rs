@@ -6,5 +6,6 @@ mod lease;
 mod name;
 mod namespace;
 mod store;
+mod version;
 
 pub use store::{KubernetesStore, init};

@@ -23,6 +23,8 @@ const REMEMBERED: usize = 2_048;
 
 pub(crate) struct Namespace {
     pub(crate) api: Api,
+    /// Whether the server is known to stamp each renewal. Otherwise every Lease has an age of zero.
+    pub(crate) trusts_stamps: bool,
     /// The path of its Leases.
     path: String,
     /// This machine's or pod's name.
@@ -38,7 +40,12 @@ impl Namespace {
         let host = fs::read_to_string("/proc/sys/kernel/hostname").ok();
         let host = host.or_else(|| env::var("HOSTNAME").or_else(|_| env::var("COMPUTERNAME")).ok());
         let host = host.as_deref().map_or("unknown", str::trim).to_owned();
-        Self { api, path, host, seen: Mutex::default() }
+        Self { api, trusts_stamps: false, path, host, seen: Mutex::default() }
+    }
+
+    /// Returns the time against which ages are measured, or an empty text if they must not be.
+    fn date<'r>(&self, response: &'r Response) -> &'r str {
+        response.header("date").filter(|_| self.trusts_stamps).unwrap_or_default()
     }
 
     async fn get(&self, name: &str) -> Result<Option<(Response, Value)>, StoreError> {
@@ -76,7 +83,7 @@ impl Backend for Namespace {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         let name = lease_name(key);
         let Some((response, lease)) = self.get(&name).await? else { return Ok(None) };
-        let stored = lease::decode(key, &lease, response.header("date").unwrap_or_default());
+        let stored = lease::decode(key, &lease, self.date(&response));
         let malformed = || StoreError::refused(format!("{self}: the Lease {name} is malformed"));
         stored.map(Some).ok_or_else(malformed)
     }
@@ -125,7 +132,7 @@ impl Backend for Namespace {
         if response.status != 200 && (response.status != 410 || next.is_none()) {
             return Err(self.api.error(&answer, true));
         }
-        let date = response.header("date").unwrap_or_default();
+        let date = self.date(response);
         let leases = page["items"].as_array().into_iter().flatten();
         listed.locks.extend(leases.filter_map(|lease| {
             let name = lease::lock_name(lease)?;

@@ -5,7 +5,7 @@ use serde_json::json;
 use tenure_store::{ConnectError, ErrorKind, Failover, Fairness, Fencing, Guarantees, Tenancy};
 use tenure_support::record::{Backend as _, RecordStore, probe};
 
-use crate::{api::Api, namespace::Namespace};
+use crate::{api::Api, namespace::Namespace, version::check_stamps};
 
 /// A store that keeps each lock as a Kubernetes Lease. Clones share up to four connections.
 #[derive(Clone, Debug)]
@@ -27,10 +27,14 @@ impl KubernetesStore {
     /// [`ConnectError::Unreachable`] if the API server does not respond within 10 s, denies access or
     /// has no such namespace; [`ConnectError::Unsafe`] if it ignores `resourceVersion`.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let namespace = Namespace::new(Api::new(url).await?);
+        let mut namespace = Namespace::new(Api::new(url).await?);
         let mut guarantees =
             Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
         guarantees.findings.extend(probe(&namespace).await?);
+        match check_stamps(&namespace.api).await {
+            Ok(()) => namespace.trusts_stamps = true,
+            Err(finding) => guarantees.findings.push(finding),
+        }
         guarantees.findings.extend_from_slice(&namespace.api.findings);
         let scope = namespace.to_string();
         Ok(Self(Arc::new(RecordStore::new(namespace, guarantees, scope))))

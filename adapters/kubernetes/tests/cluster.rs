@@ -187,6 +187,35 @@ mod kubernetes {
     }
 
     #[tokio::test]
+    async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
+        let cluster = Cluster::new();
+        let versions = [
+            ("200 OK", r#"{"major":"1","minor":"24","gitVersion":"v1.24.17"}"#, false),
+            ("200 OK", r#"{"major":"1","minor":"24+","gitVersion":"v1.24.17-eks-5e0fdde"}"#, false),
+            ("200 OK", r#"{"major":"1","minor":"9"}"#, false),
+            ("200 OK", r#"{"major":"","minor":"","gitVersion":"v0.0.0-master"}"#, false),
+            ("200 OK", "<html>", false),
+            ("403 Forbidden", r#"{"major":"1","minor":"30"}"#, false),
+            ("200 OK", r#"{"major":"1","minor":"25+"}"#, true),
+            ("200 OK", r#"{"major":"","minor":"","gitVersion":"v1.30.2-gke.100"}"#, true),
+        ];
+        for (number, (status, version, is_trusted)) in versions.into_iter().enumerate() {
+            let lease = format!("versioned-{number}");
+            ask(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
+            let (proxy, server) = cluster.proxy().await;
+            proxy.respond("GET /version", 1, status, version);
+            let url = cluster.url(&server, &format!("token: {LOCKER}"));
+            let store = KubernetesStore::connect(&url).await.unwrap();
+
+            let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
+            proxy.respond("GET", 1, head, &cluster.lease(&lease).to_string());
+            let reply = ask(&store, &name(&lease), acquire(2)).await.unwrap();
+            assert_eq!(reply == granted(2, 2), is_trusted, "{version}: {reply:?}");
+            assert_eq!(store.guarantees().findings.is_empty(), is_trusted, "{version}");
+        }
+    }
+
+    #[tokio::test]
     async fn rights_and_the_namespace_are_checked_when_connecting() {
         let cluster = Cluster::new();
         let refused = async |url: String| KubernetesStore::connect(&url).await.unwrap_err();
