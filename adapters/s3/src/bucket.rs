@@ -37,6 +37,8 @@ pub(crate) struct Bucket {
     signer: Mutex<Signer<Credential>>,
     /// Whether credentials come from the chain and have worked, so that newer ones may replace them.
     can_refresh: AtomicBool,
+    /// Whether `If-Match` is sent without quotes, which Ceph RGW requires.
+    pub(crate) bare_etags: AtomicBool,
 }
 
 impl Bucket {
@@ -62,6 +64,7 @@ impl Bucket {
             context,
             signer: signer.clone().into(),
             can_refresh: false.into(),
+            bare_etags: false.into(),
         };
         let found = signer.credential_for(None).await;
         found.map_err(|error| ConnectError::Unreachable(bucket.no_credentials(&error)))?;
@@ -86,7 +89,10 @@ impl Bucket {
         expected: Option<Version>,
         body: Bytes,
     ) -> Result<Option<Version>, StoreError> {
-        let condition = expected.as_ref().map(|version| ("if-match", version.as_str()));
+        let is_bare = self.bare_etags.load(Ordering::Relaxed);
+        let condition = expected.as_ref().map(Version::as_str);
+        let condition =
+            condition.map(|etag| ("if-match", if is_bare { etag.trim_matches('"') } else { etag }));
         let condition = condition.unwrap_or(("if-none-match", "*"));
         let response = self.send(Method::PUT, &self.path(key), Some(condition), body).await?;
         match (response.status, response.header("etag").and_then(Version::read)) {

@@ -1,5 +1,7 @@
 //! Records as objects of a bucket.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use http::Method;
 use percent_encoding::utf8_percent_encode;
@@ -72,6 +74,10 @@ impl Backend for Bucket {
         requests: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         self.client.background_with_timeout(requests).await
+    }
+
+    fn switch_version_form(&self) -> bool {
+        !self.bare_etags.swap(true, Ordering::Relaxed)
     }
 }
 

@@ -1,10 +1,15 @@
 use std::sync::Arc;
 
 use http::Method;
-use tenure_store::{ConnectError, ErrorKind, Failover, Fairness, Fencing, Guarantees, Tenancy};
+use tenure_store::{
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy,
+};
 use tenure_support::record::{Backend as _, RecordStore, probe};
 
 use crate::bucket::Bucket;
+
+/// The domains of Tigris's endpoints.
+const TIGRIS: [&str; 3] = [".t3.storage.dev", ".t3.storageapi.dev", ".tigris.dev"];
 
 /// A store that keeps each lock as an object in S3 or a compatible service. Clones share up to four
 /// connections.
@@ -22,11 +27,10 @@ impl S3Store {
     ///
     /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if there are
     /// no credentials, or the server does not respond within 10 s, denies access or has no such
-    /// bucket (see [`init`]); [`ConnectError::Unsafe`] if it ignores conditions.
+    /// bucket (see [`init`]); [`ConnectError::Unsafe`] if it ignores conditions, or refuses true ones.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let bucket = Bucket::new(url).await?;
-        let mut guarantees =
-            Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
+        let mut guarantees = guarantees_at(&bucket.address.host);
         guarantees.findings.extend(probe(&bucket).await?);
         let scope = format!("bucket {bucket}");
         Ok(Self(Arc::new(RecordStore::new(bucket, guarantees, scope))))
@@ -64,4 +68,40 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
         return Err(ConnectError::Unreachable(bucket.error(&response, false)));
     }
     probe(&bucket).await.map(drop)
+}
+
+/// Returns the guarantees of the service at `host`, as far as no probe can show them.
+fn guarantees_at(host: &str) -> Guarantees {
+    let name = host.split(':').next().unwrap_or_default().trim_end_matches('.');
+    let name = format!(".{}", name.to_ascii_lowercase());
+    if !TIGRIS.iter().any(|domain| name.ends_with(domain)) {
+        return Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
+    }
+    let mut guarantees =
+        Guarantees::new(Fencing::LostWithData, Tenancy::Term, Failover::MayLose, Fairness::None);
+    guarantees.findings.push(Finding::new(
+        "Tigris checks conditions only within one region on global (the default) and dual-region \
+         buckets, so clients in two regions can hold one lock with the same token: use a \
+         single-region or multi-region bucket",
+    ));
+    guarantees
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tigris_gets_a_warning_and_lower_guarantees() {
+        for host in ["t3.storage.dev", "b.T3.storage.dev.:443", "fly.storage.tigris.dev"] {
+            let guarantees = guarantees_at(host);
+            assert_eq!(guarantees.failover, Failover::MayLose, "{host}");
+            assert_eq!(guarantees.fencing, Fencing::LostWithData, "{host}");
+            assert!(guarantees.findings[0].text.contains("single-region"), "{guarantees}");
+        }
+        for host in ["tigris.dev.s3.us-east-1.amazonaws.com", "nottigris.dev", "[::1]:9000"] {
+            let guarantees = guarantees_at(host);
+            assert_eq!((guarantees.failover, guarantees.findings), (Failover::Keeps, vec![]));
+        }
+    }
 }

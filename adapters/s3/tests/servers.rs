@@ -182,6 +182,57 @@ async fn a_server_that_ignores_a_condition_is_refused() {
     }
 }
 
+/// Answers 412 to each request that contains `text`.
+fn reject(proxy: &Proxy, text: &'static str) {
+    proxy.intercept(move |request| {
+        let rejected = "HTTP/1.1 412 Precondition Failed\r\nconnection: close\r\n\r\n";
+        String::from_utf8_lossy(request).contains(text).then(|| rejected.into())
+    });
+}
+
+/// Ceph RGW accepts only a bare `ETag`, and other servers may accept only a quoted one.
+#[tokio::test]
+async fn the_etag_is_sent_in_the_form_that_the_server_accepts() {
+    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let (proxy, url) = bucket.proxy().await;
+    reject(&proxy, "\nif-match: \"");
+    let store = S3Store::connect(&url).await.unwrap();
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+
+    // One conflict does not change the form.
+    proxy.intercept({
+        let count = AtomicUsize::new(0);
+        move |request| {
+            let request = String::from_utf8_lossy(request);
+            let (_, version) = request.split_once("\nif-match: ")?;
+            let conflict = "HTTP/1.1 409 Conflict\r\nconnection: close\r\n\r\n";
+            (count.fetch_add(1, Ordering::Relaxed) == 0 || !version.starts_with('"'))
+                .then(|| conflict.into())
+        }
+    });
+    let store = S3Store::connect(&url).await.unwrap();
+    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+}
+
+#[tokio::test]
+async fn a_server_that_enforces_neither_form_of_the_etag_is_refused() {
+    let bucket = Bucket::new().await;
+    for (bare, cause) in [("412 No", "current version"), ("200 OK\r\netag: 1", "outdated version")]
+    {
+        let (proxy, url) = bucket.proxy().await;
+        proxy.intercept(move |request| {
+            let request = String::from_utf8_lossy(request);
+            let (_, version) = request.split_once("\nif-match: ")?;
+            let status = if version.starts_with('"') { "412 No" } else { bare };
+            Some(format!("HTTP/1.1 {status}\r\nconnection: close\r\n\r\n").into())
+        });
+        let Err(ConnectError::Unsafe(text)) = S3Store::connect(&url).await else { panic!() };
+        assert!(text.contains(cause), "{text}");
+    }
+}
+
 #[tokio::test]
 async fn throttling_is_temporary_and_its_delay_is_kept() {
     let (bucket, lock) = (Bucket::new().await, name("nightly"));

@@ -2,8 +2,8 @@
 //!
 //! All clients share one scratch record, [`Id::of_probe`](super::Id::of_probe), so the probe needs no
 //! right to delete. It takes four requests, of which one writes: it reads the record, creates it again,
-//! and replaces the same version twice. Other clients' probes can only make a write fail, which is
-//! what the probe wants to see.
+//! and replaces the same version twice. If the first replacement is refused, the probe reads the record
+//! again: either another client's probe was faster, or the store refuses every replacement.
 
 use core::fmt;
 
@@ -19,14 +19,26 @@ pub enum Flaw {
     IgnoresVersion,
     /// A write left the version unchanged.
     KeepsVersion,
+    /// It refused to replace the current version.
+    RejectsVersion,
 }
+
+/// How often the current version must be refused. Two writes that meet may both fail.
+const MAX_REJECTIONS: u8 = 3;
+
+/// After this many writes by other clients the store passes, because it accepts theirs.
+const MAX_RACES: u8 = 8;
 
 /// The result of a probe.
 pub type Verdict = Result<(), Flaw>;
 
 /// A probe in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Probe(Stage);
+pub struct Probe {
+    stage: Stage,
+    rejections: u8,
+    races: u8,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
@@ -36,13 +48,15 @@ enum Stage {
     Rereading,
     CreatingAgain(Version),
     Replacing(Version),
+    /// The replacement of this version was refused.
+    Comparing(Version),
     ReplacingAgain,
 }
 
 /// Starts a probe.
 #[must_use]
 pub const fn start() -> (Probe, Step<Verdict>) {
-    (Probe(Stage::Reading), Step::Send(Operation::Read))
+    (Probe { stage: Stage::Reading, rejections: 0, races: 0 }, Step::Send(Operation::Read))
 }
 
 impl Probe {
@@ -50,11 +64,13 @@ impl Probe {
     #[must_use]
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let record = Record::default();
-        let (stage, operation) = match (self.0, answer) {
+        let (stage, operation) = match (self.stage, answer) {
             (_, Answer::Failed(trouble)) => return Step::Done(Err(trouble)),
             (Stage::Reading, Answer::Missing) => (Stage::Creating, Operation::Create(record)),
             (Stage::Creating, Answer::Changed) => (Stage::Rereading, Operation::Read),
-            (Stage::Rereading, Answer::Missing) => return Step::Done(Err(Trouble::Contended)),
+            (Stage::Rereading | Stage::Comparing(_), Answer::Missing) => {
+                return Step::Done(Err(Trouble::Contended));
+            }
             (Stage::Reading | Stage::Rereading, Answer::Found(_, version, _))
             | (Stage::Creating, Answer::Written(version)) => {
                 (Stage::CreatingAgain(version), Operation::Create(record))
@@ -70,12 +86,22 @@ impl Probe {
                 (Stage::ReplacingAgain, Operation::Replace(record, old))
             }
             (Stage::ReplacingAgain, Answer::Written(_)) => return flawed(Flaw::IgnoresVersion),
-            (Stage::Replacing(_) | Stage::ReplacingAgain, Answer::Changed) => {
-                return Step::Done(Ok(Ok(())));
+            (Stage::ReplacingAgain, Answer::Changed) => return Step::Done(Ok(Ok(()))),
+            (Stage::Replacing(old), Answer::Changed) => (Stage::Comparing(old), Operation::Read),
+            (Stage::Comparing(old), Answer::Found(_, version, _)) => {
+                let count = if version == old { &mut self.rejections } else { &mut self.races };
+                *count = count.saturating_add(1);
+                if self.rejections == MAX_REJECTIONS {
+                    return flawed(Flaw::RejectsVersion);
+                }
+                if self.races == MAX_RACES {
+                    return Step::Done(Ok(Ok(())));
+                }
+                (Stage::Replacing(version), Operation::Replace(record, version))
             }
             _ => return Step::Done(Err(Trouble::Nonsense)),
         };
-        self.0 = stage;
+        self.stage = stage;
         Step::Send(operation)
     }
 }
@@ -90,6 +116,7 @@ impl fmt::Display for Flaw {
             Self::Overwrites => "it overwrote a record that was to be created only if absent",
             Self::IgnoresVersion => "it accepted a write on condition of an outdated version",
             Self::KeepsVersion => "it kept the version of a record that was changed",
+            Self::RejectsVersion => "it refused a write on condition of the current version",
         })
     }
 }

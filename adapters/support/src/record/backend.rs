@@ -65,6 +65,12 @@ pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
         timeouts::reply(self, requests)
     }
 
+    /// Switches to another way of sending [`Write::expected`], and returns whether one was left. The
+    /// [`probe`](super::probe()) calls it if the service refuses the current version, and starts again.
+    fn switch_version_form(&self) -> bool {
+        false
+    }
+
     /// Returns the store's profile. Override it to limit the TTL; waiters must still poll.
     fn profile(&self) -> Profile {
         Profile::new(Waiting::Poll, Duration::from_millis(1))

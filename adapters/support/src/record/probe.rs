@@ -1,7 +1,10 @@
 use std::time::Duration;
 
 use tenure_core::Failure;
-use tenure_dialects::record::{Answer, Operation, Step, probe};
+use tenure_dialects::record::{
+    Answer, Operation, Step,
+    probe::{self, Flaw},
+};
 use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
 
 use super::{
@@ -22,7 +25,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 ///
-/// [`ConnectError::Unsafe`] if the service ignores a condition, and [`ConnectError::Unreachable`]
+/// [`ConnectError::Unsafe`] if the service ignores a condition or refuses a true one, and [`ConnectError::Unreachable`]
 /// if a request fails.
 pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectError> {
     let (mut probe, mut step) = probe::start();
@@ -42,6 +45,16 @@ pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectErr
                 Err(error) => return Err(ConnectError::Unreachable(error)),
             },
             Step::Done(Ok(Ok(()))) => return Ok(None),
+            Step::Done(Ok(Err(flaw @ Flaw::RejectsVersion))) => {
+                if !backend.switch_version_form() {
+                    return Err(ConnectError::Unsafe(format!(
+                        "{backend} does not support conditional writes, so no lock could be renewed \
+                         or released: {flaw}; upgrade the server, or use another store"
+                    )));
+                }
+                (probe, step) = probe::start();
+                continue;
+            }
             Step::Done(Ok(Err(flaw))) => {
                 return Err(ConnectError::Unsafe(format!(
                     "{backend} does not enforce conditional writes, so two clients could hold one \
