@@ -60,6 +60,9 @@ impl Collection {
             }
         };
         let answer = exchange.read(response.status, &response.headers, &response.body);
+        if let Answer::Failed(trouble @ Trouble::NoRecord) = answer {
+            return Err(StoreError::refused(format!("{self}, record {}: {trouble}", key.id())));
+        }
         if let Answer::Failed(trouble) = answer {
             return Err(self.error(trouble, &response));
         }

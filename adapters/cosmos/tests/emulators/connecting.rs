@@ -98,7 +98,7 @@ async fn looks_at_a_leader_that_nobody_answers_leave_a_place_to_leases() {
 /// Who looks but once, such as a job that does not wait, must see that a holder is gone.
 #[tokio::test]
 async fn a_record_that_is_older_than_its_term_is_free() {
-    let written = r#"{"token":"1","nonce":"07070707070707070707070707070707","term":"30000000","_ts":1797753600}"#;
+    let written = r#"{"tenure":1,"token":"1","nonce":"07070707070707070707070707070707","term":"30000000","_ts":1797753600}"#;
     let looks = [
         ("200 OK\r\netag: 7\r\ndate: Sun, 20 Dec 2026 08:01:20 GMT", written),
         ("200 OK\r\netag: 7\r\ndate: Sun, 20 Dec 2026 08:01:31 GMT", written),

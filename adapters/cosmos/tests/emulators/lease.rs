@@ -92,3 +92,16 @@ async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
         assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     }
 }
+
+#[tokio::test]
+async fn an_applications_item_with_a_token_field_is_not_replaced() {
+    let place = Place::in_cosmos().await;
+    let store = place.store().await;
+    store
+        .change("user", token(1), |user| drop(user.insert("token".into(), 5.into())))
+        .await
+        .unwrap();
+    let error = ask(&store, &name("user"), acquire(1)).await.unwrap_err().to_string();
+    assert!(error.contains("record user") && error.contains("another name"), "{error}");
+    store.change("user", token(1), |user| assert_eq!(user["token"], 5)).await.unwrap();
+}

@@ -1,7 +1,8 @@
 use core::fmt::{self, Display};
 
 use super::{
-    Answer, Id, Operation, Service, Trouble, Version, age, cosmos, document, leader::Value, table,
+    Answer, Document, Id, Operation, Record, Service, Trouble, Version, age, cosmos, document,
+    leader::Value, table,
 };
 use crate::{http::header, json::Json};
 
@@ -92,7 +93,7 @@ impl Exchange<'_> {
     pub fn read(&self, status: u16, headers: &str, body: &[u8]) -> Answer {
         let version = header(headers, "etag").and_then(Version::read);
         match (self.operation, status, version) {
-            (Operation::Read, 200, Some(version)) => match document::parse(body) {
+            (Operation::Read, 200, Some(version)) => match self.parse(body) {
                 Some((record, writes)) => {
                     let age = age::of(self.service, headers, body);
                     Answer::Found(record, version.with_writes(writes), age)
@@ -113,6 +114,15 @@ impl Exchange<'_> {
             (Operation::Create(_), 409 | 449, _) => Answer::Changed,
             (Operation::Replace(..), 404 | 409 | 412 | 449, _) => Answer::Changed,
             (_, status, _) => Answer::Failed(Trouble::of(status, headers)),
+        }
+    }
+
+    /// An application's item may have a lock's id, so Tenure's have a marker. Its entities have a row
+    /// key of their own.
+    fn parse(&self, body: &[u8]) -> Option<(Record, u64)> {
+        match self.service {
+            Service::Cosmos => Document::read(body),
+            Service::AzureTable => document::parse(body),
         }
     }
 }
@@ -177,7 +187,7 @@ mod tests {
     #[test]
     fn a_record_without_a_counter_is_read_and_each_renewal_differs() {
         for service in SERVICES {
-            let mut bodies = alloc::vec![r#"{"token":"3"}"#.to_string()];
+            let mut bodies = alloc::vec![r#"{"tenure":1,"token":"3"}"#.to_string()];
             for _ in 0..3 {
                 let stored = bodies.last().unwrap().as_bytes();
                 let answer = exchange(service, Operation::Read).read(200, "etag: 7", stored);

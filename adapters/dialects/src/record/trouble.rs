@@ -82,8 +82,8 @@ impl fmt::Display for Trouble {
                 "the container or table does not exist: create it with `tenure store init`"
             }
             Self::NoRecord => {
-                "the record's token, nonce or term is malformed: find out what changed it, and set \
-                 the token to the highest ever issued"
+                "the record's token, nonce or term is malformed: if it is application data, use \
+                 another name, or else set the token to the highest ever issued"
             }
             Self::Nonsense => "the response does not match the request: check for a proxy",
             Self::Lagging => "no replica has caught up with this client's last write: try again",
