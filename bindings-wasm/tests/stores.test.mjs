@@ -82,6 +82,17 @@ describe("stores", { concurrency: true }, () => {
   }
 });
 
+test("Azure Blob: a grant keeps the blob's other metadata", patience, async () => {
+  const blob = azure.container.replace("?", "/marker?");
+  const headers = { "x-ms-blob-type": "BlockBlob", "x-ms-meta-owner": "team: a", "x-ms-version": "2021-12-02" };
+  assert.equal((await fetch(blob, { method: "PUT", headers })).status, 201);
+  const locks = new LockManager(azureBlob(azure.container));
+  for (const token of [1n, 2n]) {
+    assert.equal(await locks.request("marker", (lease) => lease.token), token);
+    assert.equal((await fetch(blob, { method: "HEAD" })).headers.get("x-ms-meta-owner"), "team: a");
+  }
+});
+
 test("Azure Blob: a lock has the same blob as everywhere", patience, async () => {
   const asked = [];
   const spy = (url, request) => {

@@ -40,7 +40,7 @@ impl Container {
         let blob = BlobName::of(lock);
         let attempt = self.attempts.begin(request);
         let (mut conversation, mut step) = azure_blob::start(request);
-        let mut responses = Vec::new();
+        let (mut responses, mut metadata) = (Vec::new(), String::new());
         let error = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
@@ -51,8 +51,11 @@ impl Container {
             if let Operation::Create | Operation::Acquire { .. } = operation {
                 attempt.ensure_active()?;
             }
-            match self.send(&blob, &operation, Bytes::new()).await {
+            // Writing the counter replaces all metadata, so the rest is sent with it.
+            let kept = if let Operation::Count { .. } = operation { &*metadata } else { "" };
+            match self.send_with(&blob, &operation, kept, Bytes::new()).await {
                 Ok(response) => {
+                    metadata = other_metadata(&response);
                     step = conversation.next(read(&response));
                     responses.extend((response.status >= 300).then_some(response));
                 }
@@ -69,8 +72,19 @@ impl Container {
         operation: &Operation,
         body: Bytes,
     ) -> Result<Response, StoreError> {
+        self.send_with(blob, operation, "", body).await
+    }
+
+    /// Each line of `more_headers` starts with a line feed.
+    async fn send_with(
+        &self,
+        blob: &(impl Display + Sync),
+        operation: &Operation,
+        more_headers: &str,
+        body: Bytes,
+    ) -> Result<Response, StoreError> {
         let path = format!("/{}/{blob}", self.name);
-        let headers = operation.headers().to_string();
+        let headers = format!("{}{more_headers}", operation.headers());
         let (method, query) = (operation.method(), operation.query());
         self.account.ask(Asked { method, path: &path, query, headers: &headers, body }).await
     }
@@ -121,6 +135,15 @@ impl Container {
 /// Returns the part of a response that the dialect reads.
 pub(crate) fn read(response: &Response) -> azure_blob::Answer<'_> {
     azure_blob::Answer::new(response.status, &response.headers)
+}
+
+/// Returns the headers of the metadata items that are not Tenure's, each after a line feed.
+fn other_metadata(response: &Response) -> String {
+    let is_other = |line: &&str| {
+        let item = line.strip_prefix("x-ms-meta-").and_then(|rest| rest.split_once(':'));
+        item.is_some_and(|(name, _)| !matches!(name, "tenure0" | "tenure1"))
+    };
+    response.headers.lines().filter(is_other).flat_map(|line| ["\n", line]).collect()
 }
 
 impl Display for Container {

@@ -34,8 +34,22 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store {
     ask: (call) =>
       perform(async (http) => {
         if (acquires(call)) await ensure(call.signal, http);
-        return converse("azure_blob", call, overHttp(container, http, call.signal));
+        return converse("azure_blob", call, keepingMetadata(overHttp(container, http, call.signal)));
       }),
+  };
+}
+
+/** Writing the counter replaces all of a blob's metadata, so this adds the other items of the previous response. */
+function keepingMetadata(exchange: Exchange): Exchange {
+  let others = "";
+  return async (path, body) => {
+    const head = new TextDecoder().decode(body);
+    const answer = await exchange(
+      path,
+      head.includes("comp=metadata") ? new TextEncoder().encode(head + others) : body,
+    );
+    others = (new TextDecoder().decode(answer).match(/\nx-ms-meta-(?!tenure[01]:).*/g) ?? []).join("");
+    return answer;
   };
 }
 
@@ -93,7 +107,7 @@ async function request(
   const url = new URL(address);
   if (blob) url.pathname = url.pathname.replace(/\/*$/, `/${blob}`);
   url.search = [url.search.slice(1), query].filter(Boolean).join("&");
-  const headers = Object.fromEntries(lines.map((line) => line.split(": ", 2)));
+  const headers = Object.fromEntries(lines.map((line) => line.split(/: (.*)/, 2)));
   const hasContent = method === "PUT" && (query === "" || query === "comp=page");
   // Firefox answers HEAD from its cache. Workers with a compatibility date before 2024-11-11 refuse the option.
   const fresh = "cache" in Request.prototype ? ({ cache: "no-store" } as const) : {};

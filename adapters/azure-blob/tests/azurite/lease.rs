@@ -145,3 +145,20 @@ async fn name_with_a_backslash_excludes_a_client_that_sends_it_unchanged() {
     let take = "x-ms-lease-action: acquire\nx-ms-lease-duration: 15";
     assert_eq!(container.send("PUT", "a%5Cb?comp=lease", take, "").await.status, 409);
 }
+
+#[tokio::test]
+async fn a_grant_keeps_the_blobs_other_metadata() {
+    let (container, lock) = (Container::new().await, name("marker"));
+    let store = container.store().await;
+    let headers = "x-ms-blob-type: BlockBlob\nx-ms-meta-owner: team: a";
+    assert_eq!(container.send("PUT", "marker", headers, "").await.status, 201);
+    for number in [1, 2] {
+        assert_eq!(
+            ask(&store, &lock, acquire(number)).await.unwrap(),
+            granted(number, number.into())
+        );
+        ask(&store, &lock, release(number)).await.unwrap();
+        let blob = container.send("HEAD", "marker", "", "").await;
+        assert_eq!(blob.header("x-ms-meta-owner"), Some("team: a"));
+    }
+}

@@ -32,7 +32,8 @@ pub enum Operation {
         /// The lease's id.
         nonce: Nonce,
     },
-    /// Writes the token, if the lease is active and the blob is unchanged.
+    /// Writes the token, if the lease is active and the blob is unchanged. This replaces all metadata,
+    /// so add the last response's `x-ms-meta-*` headers, except those of `tenure0` and `tenure1`.
     Count {
         /// The lease's id.
         nonce: Nonce,
