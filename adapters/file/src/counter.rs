@@ -32,11 +32,18 @@ pub(crate) fn next(
         (None, LastGrant::Never) => 0,
         // A pruner was interrupted after it had removed the counter.
         (None, LastGrant::Known(record)) if Some(record.token) <= floor => 0,
-        (None, LastGrant::Unreadable | LastGrant::Known(_)) => {
-            return Err(broken(&path, "is missing", "this lock", last));
+        (None, LastGrant::Unreadable) => {
+            return Err(Failure::needs_repair(format!(
+                "{} has content that Tenure did not write, and no token counter; it may be another \
+                 program's file: give the lock another name, or use another folder",
+                folder.path_of(&name.lock()).display()
+            )));
+        }
+        (None, LastGrant::Known(_)) => {
+            return Err(broken(&path, "is missing", last));
         }
         (Some(current), LastGrant::Known(record)) if current < record.token => {
-            return Err(broken(&path, &format!("says {current}"), "this lock", last));
+            return Err(broken(&path, &format!("says {current}"), last));
         }
         (Some(current), _) => current.get(),
     };
@@ -91,8 +98,13 @@ fn read(folder: &Folder, file_name: &str, subject: &str) -> Result<Option<Token>
     match decode(&bytes) {
         Some(token) => Ok(Some(token)),
         None => {
-            let found = format!("holds no token but \"{}\"", bytes.escape_ascii());
-            Err(broken(path, &found, subject, &LastGrant::Never))
+            // The content is not shown, because another program's `NAME.token` may be a secret.
+            Err(Failure::needs_repair(format!(
+                "{0} holds no token; if it is another program's file, give the lock another name or \
+                 use another folder; only if it is a damaged counter, find the highest token that \
+                 was ever granted for {subject} and run: echo TOKEN > {0}",
+                path.display()
+            )))
         }
     }
 }
@@ -130,7 +142,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Token> {
     Token::new(std::str::from_utf8(digits).ok()?.parse().ok()?)
 }
 
-fn broken(path: &Path, found: &str, subject: &str, last: &LastGrant) -> Failure {
+fn broken(path: &Path, found: &str, last: &LastGrant) -> Failure {
     let path = path.display();
     let known = match last {
         LastGrant::Known(record) => format!(" (at least {})", record.token),
@@ -138,7 +150,7 @@ fn broken(path: &Path, found: &str, subject: &str, last: &LastGrant) -> Failure 
     };
     Failure::needs_repair(format!(
         "the token counter {path} {found}, and a token must never be granted twice; find the highest \
-         token that was ever granted for {subject}{known} and run: echo TOKEN > {path}"
+         token that was ever granted for this lock{known} and run: echo TOKEN > {path}"
     ))
 }
 

@@ -229,3 +229,15 @@ fn the_scope_is_the_resolved_folder() {
     let scope = store.scope().unwrap();
     assert!(scope.starts_with(&format!("folder {} on ", real.display())), "{scope}");
 }
+
+#[test]
+fn another_programs_file_is_named_but_not_shown_or_changed() {
+    for file in ["app.lock", "app.token"] {
+        let fixture = Fixture::new();
+        fs::write(fixture.path(file), "s3cr3t").unwrap();
+        let error = acquire(&fixture.store, "app", 1).unwrap_err().to_string();
+        assert!(error.contains(file) && error.contains("another name"), "{error}");
+        assert!(!error.contains("s3cr3t"), "{error}");
+        assert_eq!(fs::read(fixture.path(file)).unwrap(), b"s3cr3t");
+    }
+}
