@@ -150,7 +150,7 @@ fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
 type RawHolderInfo = (String, u32, Option<String>, f64);
 type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>);
 
-fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>) {
+fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>) {
     let grants =
         status.grants.into_iter().map(|Grant { token, remaining, holder, info, .. }| {
             let info = info.map(|info| {
@@ -159,5 +159,5 @@ fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>) {
             });
             (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
         });
-    (status.name.as_bytes().to_vec(), status.shared, grants.collect())
+    (status.name.as_bytes().to_vec(), status.shared, grants.collect(), status.warnings)
 }

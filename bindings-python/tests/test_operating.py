@@ -90,3 +90,11 @@ def test_break_frees_only_the_grant_with_that_token(redis_store, name):
     assert asyncio.run(redis_store.break_lock_async(name, lease.token))
     assert is_free(redis_store, name)
     lease.release()
+
+
+def test_application_data_is_named_and_not_broken(redis_store, redis_client, name):
+    redis_client.set(name, "ab" * 16 + ":7")
+    assert not redis_store.break_lock(name, 7)
+    assert redis_client.exists(name)
+    (warning,) = redis_store.status(name).warnings
+    assert f'the key "{name}" never expires' in warning

@@ -1,6 +1,6 @@
 //! `tenure break`.
 
-use std::{sync::Arc, time::Duration};
+use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _, sync::Arc, time::Duration};
 
 use serde_json::json;
 use tenure::{
@@ -14,7 +14,7 @@ use crate::{
     exit::{self, Failure},
     holders::{Holder, Holders, slot_name},
     output::{json_line, print, say, visible},
-    status,
+    secrets, status,
     store::{self, Address},
 };
 
@@ -22,15 +22,18 @@ use crate::{
 pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
     let name = store::lock_name(&args.name)?;
     let token = store::token(args.token)?;
+    let is_store_named = args.store.store.is_some() || args.store.store_file.is_some();
     let address = Address::of(args.store)?;
     let store = address.open().await?;
     store::ignored_options(&*store).for_each(say);
 
     let holders = status::with_permits(&store, &name).await?;
-    let holder = choose(&holders, token, args.slot)?;
+    let holder = choose(&holders, token, args.slot, store.guarantees().unique_tokens).map_err(
+        |permits| needs_slot(&permits, &args.name, token, is_store_named.then_some(&address)),
+    )?;
     let slot = holder.map_or(args.slot, Holder::slot);
     // The user means a slot's token, which may equal another permit's read token.
-    let is_read_token = slot.is_none() && holders.0.iter().any(|it| it.read_token == Some(token));
+    let is_read_token = slot.is_none() && holders.all.iter().any(|it| it.read_token == Some(token));
     let outcome = if is_read_token {
         BreakOutcome::NotHeld
     } else {
@@ -47,6 +50,7 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
             "freed": remaining.is_some(),
             "remaining_ms": remaining.flatten().map(millis),
             "holders": Vec::from_iter(holder.map(Holder::fields)),
+            "warnings": holders.warnings,
         });
         print(json_line(&object).as_bytes())?;
         return Ok(if remaining.is_some() { 0 } else { exit::STALE });
@@ -62,17 +66,69 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
     print(format!("{freed}\n{}\n", consequence(remaining)).as_bytes())
 }
 
-/// Finds the holder that `tenure status` shows with this token. Slots count their tokens separately.
-fn choose(holders: &Holders, token: Token, slot: Option<u8>) -> Result<Option<&Holder>, Failure> {
-    let matching: Vec<_> = holders.0.iter().filter(|it| it.grant.token == Some(token)).collect();
-    let exact = matching.iter().find(|holder| holder.slot() == slot);
-    match (exact, &matching[..]) {
-        (Some(holder), _) => Ok(Some(holder)),
-        (None, [only]) if slot.is_none() => Ok(Some(only)),
-        (None, [_, _, ..]) if slot.is_none() => Err(Failure::usage(format_args!(
-            "several permits have token {token}: add --slot with the slot that `tenure status` shows"
-        ))),
-        (None, _) => Ok(None),
+/// Finds the holder that `tenure status` shows with this token. The error has the permits that may be
+/// meant: unless tokens are unique, even a single one may be in another slot than the user saw.
+fn choose(
+    holders: &Holders,
+    token: Token,
+    slot: Option<u8>,
+    unique_tokens: bool,
+) -> Result<Option<&Holder>, Vec<&Holder>> {
+    let matching: Vec<_> = holders.all.iter().filter(|it| it.grant.token == Some(token)).collect();
+    let exact = matching.iter().copied().find(|holder| holder.slot() == slot);
+    match matching[..] {
+        _ if exact.is_some() || slot.is_some() => Ok(exact),
+        [] => Ok(None),
+        [only] if unique_tokens => Ok(Some(only)),
+        _ => Err(matching),
+    }
+}
+
+/// Prints the command that would free each of `permits`. `address` is the one on the command line.
+fn needs_slot(
+    permits: &[&Holder],
+    name: &OsStr,
+    token: Token,
+    address: Option<&Address>,
+) -> Failure {
+    let (mut store, mut note) = (String::new(), "");
+    if let Some(address) = address {
+        let url = address.expose();
+        let is_public = !secrets::has_credentials(url) && !url.contains(['?', '#']);
+        let shown =
+            if is_public || address.is_folder() { url.to_owned() } else { address.to_string() };
+        if shown != url {
+            note = " (with your credentials and options in the address)";
+        }
+        store = format!(" --store {}", quoted(shown.as_bytes()));
+    }
+    let dashes = if name.as_bytes().starts_with(b"-") { "-- " } else { "" };
+    let name = quoted(name.as_bytes());
+    let command = |permit: &Holder| {
+        let (who, slot) = (permit.identity(), permit.slot().unwrap_or_default());
+        format!(
+            "to free {who}{note}: tenure break{store} --token {token} --slot {slot} {dashes}{name}"
+        )
+    };
+    say(&format!(
+        "nothing was freed: each slot counts its own tokens on this store, so a permit needs --slot; \
+         check that it is the slot that you saw with token {token}"
+    ));
+    let mut commands: Vec<_> = permits.iter().copied().map(command).collect();
+    let last = commands.pop().unwrap_or_default();
+    commands.iter().for_each(|line| say(line));
+    Failure::usage(last)
+}
+
+/// Returns `word` as one argument of a shell command.
+fn quoted(word: &[u8]) -> String {
+    let text = visible(word);
+    if text.as_bytes() != word {
+        format!("$'{}'", word.escape_ascii())
+    } else if word.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_./:@,+".contains(byte)) {
+        text
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
     }
 }
 

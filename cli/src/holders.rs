@@ -19,7 +19,11 @@ const NAMED: usize = 3;
 
 /// The holders of one lock. The text that describes them comes from the store, and is not escaped.
 #[derive(Debug, Default)]
-pub(crate) struct Holders(pub(crate) Vec<Holder>);
+pub(crate) struct Holders {
+    pub(crate) all: Vec<Holder>,
+    /// The keys that block the lock and may be application data.
+    pub(crate) warnings: Vec<String>,
+}
 
 #[derive(Debug)]
 pub(crate) struct Holder {
@@ -62,7 +66,7 @@ impl Holders {
         let holder = |grant| Holder { mode, grant, read_token: None };
         let mut holders: Vec<_> = status.grants.into_iter().map(holder).collect();
         holders.sort_by_key(|holder| holder.grant.token);
-        Self(holders)
+        Self { all: holders, warnings: status.warnings }
     }
 
     /// Adds the holders of the first `limit` slots of `name`.
@@ -83,9 +87,12 @@ impl Holders {
             }
             let Some(read) = reads.join_next().await else { break };
             let (slot, status) = read.map_err(StoreError::unknown)?;
-            permits.extend(Self::of(status?, Mode::Permit(slot)).0);
+            let slot = Self::of(status?, Mode::Permit(slot));
+            permits.extend(slot.all);
+            self.warnings.extend(slot.warnings);
         }
         permits.sort_by_key(Holder::slot);
+        self.warnings.sort();
         self.merge(permits);
         Ok(())
     }
@@ -98,43 +105,49 @@ impl Holders {
         };
         let processes = permits.iter().filter_map(|it| it.grant.info.as_ref());
         for process in processes.map(|info| (info.host.clone(), info.pid)).collect::<Vec<_>>() {
-            if let Some((permit, reader)) = only(&permits, &process).zip(only(&self.0, &process))
-                && self.0[reader].mode == Mode::Shared
+            if let Some((permit, reader)) = only(&permits, &process).zip(only(&self.all, &process))
+                && self.all[reader].mode == Mode::Shared
             {
-                permits[permit].read_token = self.0.remove(reader).grant.token;
+                permits[permit].read_token = self.all.remove(reader).grant.token;
             }
         }
-        self.0.append(&mut permits);
+        self.all.append(&mut permits);
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty()
     }
 
     pub(crate) fn has_readers(&self) -> bool {
-        self.0.iter().any(|holder| holder.mode == Mode::Shared)
+        self.all.iter().any(|holder| holder.mode == Mode::Shared)
     }
 
     /// Returns `free`, or `held by …` with a line for each of several holders.
     pub(crate) fn lines(&self) -> Vec<String> {
         match self.headline() {
             Some(headline) => {
-                let holders = self.0.iter().map(|holder| format!("  {}", holder.details()));
-                [format!("{headline}:")].into_iter().chain(holders).collect()
+                let holders = self.all.iter().map(|holder| format!("  {}", holder.details()));
+                let warnings = self.warnings.iter().map(|text| format!("warning: {text}"));
+                [format!("{headline}:")].into_iter().chain(holders).chain(warnings).collect()
             }
             None => vec![self.summary()],
         }
     }
 
-    /// Returns `free`, or `held by …` in one line.
+    /// Returns `free`, or `held by …` in one line, with the first warning.
     pub(crate) fn summary(&self) -> String {
-        let Some(first) = self.0.first() else { return "free".to_owned() };
+        let warning = self.warnings.first().map(|text| format!("; warning: {text}"));
+        self.state() + &warning.unwrap_or_default()
+    }
+
+    fn state(&self) -> String {
+        let Some(first) = self.all.first() else { return "free".to_owned() };
         let Some(headline) = self.headline() else {
             let by = if first.who().is_some() { "by " } else { "" };
             return format!("held {by}{}", first.details());
         };
-        let named: Vec<String> = self.0.iter().take(NAMED).map(Holder::identity).collect();
-        let more = if self.0.len() > NAMED { "; …" } else { "" };
+        let named: Vec<String> = self.all.iter().take(NAMED).map(Holder::identity).collect();
+        let more = if self.all.len() > NAMED { "; …" } else { "" };
         format!("{headline}: {}{more}", named.join("; "))
     }
 
@@ -143,8 +156,8 @@ impl Holders {
         let count = |noun: &str, count: usize| {
             (count > 0).then(|| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }))
         };
-        let readers = self.0.iter().filter(|holder| holder.mode == Mode::Shared).count();
-        let permits = self.0.iter().filter_map(Holder::slot).count();
+        let readers = self.all.iter().filter(|holder| holder.mode == Mode::Shared).count();
+        let permits = self.all.iter().filter_map(Holder::slot).count();
         let kinds: Vec<_> =
             count("reader", readers).into_iter().chain(count("permit", permits)).collect();
         (!kinds.is_empty()).then(|| format!("held by {}", kinds.join(" and ")))
@@ -152,8 +165,8 @@ impl Holders {
 
     /// Returns the fields of an event: `held`, `holders`, and a summary of the first holder.
     pub(crate) fn event_fields(&self) -> Value {
-        let holders: Vec<Value> = self.0.iter().map(Holder::fields).collect();
-        let mut object = json!({ "held": !self.is_empty() });
+        let holders: Vec<Value> = self.all.iter().map(Holder::fields).collect();
+        let mut object = json!({ "held": !self.is_empty(), "warnings": self.warnings });
         if let Some(first) = holders.first() {
             for field in ["token", "holder", "remaining_ms"] {
                 object[field] = first[field].clone();
@@ -165,9 +178,10 @@ impl Holders {
 
     /// Returns the object of `status` and `list`, which has all fields of the first holder.
     pub(crate) fn object(&self, name: &LockName, store: &str) -> Value {
-        let mut object = self.0.first().map_or_else(|| json!({}), Holder::fields);
+        let mut object = self.all.first().map_or_else(|| json!({}), Holder::fields);
         object["held"] = (!self.is_empty()).into();
-        object["holders"] = self.0.iter().map(Holder::fields).collect();
+        object["holders"] = self.all.iter().map(Holder::fields).collect();
+        object["warnings"] = self.warnings.as_slice().into();
         object["name"] = String::from_utf8_lossy(name.as_bytes()).into();
         object["store"] = store.into();
         object

@@ -80,7 +80,7 @@ impl Table {
         let mut rows = Vec::from_iter(self.0.is_none().then(|| HEADINGS.map(str::to_owned)));
         for lock in locks {
             let name = visible(lock.name.as_bytes());
-            rows.extend(Holders::listed(lock).0.iter().map(|holder| row(&name, holder)));
+            rows.extend(Holders::listed(lock).all.iter().map(|holder| row(&name, holder)));
         }
         let widths = self.0.get_or_insert_default();
         for row in &rows {

@@ -203,7 +203,8 @@ pub(crate) const BREAK: &[Section] = &[
         "Examples",
         "\
 tenure status nightly
-tenure break nightly --token 41",
+tenure break nightly --token 41
+tenure break exports --token 7 --slot 1",
     ),
     (
         "Risk",
@@ -215,13 +216,17 @@ rejects its writes. If you can, stop the holder's process instead. The
 lock of a dead holder expires by itself.
 
 File stores, session locks and RedLock cannot compare the token and free
-the lock in one step. They refuse, and say what to do instead.",
+the lock in one step. They refuse, and say what to do instead.
+
+A key that no lock client wrote is never deleted. A permit needs --slot,
+except on etcd, ZooKeeper and Redis without a cluster: elsewhere each
+slot counts its own tokens.",
     ),
     (
         "Exit status",
         "\
 \x20 0  the grant was freed
- 64  invalid arguments, or the store cannot break locks
+ 64  invalid arguments, or the store cannot break this lock
  69  the store is unreachable, or refused the request
  77  no holder has this token, and nothing was freed",
     ),

@@ -121,7 +121,7 @@ fn is_server_scheme(scheme: &str) -> bool {
     StoreAddress::is_server_scheme(scheme) && !["tcp", "tls"].contains(&scheme)
 }
 
-fn has_credentials(text: &str) -> bool {
+pub(crate) fn has_credentials(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let url_login = text.match_indices("://").any(|(at, mark)| {
         let (before, after) = text.split_at(at);

@@ -21,6 +21,9 @@ const PAGE: u16 = 1000;
 /// How many of a page's locks are read at the same time.
 const CONCURRENCY: usize = 32;
 
+/// How many keys that may be application data a status names.
+const MAX_WARNINGS: usize = 3;
+
 impl Admin for Shared {
     fn record_holder<'a>(
         &'a self,
@@ -48,8 +51,17 @@ impl Admin for Shared {
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(async move {
             let lock = lock.as_bytes();
-            let queue = self.read(admin::queue(lock)).await?;
+            let queue = self.queue(lock).await?;
             let queue: Vec<_> = queue.iter().map(key_value).collect();
+            let has_token = |found: &&dialect::KeyValue<'_>| {
+                u64::try_from(found.create_revision) == Ok(token.get())
+            };
+            if let Some(found) = admin::strangers(lock, &queue).find(has_token) {
+                return Err(StoreError::unsupported(format!(
+                    "nothing was freed: {}",
+                    warning(found)
+                )));
+            }
             let holder = admin::holders(lock, &queue).find(|holder| holder.token == token);
             let Some(holder) = holder else { return Ok(BreakOutcome::NotHeld) };
             let deleted = self.send(admin::break_lock(holder.key, token)).await?;
@@ -66,10 +78,12 @@ impl Admin for Shared {
 impl Shared {
     /// Reads the holders of a lock, without their records.
     pub(crate) async fn holders(&self, lock: LockName) -> Result<LockStatus, StoreError> {
-        let queue = self.read(admin::queue(lock.as_bytes())).await?;
+        let queue = self.queue(lock.as_bytes()).await?;
         let queue: Vec<_> = queue.iter().map(key_value).collect();
         let holders: Vec<_> = admin::holders(lock.as_bytes(), &queue).collect();
         let mut status = LockStatus::new(lock.clone(), Inspection::Free);
+        let strangers = admin::strangers(lock.as_bytes(), &queue);
+        status.warnings.extend(strangers.take(MAX_WARNINGS).map(warning));
         for holder in holders {
             let mut grant = Grant::new(Some(holder.token), self.remaining(holder.lease).await?);
             grant.holder = holder.nonce.map(|nonce| nonce.to_string());
@@ -77,6 +91,31 @@ impl Shared {
             status.shared = holder.shared;
         }
         Ok(status)
+    }
+
+    /// Reads the keys under `lock` with their values. If an application's data there exceeds the size
+    /// of a response, it reads only an exclusive holder's key.
+    async fn queue(&self, lock: &[u8]) -> Result<Vec<KeyValue>, StoreError> {
+        let error = match self.read(admin::queue(lock)).await {
+            // The gRPC client's status for a response above its limit.
+            Err(error) if error.code() == Some("OutOfRange") => error,
+            read => return read,
+        };
+        for one in [true, false] {
+            let mut operation = admin::queue(lock);
+            if let Operation::Range(range) = &mut operation {
+                (range.one, range.keys_only) = (one, true);
+            }
+            let keys = self.read(operation).await?;
+            let keys: Vec<_> = keys.iter().map(key_value).collect();
+            let Some(first) = admin::holders(lock, &keys).next() else { continue };
+            let found = self.read(admin::fetch(first.key)).await?;
+            let key: Vec<_> = found.iter().map(key_value).collect();
+            let is_holder = |it: admin::Holder<'_>| it.token == first.token && !it.shared;
+            let is_complete = admin::holders(lock, &key).any(is_holder);
+            return if is_complete { Ok(found) } else { Err(error) };
+        }
+        Ok(Vec::new())
     }
 
     async fn describe(&self, lock: LockName) -> Result<LockStatus, StoreError> {
@@ -167,6 +206,19 @@ impl Shared {
             None => Ok(received),
         }
     }
+}
+
+fn warning(found: &dialect::KeyValue<'_>) -> String {
+    let oddity = if found.lease == 0 {
+        "has no lease, so it never expires"
+    } else {
+        "is not named after its lease, as a lock's key is"
+    };
+    format!(
+        "the key \"{}\" {oddity}; it blocks the lock, and may be application data: if so, give the \
+         lock another name",
+        found.key.escape_ascii()
+    )
 }
 
 /// Returns the first key after all that start with `prefix`. To etcd, a zero byte means no end.

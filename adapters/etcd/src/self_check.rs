@@ -137,6 +137,7 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
     }
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::Fifo)
         .with_sharing(Sharing::Queued);
+    guarantees.unique_tokens = true;
     guarantees.findings = findings.into_iter().map(Finding::new).collect();
     Ok(guarantees)
 }

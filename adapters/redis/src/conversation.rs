@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::{
     address::Address,
-    failure::{error_line, timed_out, trouble_error},
+    failure::{error_line, timed_out, trouble_error, wrong_type},
     key_options::KeyOptions,
 };
 
@@ -50,6 +50,9 @@ pub(crate) async fn run<'a, A: Ask>(
             }
         };
         let value = reply.insert(route.send(&command, time_left).await?);
+        if let Some(error) = wrong_type(route.address(), &command, value) {
+            return Err(error);
+        }
         next = pack(keys, conversation.next(answer(value, &mut String::new())));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redis::{RedisError, ServerError, Value};
+use redis::{Arg, Cmd, RedisError, ServerError, Value};
 use tenure_core::Failure;
 use tenure_dialects::redis::{ErrorReply, Trouble};
 use tenure_store::{ConnectError, ErrorKind, StoreError};
@@ -60,6 +60,20 @@ pub(crate) fn trouble_error(
         return server_error(address, &error_line(error));
     }
     StoreError::new(trouble.failure(), format!("{address}: {trouble}")).with_kind(ErrorKind::Other)
+}
+
+/// Names the lock's key if `reply` says that a key of the script `command` has another type.
+pub(crate) fn wrong_type(address: &Address, command: &Cmd, reply: &Value) -> Option<StoreError> {
+    let line = error_in(reply).filter(|line| line.starts_with("WRONGTYPE"))?;
+    // It follows the command's name, the script and the number of keys.
+    let Some(Arg::Simple(key)) = command.args_iter().nth(3) else { return None };
+    let key = key.escape_ascii().to_string();
+    let advice = format!(
+        "the key \"{key}\" holds a value of another type, and may be application data: give the lock \
+         another name"
+    );
+    // A fence's script may fail on the caller's own key.
+    (!key.contains("__tenure:1:fence:")).then(|| server_error_with(address, &line, Some(&advice)))
 }
 
 /// The connection ended after the request was written.

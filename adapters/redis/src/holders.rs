@@ -8,7 +8,7 @@ use std::{
 
 use tenure_core::{Nonce, Token};
 use tenure_dialects::redis::{
-    Answer, Ask,
+    Answer, Ask, Word,
     admin::{self, Status},
 };
 use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, StoreError};
@@ -77,7 +77,14 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
         lock: &LockName,
     ) -> Result<(LockStatus, Option<Nonce>), StoreError> {
         let status = admin::status(lock.as_bytes(), ReadStatus(lock));
-        run_within(&*self.route, &self.keys, status, timeouts::DEFAULT).await
+        let (mut status, nonce) =
+            run_within(&*self.route, &self.keys, status, timeouts::DEFAULT).await?;
+        if let (None, Some(grant)) = (nonce, status.grants.first()) {
+            let namespace = self.keys.namespace().map_err(StoreError::refused)?;
+            let key = namespace.key_of(lock.as_bytes());
+            status.warnings.push(warning(&key.each_ref().map(Word::as_bytes).concat(), grant));
+        }
+        Ok((status, nonce))
     }
 }
 
@@ -87,6 +94,18 @@ async fn write<R: Route>(
 ) -> Result<bool, StoreError> {
     let record = admin::record(lock.as_bytes(), nonce, text.as_bytes());
     run_within(&**route, keys, record, timeouts::DEFAULT).await
+}
+
+/// Describes a key that Tenure did not write. A plain `SET NX` lock cannot be told from data.
+fn warning(key: &[u8], grant: &Grant) -> String {
+    let oddity = match grant.remaining {
+        None => "never expires, and may be application data",
+        Some(_) => "was not written by Tenure, and is another client's lock or application data",
+    };
+    format!(
+        "the key \"{}\" {oddity}: if it is data, give the lock another name",
+        key.escape_ascii()
+    )
 }
 
 impl Drop for Refreshing {

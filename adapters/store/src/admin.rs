@@ -32,7 +32,7 @@ pub trait Admin: Send + Sync {
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page>;
 
     /// Frees the grant of `lock` that has this token, and no other, in one atomic step. It keeps the
-    /// token counter and wakes waiters.
+    /// token counter and wakes waiters. It never deletes what no lock client wrote.
     ///
     /// This is an exception to the time guarantee: the holder relies on its lease until its next
     /// renewal fails. Fences still reject it once a later holder has installed its token.

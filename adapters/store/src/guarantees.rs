@@ -16,6 +16,8 @@ pub struct Guarantees {
     pub fairness: Fairness,
     /// Whether readers can share a lock.
     pub sharing: Sharing,
+    /// Whether all names draw their tokens from one counter, so that a token alone identifies a grant.
+    pub unique_tokens: bool,
     /// The self-check's warnings.
     #[doc(alias = "warnings")]
     pub findings: Vec<Finding>,
@@ -30,7 +32,15 @@ impl Guarantees {
         failover: Failover,
         fairness: Fairness,
     ) -> Self {
-        Self { fencing, tenancy, failover, fairness, sharing: Sharing::None, findings: Vec::new() }
+        Self {
+            fencing,
+            tenancy,
+            failover,
+            fairness,
+            sharing: Sharing::None,
+            unique_tokens: false,
+            findings: Vec::new(),
+        }
     }
 
     /// Sets the store's shared mode.

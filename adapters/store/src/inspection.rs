@@ -60,6 +60,9 @@ pub struct LockStatus {
     pub shared: bool,
     /// The holders' grants. Empty if the lock is free.
     pub grants: Vec<Grant>,
+    /// One sentence for each key that blocks the lock and may be application data. It names the key,
+    /// escaped, and never has its value. Such a key is also among the grants if it is first in line.
+    pub warnings: Vec<String>,
 }
 
 impl LockStatus {
@@ -73,7 +76,7 @@ impl LockStatus {
             }
             Inspection::Shared { readers } => (true, readers),
         };
-        Self { name, shared, grants }
+        Self { name, shared, grants, warnings: Vec::new() }
     }
 
     /// Attaches a stored [`HolderInfo`] to the grant with this token. A record of an earlier

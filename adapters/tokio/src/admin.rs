@@ -37,13 +37,17 @@ pub fn list(store: &dyn Store, prefix: impl AsRef<[u8]>) -> Listing<'_> {
 
 /// Frees the grant of the lock `name` that has this token, and no other. The token counter stays.
 ///
+/// Take the token from [`status`] of the same name. A semaphore's permit is the lock `NAME~slot~K`:
+/// on `NAME` itself, the same number may be the token of another holder.
+///
 /// **This is an exception to the time guarantee.** The holder relies on its lease until its next
 /// renewal fails, so it can overlap with its successor. Fences still reject its writes.
 ///
 /// # Errors
 ///
 /// The kind is [`Unsupported`](crate::ErrorKind::Unsupported) if the store cannot compare the token
-/// and free the lock in one step. The message then says what to do instead.
+/// and free the lock in one step, or if the token is that of a key that no lock client wrote. The
+/// message then says what to do instead.
 pub async fn break_lock(
     store: &dyn Store,
     name: &LockName,

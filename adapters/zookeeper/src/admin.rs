@@ -64,6 +64,9 @@ impl Admin for Shared {
             let Some(holder) = holders.iter().find(|holder| holder.token() == Some(token)) else {
                 return Ok(BreakOutcome::NotHeld);
             };
+            if let Some(warning) = holder.warning(&path) {
+                return Err(StoreError::unsupported(format!("nothing was freed: {warning}")));
+            }
             // The name has the holder's nonce and a sequence number, so it identifies this grant.
             let deleted = client.delete(&format!("{}/{}", path.as_str(), holder.place), None);
             Ok(match self.with_timeout(unless_gone(deleted)).await? {

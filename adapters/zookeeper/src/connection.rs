@@ -9,7 +9,7 @@ use zookeeper_client::{
     Acls, Client, CreateMode, Error, MultiWriteError, OneshotWatcher, SessionState,
 };
 
-use crate::{address::Address, failure::code};
+use crate::{address::Address, failure::code, nested::without_nested_locks};
 
 /// The client of one session, and the times at which the server last answered it.
 pub(crate) struct Connection {
@@ -122,13 +122,13 @@ impl Connection {
             }),
             Operation::List(_) => {
                 let listed = self.client.list_children(path);
-                self.answered(now(), async move { listed.await.map(Response::Children) })
+                self.answered(now(), async move { self.queue(path, listed.await?).await })
             }
             Operation::SyncAndList(_) => {
                 let (synced, listed) = (self.client.sync(path), self.client.list_children(path));
                 self.answered(now(), async move {
                     synced.await?;
-                    listed.await.map(Response::Children)
+                    self.queue(path, listed.await?).await
                 })
             }
             Operation::Look(_) => {
@@ -180,6 +180,10 @@ impl Connection {
         if self.client.check_stat("/").await.is_ok() {
             self.note_response(sent);
         }
+    }
+
+    async fn queue(&self, path: &str, children: Vec<String>) -> Result<Response, Error> {
+        without_nested_locks(&self.client, path, children).await.map(Response::Children)
     }
 
     fn answered<'a>(

@@ -5,12 +5,16 @@ use tenure_dialects::zookeeper::{LockPath, holders, is_reader};
 use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus};
 use zookeeper_client::{Client, Error};
 
+use crate::nested::without_nested_locks;
+
 /// A queue entry that holds the lock.
 pub(crate) struct Holder {
     pub(crate) place: String,
     pub(crate) data: Vec<u8>,
     /// The transaction that created it, which is its token.
     pub(crate) czxid: i64,
+    /// Lock clients create only ephemeral entries. Any other is named like one by chance.
+    pub(crate) is_ephemeral: bool,
 }
 
 impl Holder {
@@ -33,6 +37,7 @@ impl Holder {
         path: &LockPath,
         children: &[String],
     ) -> Result<Option<Vec<Self>>, Error> {
+        let children = without_nested_locks(client, path.as_str(), children.to_vec()).await?;
         let children: Vec<&str> = children.iter().map(String::as_str).collect();
         let read = |place: &str| client.get_data(&format!("{}/{place}", path.as_str()));
         let reads: Vec<_> = holders(&children).map(|place| (place, read(place))).collect();
@@ -40,7 +45,9 @@ impl Holder {
         for (place, read) in reads {
             match read.await {
                 Ok((data, stat)) => {
-                    found.push(Self { place: place.into(), data, czxid: stat.czxid })
+                    let is_ephemeral = stat.ephemeral_owner != 0;
+                    let data = if is_ephemeral { data } else { Vec::new() };
+                    found.push(Self { place: place.into(), data, czxid: stat.czxid, is_ephemeral });
                 }
                 Err(Error::NoNode) => {}
                 Err(error) => return Err(error),
@@ -52,6 +59,17 @@ impl Holder {
 
     pub(crate) fn token(&self) -> Option<Token> {
         u64::try_from(self.czxid).ok().and_then(Token::new)
+    }
+
+    /// Describes a node of the lock at `path` that no lock client created.
+    pub(crate) fn warning(&self, path: &LockPath) -> Option<String> {
+        (!self.is_ephemeral).then(|| {
+            format!(
+                "the node {:?} is not ephemeral, so it never expires; it is named like a queue entry, \
+                 and may be application data: if so, give the lock another name",
+                format!("{}/{}", path.as_str(), self.place)
+            )
+        })
     }
 
     /// A holder's record follows the text that its node was created with, after a space.
@@ -69,7 +87,9 @@ impl Holder {
 }
 
 pub(crate) fn status(name: LockName, holders: &[Holder]) -> LockStatus {
+    let path = LockPath::of(name.as_bytes());
     let mut status = LockStatus::new(name, Inspection::Free);
+    status.warnings.extend(holders.iter().filter_map(|holder| holder.warning(&path)));
     status.shared = holders.first().is_some_and(|holder| is_reader(&holder.place));
     status.grants = holders.iter().map(Holder::grant).collect();
     status

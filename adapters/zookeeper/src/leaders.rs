@@ -73,7 +73,7 @@ async fn show(
 
 /// What is left of a leader's term is not told: nobody can ask it of another's session.
 async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<Shown>, Error> {
-    let Some(Holder { place, data, czxid }) =
+    let Some(Holder { place, data, czxid, is_ephemeral: true }) =
         Holder::find(connection.client(), lock).await?.into_iter().next()
     else {
         return Ok(None);

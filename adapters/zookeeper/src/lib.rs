@@ -9,6 +9,7 @@ mod fence;
 mod holder;
 mod leaders;
 mod listing;
+mod nested;
 mod open;
 mod read_fence;
 mod self_check;

@@ -89,7 +89,8 @@ impl<'a> Walk<'a> {
             Some(holders) => holders,
             None => Holder::find(self.client, &path).await?,
         };
-        Ok((Some(holder::status(name, &holders)).filter(LockStatus::is_held), children))
+        let is_lock = holders.iter().any(|holder| holder.is_ephemeral);
+        Ok((is_lock.then(|| holder::status(name, &holders)), children))
     }
 
     /// Adds the children that may be, or lead to, a lock with the prefix. Returns whether there are any.

@@ -130,6 +130,7 @@ pub(crate) fn assess(
     };
     let mut guarantees = Guarantees::new(Fencing::Durable, Tenancy::Term, failover, Fairness::Fifo)
         .with_sharing(Sharing::Queued);
+    guarantees.unique_tokens = true;
     let alone = voters == Some(0);
     let by_minimum = survey.shortest.map(|shortest| shortest / 2);
     let tick = stated_tick.or(survey.tick).or(by_minimum);

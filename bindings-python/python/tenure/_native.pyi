@@ -10,7 +10,7 @@ RawLoss: TypeAlias = tuple[str, str]
 RawGrant: TypeAlias = tuple[
     int | None, float | None, str | None, tuple[str, int, str | None, float] | None
 ]
-RawStatus: TypeAlias = tuple[bytes, bool, list[RawGrant]]
+RawStatus: TypeAlias = tuple[bytes, bool, list[RawGrant], list[str]]
 
 VERSION: str
 

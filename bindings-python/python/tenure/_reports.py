@@ -54,6 +54,8 @@ class LockStatus:
     name: str
     shared: bool
     holders: tuple[Holder, ...]
+    warnings: tuple[str, ...] = ()
+    """A sentence for each key that blocks the lock and may be application data."""
 
     @property
     def held(self) -> bool:
@@ -63,8 +65,8 @@ class LockStatus:
 
 def lock_status(raw: RawStatus) -> LockStatus:
     """Convert a status from the native module."""
-    name, shared, grants = raw
-    return LockStatus(decode(name), shared, tuple(map(_holder, grants)))
+    name, shared, grants, warnings = raw
+    return LockStatus(decode(name), shared, tuple(map(_holder, grants)), tuple(warnings))
 
 
 def _holder(raw: RawGrant) -> Holder:

@@ -169,6 +169,8 @@ class Store:
         """Free the grant with this token, and return whether there was one.
 
         Its holder relies on the lease until its next renewal fails, so two holders can overlap.
+        Take the token from `status` of the same name: a permit is the lock `NAME~slot~K`.
+        A key that no lock client wrote is never deleted.
         """
         return request(self._native.break_lock(encode("name", name), token))
 

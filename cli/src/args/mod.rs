@@ -157,7 +157,7 @@ pub(crate) struct Break {
     #[arg(long, value_name = "N")]
     pub(crate) token: u64,
 
-    /// The permit's slot, if several holders of a --limit lock have that token
+    /// The slot of a permit of --limit, as `tenure status` shows it
     #[arg(long, value_name = "K", value_parser = value_parser!(u8).range(..i64::from(MAX_LIMIT)))]
     pub(crate) slot: Option<u8>,
 

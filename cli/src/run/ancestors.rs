@@ -84,7 +84,8 @@ impl Place {
         let (mut possible, mut slots) = (None, Vec::new());
         for Watchdog { holder, waits, marks } in watchdogs() {
             // This also recognises a store whose address is spelled differently.
-            let is_named = holders.0.iter().any(|it| it.is(&host, holder.as_raw().cast_unsigned()));
+            let is_named =
+                holders.all.iter().any(|it| it.is(&host, holder.as_raw().cast_unsigned()));
             let mode = marks.iter().find_map(|mark| {
                 let (key, rest) = mark.split_once(':')?;
                 rest.strip_prefix(&name)?.strip_prefix(':').filter(|_| is_named || key == self.key)

@@ -84,7 +84,7 @@ impl Report {
             if holders.is_empty() {
                 // It has become free since it was refused, or the store did not say.
                 format!("{lock:?} is held by another client")
-            } else if behind_writer {
+            } else if behind_writer && holders.warnings.is_empty() {
                 format!("{lock:?} has a writer waiting for it, and is {}", holders.summary())
             } else {
                 format!("{lock:?} is {}", holders.summary())

@@ -5,6 +5,7 @@ use std::{
     convert::Infallible,
     future::pending,
     io::{IsTerminal, stderr},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -38,6 +39,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait may end before a working store has answered once.
 const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// The longest pause between two checks for application data in the way of a waiter.
+const LONGEST_RECHECK: Duration = Duration::from_secs(30);
 
 /// Connects, and retries for up to `wait` while the store may only be starting. Returns the store and
 /// how long is left to wait for the lock.
@@ -98,7 +101,8 @@ pub(super) async fn acquire(
     }
 }
 
-/// Reports who holds each lock that the store refuses. Returns only if the wait can never end.
+/// Reports who holds each lock that the store refuses, and again if a key that may be application data
+/// gets in the way. Returns only if the wait can never end.
 pub(super) async fn narrate(
     targets: &[Target],
     contended: &mut watch::Receiver<usize>,
@@ -107,18 +111,26 @@ pub(super) async fn narrate(
 ) {
     let live = report.is_conversational() && stderr().is_terminal() && !in_background();
     let (mut line, mut checked) = (StatusLine::default(), BTreeSet::new());
+    let (mut warned, mut pause) = (BTreeSet::new(), Duration::from_secs(1));
+    let mut recheck = pin!(sleep(pause));
     loop {
-        if live && !checked.is_empty() {
-            sleep(Duration::from_secs(1)).await;
-        } else if contended.changed().await.is_err() {
-            return pending().await;
-        }
+        let is_due = tokio::select! {
+            () = &mut recheck, if !checked.is_empty() => true,
+            changed = contended.changed() => match changed {
+                Ok(()) => false,
+                Err(_) => return pending().await,
+            },
+        };
         let index = *contended.borrow_and_update();
         let (target, is_new) = (&targets[index], checked.insert(index));
-        if !is_new && !live {
+        if !is_new && !is_due {
             continue;
         }
         let holders = target.holders().await;
+        recheck.set(sleep(pause));
+        if !live {
+            pause = LONGEST_RECHECK.min(pause * 2);
+        }
         if let Some(obstacle) = is_new.then(|| place.obstacle(target, &holders)).flatten() {
             line = StatusLine::default();
             report.obstacle(&target.name, &holders, obstacle);
@@ -126,9 +138,12 @@ pub(super) async fn narrate(
                 return;
             }
         }
-        if !live {
+        let is_odd = holders.warnings.first().is_some_and(|text| warned.insert(text.clone()));
+        // The status line would cut a warning short.
+        if is_odd || (is_new && !live) {
+            line = StatusLine::default();
             report.waiting(&target.name, &holders);
-        } else if !in_background() {
+        } else if live && !in_background() {
             line.show(&visible(waiting_line(&target.name, &holders).as_bytes()));
         }
     }

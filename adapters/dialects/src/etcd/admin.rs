@@ -49,6 +49,19 @@ pub fn holders<'v>(lock: &'v [u8], keys: &'v [KeyValue<'v>]) -> impl Iterator<It
     })
 }
 
+/// Returns the keys in the queue of `lock` that no lock client is known to write. They block the lock
+/// like any other, but must not be deleted.
+///
+/// Every lock client attaches its key to the lease that the key is named after. `keys` must have been
+/// read with their values, because etcd 3.7 otherwise omits their leases.
+pub fn strangers<'v>(
+    lock: &'v [u8],
+    keys: &'v [KeyValue<'v>],
+) -> impl Iterator<Item = &'v KeyValue<'v>> {
+    let keys = contenders(lock, keys).map(|(_, found)| found);
+    keys.filter(|found| !is_marked(found) && !is_named_after_lease(found))
+}
+
 /// Returns the transaction that stores `text` for the holder with `token`, whose key is `key` and is
 /// attached to `lease`. It stores nothing if that key is gone.
 #[must_use]
@@ -104,9 +117,16 @@ pub fn lock_of(key: &[u8]) -> Option<(&[u8], LeaseId)> {
 /// named after, and be Tenure's, empty as with `etcdctl lock`, or rewritten as a leader's is.
 #[must_use]
 pub fn is_lock(found: &KeyValue<'_>) -> bool {
-    let is_marked = nonce_in(found.value).or_else(|| layout::reader_in(found.value)).is_some();
+    is_named_after_lease(found)
+        && (is_marked(found) || found.value.is_empty() || found.is_rewritten())
+}
+
+fn is_marked(found: &KeyValue<'_>) -> bool {
+    nonce_in(found.value).or_else(|| layout::reader_in(found.value)).is_some()
+}
+
+fn is_named_after_lease(found: &KeyValue<'_>) -> bool {
     lock_of(found.key).is_some_and(|(_, lease)| found.lease() == Some(lease))
-        && (is_marked || found.value.is_empty() || found.is_rewritten())
 }
 
 fn record_key(lock: &[u8], token: Token) -> Bytes<'_> {

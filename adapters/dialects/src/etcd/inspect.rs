@@ -15,7 +15,7 @@ pub fn inspect(lock: &[u8]) -> (Look<'_>, Step<'_, Sight>) {
 /// An inspection in progress.
 #[derive(Clone, Debug)]
 pub struct Look<'a> {
-    lock: &'a [u8],
+    pub(super) lock: &'a [u8],
     /// The first key was none of a contender, and all are looked at.
     all: bool,
     holder: Option<Holder>,

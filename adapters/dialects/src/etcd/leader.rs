@@ -110,7 +110,9 @@ where
         if let Answer::Txn { found: [keys], .. } = answer
             && let Some(holder) = self.holder.holder(keys)
         {
-            let Some(leader) = leader(holder) else { return Step::Done(Ok(None)) };
+            let Some(leader) = leader(self.holder.lock, holder) else {
+                return Step::Done(Ok(None));
+            };
             self.kept = Some((self.keep)(leader, holder.value));
         }
         if let Answer::Left { ttl: ..0, .. } = answer {
@@ -134,11 +136,17 @@ where
 }
 
 /// Who leads by this key; `None` if it only has the lock: its value is a mark, or that of `etcdctl lock`.
+/// An application's key is no leader either.
 ///
 /// The value has no room for the leader's nonce and edition: they are made of what etcd knows the time
 /// in office and the value by.
-fn leader(holder: &KeyValue<'_>) -> Option<Leader> {
-    let token = holder.token()?;
+fn leader(lock: &[u8], holder: &KeyValue<'_>) -> Option<Leader> {
+    let is_candidate = match holder.lease() {
+        Some(lease) => key(lock, lease).is(holder.key),
+        // An older client on etcd 3.7 rewrites its key without the lease, whose ID is a long number.
+        None => holder.is_rewritten() && holder.key.len().saturating_sub(lock.len()) > 14,
+    };
+    let token = holder.token().filter(|_| is_candidate)?;
     let shows = !holder.value.is_empty()
         && nonce_in(holder.value).or_else(|| reader_in(holder.value)).is_none();
     let [.., a, b, c, d] = holder.mod_revision.to_be_bytes();

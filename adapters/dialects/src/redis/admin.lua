@@ -12,7 +12,9 @@ end
 local value = try('GET', lock)
 if failed(value) then return value end
 if not value then return verb == 'status' and 'free' or 'gone' end
-local mode, now, grants = 'shared', 0, nil
+local mode, now, grants, ttl = 'shared', 0, nil, redis.call('PTTL', lock)
+-- Every Tenure lock expires. Without an expiry, only the entries of readers are too specific to be data.
+if ttl < 0 and string.sub(value, 1, 9) ~= 'shared:1 ' then value = '' end
 if string.sub(value, 1, 7) == 'shared:' then
     local time = try('TIME')
     if failed(time) then return time end
@@ -20,9 +22,9 @@ if string.sub(value, 1, 7) == 'shared:' then
     grants = decode(value, now)
 end
 if not grants then
-    local nonce, token = string.match(value, '^(' .. string.rep('%x', 32) .. '):([-0-9]+)$')
+    local nonce, token = string.match(value, '^(' .. string.rep('[0-9a-f]', 32) .. '):([-0-9]+)$')
     mode = 'held'
-    grants = {{nonce = nonce or '-', token = token or '-', expiry = now + redis.call('PTTL', lock) * 1000}}
+    grants = {{nonce = nonce or '-', token = token or '-', expiry = now + ttl * 1000}}
 end
 
 local lines = {mode}

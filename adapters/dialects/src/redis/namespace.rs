@@ -101,6 +101,16 @@ impl<'p> Namespace<'p> {
         (infix == self.lock_infix(name).as_bytes()).then_some(name)
     }
 
+    /// Returns the parts that make up the key of the lock `name`.
+    #[must_use]
+    pub fn key_of<'a>(&self, name: &'a [u8]) -> [Word<'a>; 3]
+    where
+        'p: 'a,
+    {
+        let infix = if self.prefix.is_empty() { Word::from("") } else { self.lock_infix(name) };
+        [Word::given(self.prefix), infix, Word::given(name)]
+    }
+
     /// Returns a buffer size that is enough to [`apply`](Self::apply) the namespace to `command`.
     /// It is 0 without a prefix.
     #[must_use]

@@ -120,7 +120,7 @@ impl Script {
     /// Reads, describes or frees the grants of a lock.
     pub const ADMIN: Self = script!(
         concat!(include_str!("readers.lua"), include_str!("admin.lua")),
-        "95438e0f39d6f91fb2fa65fe59151f3d24910d9c"
+        "d14c645716a4cb30c95d464e6497842db39c97f4"
     );
 
     /// Returns every script.

@@ -73,7 +73,11 @@ impl Shared {
                 None => break,
             }
         }
-        Ok(LockStatus::new(lock.clone(), self.inspect(lock).await?))
+        let mut status = LockStatus::new(lock.clone(), self.inspect(lock).await?);
+        if status.is_held() {
+            status.warnings.extend(seen.into_iter().find_map(|(mut it, _)| it.warnings.pop()));
+        }
+        Ok(status)
     }
 
     /// Scans one server after the other. A held lock is on a majority, so any minority may be skipped.

@@ -91,3 +91,35 @@ async fn a_listing_walks_the_tree_in_pages() {
     let below = admin.list(b"a/", None).await.unwrap().locks;
     assert_eq!(below.into_iter().map(|lock| lock.name).collect::<Vec<_>>(), [name("a/100%")]);
 }
+
+#[tokio::test]
+async fn a_lock_that_is_named_like_a_queue_entry_does_not_hold_its_parent() {
+    let server = server(&[]);
+    let store = store(server.port()).await;
+    for (byte, mark) in [(1, "__rlock__"), (3, "__READ__"), (5, "__WRIT__"), (7, "-lock-")] {
+        let (lock, nested) = (name(format!("a{byte}")), name(format!("a{byte}/x{mark}0000000000")));
+        token(ask(&store, &nested, enqueue(byte)).await.unwrap());
+        assert!(!store.admin().unwrap().status(&lock).await.unwrap().is_held(), "{mark}");
+        token(ask(&store, &lock, enqueue(byte + 1)).await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_persistent_node_is_named_and_not_broken() {
+    let server = server(&[]);
+    let (store, client) = (store(server.port()).await, client(server.port()).await);
+    let (admin, lock, path) = (store.admin().unwrap(), name("chain"), "/chain/block-0000000000");
+    create(&client, "/chain", CreateMode::Persistent).await;
+    let czxid = create(&client, "/chain/block-", CreateMode::PersistentSequential).await;
+    client.set_data(path, b"s3cr3t", None).await.unwrap();
+    assert_eq!(ask(&store, &lock, enqueue(1)).await.unwrap(), enqueued(1));
+
+    let token = Token::new(czxid.try_into().unwrap()).unwrap();
+    let refused = admin.break_lock(&lock, token).await.unwrap_err().to_string();
+    let status = format!("{:?}", admin.status(&lock).await.unwrap());
+    for text in [refused, status] {
+        assert!(text.contains(path) && text.contains("is not ephemeral"), "{text}");
+        assert!(!text.contains("s3cr3t"), "{text}");
+    }
+    assert_eq!(client.get_data(path).await.unwrap().0, b"s3cr3t");
+}

@@ -13,6 +13,7 @@ mod redis_server;
 mod support;
 
 mod addresses;
+mod application_data;
 mod etcd;
 mod kubernetes;
 mod long;

@@ -47,12 +47,51 @@ fn break_frees_exactly_one_permit() {
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
     assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
+    let secret = format!("{url}{}password=s3cr3t", if url.contains('?') { '&' } else { '?' });
+    let said = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
+    assert!(said.contains("--token 1 --slot 1 n") && !said.contains("s3cr3t"), "{said}");
     assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
     assert!(tenure("tenure break n --token 1 --slot 1").status.success());
     let status = stdout(&tenure("tenure status n"));
     assert!(status.starts_with("held by 1 permit:") && status.contains("(slot 0,"), "{status}");
-    assert!(tenure("tenure break n --token 1").status.success());
+    assert!(tenure("tenure break n --token 1 --slot 0").status.success());
     assert!(tenure("tenure run -n n true").status.success());
+}
+
+/// The only permit with this token may not be the one that the operator saw.
+#[test]
+fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
+    for store in ["postgres", "redis-cluster", "sqlite"] {
+        let deployment = find(store).unwrap().start().unwrap();
+        let (home, url) = (Home::new(), deployment.url());
+        let tenure = |line: &str| home.shell(line).output().unwrap();
+        assert!(tenure(&format!("tenure store init '{url}'")).status.success());
+        let _holder =
+            home.hold(&["--store", &url, "--ttl", "1h", "--limit", "1", "--slots-only", "it's"]);
+        for line in [
+            format!("TENURE_STORE='{url}' tenure break \"it's\" --token 1"),
+            format!("tenure break --store '{url}' \"it's\" --token 1"),
+        ] {
+            let refused = tenure(&line);
+            assert_eq!(refused.status.code(), Some(64), "{store}: {}", stderr(&refused));
+        }
+        let said = stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token 1")));
+        let command = &said[said.find("tenure break").unwrap()..];
+        let freed = tenure(command);
+        assert!(stdout(&freed).starts_with("freed"), "{command}: {}", stderr(&freed));
+    }
+}
+
+#[test]
+fn a_permit_needs_no_slot_where_all_names_share_a_counter() {
+    for store in ["redis", "etcd"] {
+        let deployment = find(store).unwrap().start().unwrap();
+        let (home, url) = (Home::new(), deployment.url());
+        let _holder = home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]);
+        let token = home.objects(&["status", "--json", "--store", &url, "n"])[0]["token"].take();
+        let freed = home.output(["break", "--store", &url, "n", "--token", &token.to_string()]);
+        assert!(freed.status.success(), "{store}: {}", stderr(&freed));
+    }
 }
 
 #[test]

@@ -492,9 +492,9 @@ fn an_earlier_proclamation_that_comes_late_changes_nothing() {
 fn a_leader_by_etcdctl_is_seen_and_a_holder_is_none() {
     let mut etcd = Etcd::default();
     let own = b"jobs/694d715f00000a01";
-    etcd.leases.insert(7);
+    etcd.leases.insert(0x694d_715f_0000_0a01);
     etcd.put(own);
-    etcd.keys.get_mut(&own[..]).unwrap().lease = 7;
+    etcd.keys.get_mut(&own[..]).unwrap().lease = 0x694d_715f_0000_0a01;
     assert_eq!(etcd.leader(), None, "`etcdctl lock`");
     etcd.keys.get_mut(&own[..]).unwrap().value = b"host 7".to_vec();
     assert_eq!(etcd.leader(), Some((1, b"host 7".to_vec())), "`etcdctl elect`");

@@ -1,0 +1,179 @@
+//! An application's data under a lock's name: it is reported by its key, and never deleted.
+
+use tenure_servers::{Server, etcd, redis, url};
+
+use crate::support::{Home, Running, stderr, stdout};
+
+/// A store, and the command on it.
+struct Site {
+    home: Home,
+    url: String,
+}
+
+impl Site {
+    fn new(url: String) -> Self {
+        Self { home: Home::new(), url }
+    }
+
+    /// Returns the exit code, and all output.
+    fn tenure(&self, arguments: &str) -> (i32, String) {
+        let mut command = self.home.shell(&format!("tenure {arguments}"));
+        let output = command.env("TENURE_STORE", &self.url).output().unwrap();
+        (output.status.code().unwrap(), stdout(&output) + &stderr(&output))
+    }
+
+    fn token(&self, lock: &str) -> String {
+        self.home.objects(&["status", "--json", "--store", &self.url, lock])[0]["token"].to_string()
+    }
+
+    /// Checks that `lock` is blocked, and that every message has `text` and no value.
+    fn assert_blocked(&self, lock: &str, text: &str) {
+        for command in ["run -n {} true", "run -w 1s {} true", "status {}", "status --json {}"] {
+            let (code, said) = self.tenure(&command.replace("{}", lock));
+            let said = said.replace("\\\"", "\"");
+            assert!(code == 75 && said.contains(text), "{command}: {code}: {said}");
+            assert!(!said.contains("s3cr3t"), "{said}");
+        }
+    }
+}
+
+fn etcd_site() -> (Server, Site) {
+    let server = etcd::start(&[]).unwrap();
+    let site = Site::new(url("etcd", &[server.port()]));
+    (server, site)
+}
+
+fn etcdctl(server: &Server, arguments: &[&str]) -> String {
+    let output = etcd::etcdctl(server.port()).args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", stderr(&output));
+    stdout(&output)
+}
+
+#[test]
+fn etcd_data_is_named_and_not_broken() {
+    let (server, site) = etcd_site();
+    let granted = etcdctl(&server, &["lease", "grant", "3600"]);
+    let lease = granted.split(' ').nth(1).unwrap();
+    for (lock, id, value, lease, oddity) in [
+        ("plain", "1001", "s3cr3t", "0", "has no lease"),
+        ("empty", "db", "", "0", "has no lease"),
+        ("leased", "42", "s3cr3t", lease, "is not named after its lease"),
+        ("both", "42", "", lease, "is not named after its lease"),
+    ] {
+        let key = format!("{lock}/{id}");
+        // Twice, like a leader's key.
+        for _ in 0..2 {
+            etcdctl(&server, &["put", "--lease", lease, &key, value]);
+        }
+        let text = format!("the key \"{key}\" {oddity}");
+        site.assert_blocked(lock, &text);
+        let (code, said) = site.tenure(&format!("break {lock} --token {}", site.token(lock)));
+        assert!(code == 64 && said.contains(&text), "{code}: {said}");
+        assert_eq!(etcdctl(&server, &["get", &key]), format!("{key}\n{value}\n"));
+    }
+}
+
+#[test]
+fn etcd_data_is_not_a_leader() {
+    let (server, site) = etcd_site();
+    for _ in 0..2 {
+        etcdctl(&server, &["put", "orders/1001", "s3cr3t"]);
+        let (code, said) = site.tenure("leader orders");
+        assert!(code != 0 && !said.contains("s3cr3t"), "{code}: {said}");
+    }
+}
+
+#[test]
+fn etcd_data_behind_a_holder_is_named_and_the_holder_can_be_broken() {
+    let (server, site) = etcd_site();
+    let _reader = site.home.hold(&["--store", &site.url, "--ttl", "1h", "--shared", "n"]);
+    etcdctl(&server, &["put", "n/1", "s3cr3t"]);
+    site.assert_blocked("n", "the key \"n/1\"");
+    assert!(site.tenure("run -n --shared n true").1.contains("the key \"n/1\""));
+    assert_eq!(site.tenure(&format!("break n --token {}", site.token("n"))).0, 0);
+    assert_eq!(etcdctl(&server, &["get", "--prefix", "n/"]), "n/1\ns3cr3t\n");
+}
+
+#[test]
+fn etcd_data_is_named_although_it_does_not_fit_in_a_response() {
+    let (server, site) = etcd_site();
+    let value = "x".repeat(120_000);
+    for number in 1..=40 {
+        etcdctl(&server, &["put", &format!("n/{number}"), &value]);
+    }
+    site.assert_blocked("n", "the key \"n/1\" has no lease");
+}
+
+#[test]
+fn etcdctl_locks_and_leaders_can_be_broken() {
+    let (server, site) = etcd_site();
+    for arguments in [&["lock", "a"][..], &["elect", "b", "10.0.0.7"]] {
+        let mut holder = Running::of(etcd::etcdctl(server.port()).args(arguments));
+        holder.line();
+        let lock = arguments[1];
+        assert!(!site.tenure(&format!("status {lock}")).1.contains("data"));
+        let (code, said) = site.tenure(&format!("break {lock} --token {}", site.token(lock)));
+        assert_eq!(code, 0, "{said}");
+        assert_eq!(site.tenure(&format!("run -n {lock} true")).0, 0);
+    }
+}
+
+#[test]
+fn redis_data_is_named_and_not_broken() {
+    let server = redis::start(&[]).unwrap();
+    let like_a_lock = format!("{}:7", "ab".repeat(16));
+    for (options, key) in [
+        ("", "orders"),
+        ("?queue=fair", "orders"),
+        ("?prefix=p:", "p:__tenure:1:lock:{a`ng}:orders"),
+    ] {
+        let site = Site::new(url("redis", &[server.port()]) + options);
+        for (set, oddity) in [
+            (&["s3cr3t"][..], "never expires"),
+            (&[""], "never expires"),
+            (&[&like_a_lock], "never expires"),
+            (&["s3cr3t", "EX", "3600"], "was not written by Tenure"),
+        ] {
+            redis::cli(&server, &[&["SET", key], set].concat()).unwrap();
+            let text = format!("the key \"{key}\" {oddity}");
+            let (code, said) = site.tenure("break orders --token 7");
+            assert_eq!(redis::cli(&server, &["EXISTS", key]).unwrap().trim(), "1", "{set:?}");
+            assert!(code == 77 && said.contains(&text), "{code}: {said}");
+            site.assert_blocked("orders", &text);
+        }
+    }
+}
+
+#[test]
+fn a_redis_key_of_another_type_is_named() {
+    let server = redis::start(&[]).unwrap();
+    let site = Site::new(url("redis", &[server.port()]));
+    redis::cli(&server, &["HSET", "orders", "card", "s3cr3t"]).unwrap();
+    for command in ["run orders true", "status orders", "break orders --token 1"] {
+        let (code, said) = site.tenure(command);
+        assert!(code == 69 && said.contains("the key \"orders\" holds"), "{code}: {said}");
+    }
+}
+
+#[test]
+fn redlock_data_is_named() {
+    let servers = [(); 3].map(|()| redis::start(&[]).unwrap());
+    let site = Site::new(url("redlock", &servers.each_ref().map(Server::port)));
+    assert_eq!(site.tenure("store init").0, 0);
+    for server in &servers[1..] {
+        redis::cli(server, &["SET", "orders", "s3cr3t"]).unwrap();
+    }
+    site.assert_blocked("orders", "the key \"orders\" never expires");
+}
+
+#[test]
+fn a_waiter_reports_data_that_replaces_the_holder() {
+    let server = redis::start(&[]).unwrap();
+    let site = Site::new(url("redis", &[server.port()]));
+    let (key, holder) = ("a\u{1b}[2J", format!("{}:7", "ab".repeat(16)));
+    redis::cli(&server, &["SET", key, &holder, "EX", "3600"]).unwrap();
+    let mut waiter = site.home.start(["run", "--store", &site.url, key, "true"]);
+    waiter.tells("token 7");
+    redis::cli(&server, &["SET", key, "s3cr3t"]).unwrap();
+    waiter.tells(r#"the key "a\x1b[2J" never expires"#);
+}
