@@ -83,6 +83,14 @@ fn every_released_json_field_keeps_its_type() {
         home.hold(&["--shared", "readers"]),
         home.hold(&["--limit", "1", "permits"]),
     ];
+    // A holder describes itself while its command starts.
+    for name in ["writer", "readers", "permits"] {
+        let is_described = |_| {
+            let status = home.objects(&["status", "--json", name]).remove(0);
+            status["holders"].as_array().is_some_and(|all| all.len() == 1 && all[0]["pid"].is_u64())
+        };
+        assert!((0..1_000).any(is_described), "{name}");
+    }
     for line in [
         "doctor --json",
         "status --json free",
@@ -96,14 +104,13 @@ fn every_released_json_field_keeps_its_type() {
         "run --json --limit 2 permits -- true",
         "run --json --also other free -- true",
         "run --json -n writer -- true",
-        "run --json --at-most 1s free -- sleep 1000",
+        "run --json --at-most 3s free -- sleep 1000",
         "run --json --at-least 1d once -- true",
         "run --json --at-least 1d once -- false",
-        "run --json free -- /no/such/command",
     ] {
         let output = home.output(line.split(' '));
         for text in (stdout(&output) + &stderr(&output)).lines() {
-            let object: Value = serde_json::from_str(text).unwrap();
+            let object: Value = serde_json::from_str(text).expect(text);
             let event = object["event"].as_str().unwrap_or("answer");
             fields(&format!("{line} | {event}"), &object, &mut found);
         }

@@ -37,7 +37,8 @@ fn main() -> Result<ExitCode> {
             scenarios.push(("fence", fence));
         }
         if has_format_2 {
-            scenarios.extend([("permits", permits as Scenario), ("holders", holders)]);
+            let permits: Scenario = if store.has_readers { permits } else { slots };
+            scenarios.extend([("permits", permits), ("holders", holders)]);
             scenarios.extend(store.has_fence.then_some(("periods", periods as Scenario)));
             scenarios.extend(store.has_readers.then_some(("both_read", both_read as Scenario)));
         }
@@ -127,13 +128,22 @@ fn both_read(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
 
 /// The permits of both builds count towards one limit.
 fn permits(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    count_permits(first, second, name, &["--limit=2"])
+}
+
+/// The same on a store without readers.
+fn slots(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    count_permits(first, second, name, &["--limit=2", "--slots-only"])
+}
+
+fn count_permits(first: &Tenure, second: &Tenure, name: &str, options: &[&str]) -> Result<()> {
     let mut holders = Vec::new();
     for build in [first, second] {
-        let mut holder = build.lock_with(&["--limit=2"], name)?;
+        let mut holder = build.lock_with(options, name)?;
         holder.token()?;
         holders.push(holder);
     }
-    let third = ["run", "--no-wait", "--limit=2", name, "--", "true"];
+    let third = [&["run", "--no-wait"], options, &[name, "--", "true"]].concat();
     first.exits(BUSY, &third)?;
     second.exits(BUSY, &third)?;
     holders.remove(0).release()?;

@@ -29,8 +29,15 @@ pub struct Store {
     masks: &'static [(&'static str, &'static str)],
 }
 
-/// The mask that applies to every store.
-const NONCE: (&str, &str) = (r"\b([0-9a-f]{32}|[0-9A-F]{32})\b", "<nonce>");
+/// The masks that apply to every store.
+const COMMON_MASKS: [(&str, &str); 5] = [
+    (r"\b([0-9a-f]{32}|[0-9A-F]{32})\b", "<nonce>"),
+    (r"(<nonce>:\d+):\d{16}\b", "$1:<expiry>"),
+    (r"host=[^&]*&pid=\d+&since=\d+", "host=<host>&pid=<pid>&since=<time>"),
+    // The same in Base64.
+    (r"dGVudXJlOjE6aG9zdD1[\w+/=]*", "<holder>"),
+    (r#" writes = "\d+""#, " writes = <count>"),
+];
 
 /// Also the defaults for the other stores.
 const FILE: Store = Store {
@@ -111,6 +118,8 @@ pub const STORES: &[Store] = &[
         scheme: "etcd",
         start: || Ok(vec![etcd::start(&[])?]),
         dump: |at| dump::etcd::keys(at.port()),
+        // Tokens are revisions, which also count the records of earlier holders.
+        masks: &[(r":holder:1:\d+", ":holder:1:<token>")],
         ..FILE
     },
     Store {
@@ -120,8 +129,8 @@ pub const STORES: &[Store] = &[
         dump: |at| block_on(dump::zookeeper::nodes(at.port())),
         masks: &[
             (
-                r"_c_[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-lock-\d{10}",
-                "_c_<uuid>-lock-<number>",
+                r"_c_[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}(?<read>-read)?-lock-\d{10}",
+                "_c_<uuid>$read-lock-<number>",
             ),
             (r"(\(ephemeral\) =) \S+:\d+$", "$1 <host>:<pid>"),
             (r"(%leader \(persistent\) =) \d+", "$1 <token>"),
@@ -179,7 +188,7 @@ impl Deployment {
     /// Returns the raw state as sorted, distinct lines, with placeholders for what varies.
     pub fn dump(&self) -> Result<Vec<String>> {
         let mut lines = (self.store.dump)(self)?;
-        for (pattern, placeholder) in self.store.masks.iter().chain([&NONCE]) {
+        for (pattern, placeholder) in self.store.masks.iter().chain(&COMMON_MASKS) {
             let pattern = Regex::new(pattern)?;
             for line in &mut lines {
                 *line = pattern.replace_all(line, *placeholder).into_owned();

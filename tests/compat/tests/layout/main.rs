@@ -43,34 +43,36 @@ fn locks(store: &'static Store) -> Result<()> {
     }
     running.push(tenure.lead("election", "node-1:8080")?);
     running.push(tenure.lock("held")?);
-    settled(store.name, &deployment)
+    matches(store.name, &deployment)
 }
 
 /// What storage format 2 adds: readers, permits, periods and the names of holders.
 fn sharing(store: &'static Store) -> Result<()> {
     let deployment = store.deploy(Tenure::current)?;
     let tenure = Tenure::current(&deployment.url)?;
+    let mut holders: Vec<(_, &[_])> =
+        vec![("named", &["--label=text"]), ("slots", &["--limit=1", "--slots-only"])];
     if store.has_fence {
-        tenure.exits(0, &["run", "--at-least=1d", "daily", "--", "true"])?;
+        holders.push(("daily", &["--once-per=1d", "--due=1600000000", "--no-retry"]));
+    }
+    if store.has_readers {
+        holders.push(("permits", &["--limit=1"]));
+        holders.push(("read", &["--shared"]));
     }
     let mut running = Vec::new();
-    let readers = store.has_readers.then_some(("--shared", "read"));
-    for (option, name) in
-        [("--label=text", "named"), ("--limit=2", "permits")].into_iter().chain(readers)
-    {
-        let mut holder = tenure.lock_with(&[option], name)?;
+    for (name, options) in holders {
+        let mut holder = tenure.lock_with(options, name)?;
         holder.token()?;
         running.push(holder);
     }
-    settled(&format!("{}_sharing", store.name), &deployment)
+    let name = format!("{}_sharing", store.name);
+    let Some(release) = env::var_os("TENURE_RECORD") else { return matches(&name, &deployment) };
+    sleep(Duration::from_secs(5));
+    fixture::record(release.as_ref(), &name, &deployment.dump()?)
 }
 
-/// Compares or records the stored data, once waiters are queued and holders have recorded their names.
-fn settled(name: &str, deployment: &Deployment) -> Result<()> {
-    if let Some(release) = env::var_os("TENURE_RECORD") {
-        sleep(Duration::from_secs(5));
-        return fixture::record(release.as_ref(), name, &deployment.dump()?);
-    }
+/// Compares the stored data, until waiters are queued and holders have recorded their names.
+fn matches(name: &str, deployment: &Deployment) -> Result<()> {
     let compare = || fixture::compare(name, &deployment.dump()?);
     for pause in 0..35 {
         if compare().is_ok() {

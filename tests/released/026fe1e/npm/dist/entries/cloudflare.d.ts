@@ -1,0 +1,2 @@
+import "./embedded.js";
+export * from "../cloudflare.js";

@@ -1,0 +1,3 @@
+import "./embedded.js";
+export { Election } from "../election.js";
+export type { CampaignOptions, Leader, Leadership } from "../election.js";

@@ -1,0 +1,2 @@
+import "./embedded.js";
+export * from "../slim.js";

@@ -1,0 +1,2 @@
+import "./embedded.js";
+export { Quorum } from "../quorum.js";

@@ -1,0 +1,4 @@
+import type { HeldLease } from "./held-lease.js";
+export type Turn = HeldLease & {
+    done(): Promise<boolean>;
+};

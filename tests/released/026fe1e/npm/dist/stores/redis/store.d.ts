@@ -1,0 +1,3 @@
+import type { Store } from "../../store.js";
+import type { RedisClient, RedisOptions } from "./options.js";
+export declare function redis(target: string | URL | RedisClient, options?: RedisOptions): Store;
