@@ -63,6 +63,8 @@ pub enum Event {
         reason: LossReason,
     },
     /// The release that the application requested has finished.
+    /// [`Lease::release_found_gone`](crate::Lease::release_found_gone) tells whether it showed that
+    /// the lease had been lost.
     Released {
         /// Whether the store acknowledged the release. If not, the lease expires on its own.
         confirmed: bool,

@@ -269,6 +269,69 @@ fn already_gone_is_released() {
 }
 
 #[test]
+fn gone_is_a_loss_only_before_the_deadline() {
+    for (reply, at, lost) in [
+        (Reply::Gone, TERM - 1, true),
+        (Reply::Gone, TERM, false),
+        (Reply::Released, TERM - 1, false),
+    ] {
+        let mut machine = Machine::new(config());
+        machine.hold(0, 1);
+        machine.tick(TERM - 100);
+        let release = machine.at(TERM - 50, Input::Release).request();
+        let said = machine.reply(at, release.op, reply);
+        said.events(&[Event::Released { confirmed: true }, Event::Closed]);
+        assert_eq!(machine.lease.release_found_gone(), lost, "{reply:?} at {at}");
+        machine.acquire_with(at, Wait::Once, 2);
+        assert!(!machine.lease.release_found_gone(), "in the next generation");
+    }
+}
+
+#[test]
+fn gone_is_a_loss_only_for_a_release_that_was_sent_once() {
+    for (failure, lost) in [
+        (Some(Failure::NotSent), true),
+        (Some(Failure::Unknown), false),
+        (Some(refused(false)), false),
+        (None, false),
+    ] {
+        let mut machine = Machine::new(config());
+        machine.hold(0, 1);
+        let first = machine.at(100, Input::Release).request();
+        if let Some(failure) = failure {
+            machine.fail(110, first.op, failure);
+        }
+        let (at, said) = machine.run();
+        let said = machine.reply(at, said.request().op, Reply::Gone);
+        said.events(&[Event::Released { confirmed: true }, Event::Closed]);
+        assert_eq!(machine.lease.release_found_gone(), lost, "after {failure:?}");
+    }
+}
+
+#[test]
+fn gone_is_no_loss_for_the_release_of_another_attempt() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 1);
+    let own = machine.at(100, Input::Release).request();
+    machine.fail(101, own.op, Failure::NotSent);
+    let stranger = granted(Nonce::from_bytes([9; 16]), 2, TERM);
+    let other = machine.reply(101, own.op, stranger).request();
+    machine.reply(101, other.op, Reply::Gone).nothing();
+    assert!(!machine.lease.release_found_gone());
+}
+
+#[test]
+fn a_session_has_no_deadline_after_which_gone_is_expected() {
+    let mut machine = Machine::new(config().assurance(tenure_core::Assurance::Session));
+    let asked = machine.acquire(0, Wait::Once).request();
+    let promise = tenure_core::Promise::Session;
+    machine.reply(0, asked.op, Reply::Granted { nonce: asked.nonce(), token: token(1), promise });
+    let release = machine.at(2 * TERM, Input::Release).request();
+    machine.reply(2 * TERM, release.op, Reply::Gone);
+    assert!(machine.lease.release_found_gone());
+}
+
+#[test]
 fn a_release_is_retried_until_it_lapses_one_term_after_it_was_sent() {
     for failure in [Failure::Unknown, Failure::NotSent, refused(false), refused(true)] {
         let mut machine = Machine::new(config());

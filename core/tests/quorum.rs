@@ -319,6 +319,37 @@ fn released_when_a_majority_says_so_and_closed_when_all_do() {
 }
 
 #[test]
+fn a_release_finds_the_lease_gone_only_if_no_majority_can_have_had_it() {
+    use NodeReply::{Gone, Released};
+    for (replies, lost) in [
+        ([Gone, Gone, Gone], true),
+        ([Gone, Gone, Released], false),
+        ([Released, Released, Released], false),
+    ] {
+        let mut machine = Machine::<5>::new();
+        machine.hold(0);
+        let asked = machine.at(100, QuorumInput::Release).requests;
+        let said = asked.iter().zip(replies).map(|(to, reply)| machine.reply(110, to.op, reply));
+        assert_eq!(said.last().unwrap().events, [Event::Released { confirmed: true }]);
+        assert_eq!(machine.quorum.release_found_gone(), lost, "{replies:?}");
+    }
+}
+
+#[test]
+fn gone_from_a_node_that_was_asked_twice_is_no_evidence_of_a_loss() {
+    let mut machine = Machine::<3>::new();
+    machine.hold(0);
+    let asked = machine.at(100, QuorumInput::Release).requests;
+    machine.reply(110, asked[0].op, NodeReply::Gone);
+    machine.fail(110, asked[1].op, Failure::Unknown);
+    let (at, again) = machine.run();
+    assert_eq!(again.nodes(), [1]);
+    let said = machine.reply(at, again.requests[0].op, NodeReply::Gone);
+    assert_eq!(said.events, [Event::Released { confirmed: true }]);
+    assert!(!machine.quorum.release_found_gone());
+}
+
+#[test]
 fn a_node_that_never_had_it_need_not_say_that_it_let_go() {
     let mut machine = Machine::<3>::new();
     let asked = machine.acquire(0, Wait::Forever);

@@ -97,6 +97,13 @@ impl Election {
         self.lease.held(now)
     }
 
+    /// Returns whether resigning showed that the lease had been lost. See
+    /// [`Lease::release_found_gone`].
+    #[must_use]
+    pub const fn release_found_gone(&self) -> bool {
+        self.lease.release_found_gone()
+    }
+
     /// Returns the leader as known to the observer at the host's time `now`.
     ///
     /// If the store grants leases with a TTL, no other candidate is elected before this returns

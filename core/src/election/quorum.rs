@@ -104,6 +104,13 @@ impl<const N: usize> QuorumElection<N> {
         self.quorum.held(now)
     }
 
+    /// Returns whether resigning showed that the lease had been lost. See
+    /// [`Quorum::release_found_gone`].
+    #[must_use]
+    pub const fn release_found_gone(&self) -> bool {
+        self.quorum.release_found_gone()
+    }
+
     /// Returns the leader as known at `now`. See [`Election::leader`](crate::Election::leader).
     #[must_use]
     pub fn leader(&self, now: Instant) -> Option<Leader> {

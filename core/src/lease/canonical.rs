@@ -35,7 +35,10 @@ impl Lease {
         match &mut canonical.phase {
             Phase::Seeking(seeking) => seeking.shift(shift),
             Phase::Held(holding) => holding.shift(shift),
-            Phase::Closed | Phase::Ending => {}
+            // A deadline that has passed makes no difference any more.
+            Phase::Ending { deadline } if *deadline <= now => *deadline = Instant::ZERO,
+            Phase::Ending { deadline } => *deadline = shift(*deadline),
+            Phase::Closed => {}
         }
         canonical
     }

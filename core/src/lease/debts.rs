@@ -17,6 +17,8 @@ pub(crate) struct Debt {
     /// A grant came in while the release was under way: it may have come after it.
     again: bool,
     tries: u8,
+    /// How many of its requests may have left the host.
+    sends: u8,
     retry_at: Instant,
     /// One term after the first release was sent: the store has freed a lease by itself, while a
     /// session is to be closed then. `Disconnect` never lapses.
@@ -99,10 +101,17 @@ impl Debts {
         last_first(self.entries.get_mut(..=due)?);
         let debt = self.entries.first_mut()?.as_mut()?;
         debt.retry_at = Instant::NEVER;
+        debt.sends = debt.sends.saturating_add(1);
         if debt.undo == Undo::Release {
             debt.lapse = debt.lapse.min(now.alarm_after(lapse()));
         }
         Some(*debt)
+    }
+
+    /// Returns the debt being paid, if its request is a release and no earlier one can have reached
+    /// the store. A repeated release may find nothing because the first one was executed.
+    pub(crate) fn sent_once(&self) -> Option<Debt> {
+        self.entries.first()?.filter(|debt| debt.undo == Undo::Release && debt.sends == 1)
     }
 
     /// The release under way was acknowledged. Returns the debt if that settles it.
@@ -128,6 +137,9 @@ impl Debts {
         let Some(debt) = self.entries.first_mut().and_then(Option::as_mut) else { return };
         let pause = pause(u32::from(debt.tries));
         debt.tries = debt.tries.saturating_add(1);
+        if failure == Failure::NotSent {
+            debt.sends = debt.sends.saturating_sub(1);
+        }
         let for_good = matches!(failure, Failure::Refused { permanent: true, .. });
         if session && debt.undo == Undo::Release && (for_good || failure == Failure::Unknown) {
             debt.disconnect();
@@ -243,6 +255,7 @@ impl Debt {
             asked: false,
             again: false,
             tries: 0,
+            sends: 0,
             retry_at: Instant::ZERO,
             lapse: Instant::NEVER,
         }

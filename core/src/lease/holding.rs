@@ -45,6 +45,11 @@ impl Holding {
         self.bounded() && now >= self.deadline
     }
 
+    /// Returns the deadline, or `NEVER` for a session that is not at risk.
+    pub(super) const fn valid_until(&self) -> Instant {
+        if self.bounded() { self.deadline } else { Instant::NEVER }
+    }
+
     /// The next instant at which time alone changes something.
     pub(super) const fn limit(&self) -> Instant {
         match (self.bounded(), self.stopping) {

@@ -55,6 +55,7 @@ pub struct Lease {
     release: Slot,
     /// The nonce of the last `Watch` that was sent and not ended by `Unwatch`.
     watched: Option<Nonce>,
+    release_found_gone: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -64,7 +65,10 @@ enum Phase {
     Seeking(Seeking),
     Held(Holding),
     /// The application knows how it ended; the store may still be owed a release.
-    Ending,
+    Ending {
+        /// The deadline of the lease if the application has released it, or else `ZERO`.
+        deadline: Instant,
+    },
 }
 
 /// A currently held lease, as returned by [`Lease::held`].
@@ -99,6 +103,7 @@ impl Lease {
             watch: Slot::Idle,
             release: Slot::Idle,
             watched: None,
+            release_found_gone: false,
         }
     }
 
@@ -136,7 +141,7 @@ impl Lease {
     pub(crate) const fn grant(&self) -> Option<(Nonce, Token)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.nonce, holding.token)),
-            Phase::Seeking(_) | Phase::Closed | Phase::Ending => None,
+            Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => None,
         }
     }
 
@@ -193,10 +198,24 @@ impl Lease {
         Some(Held { token: holding.token, basis: holding.basis() })
     }
 
+    /// Returns whether the application's release showed that the lease had already been lost, so
+    /// that another client may have held the lock during the protected work (S9).
+    ///
+    /// This is the case if the store answers [`Reply::Gone`] before the lease's deadline, and no
+    /// earlier copy of the release can have reached it. A driver whose client may have repeated the
+    /// request by itself must therefore report `Released` or a failure instead of `Gone`.
+    ///
+    /// Call this at [`Event::Released`](crate::Event::Released), which reports such a release as
+    /// confirmed. The result stays the same until the next generation starts.
+    #[must_use]
+    pub const fn release_found_gone(&self) -> bool {
+        self.release_found_gone
+    }
+
     fn holding_now(&self) -> Option<(Basis, Instant)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.basis(), holding.deadline())),
-            Phase::Seeking(_) | Phase::Closed | Phase::Ending => None,
+            Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => None,
         }
     }
 
@@ -206,6 +225,7 @@ impl Lease {
             return;
         }
         self.generation = self.generation.wrapping_add(1);
+        self.release_found_gone = false;
         self.jitter = Jitter::new(entropy);
         let (once, limit) = match wait {
             Wait::Once => (true, Instant::NEVER),
@@ -221,16 +241,17 @@ impl Lease {
         match &self.phase {
             Phase::Seeking(_) => self.deny(DenyReason::Cancelled),
             Phase::Held(holding) => {
-                let nonce = holding.nonce;
+                let (nonce, deadline) = (holding.nonce, holding.valid_until());
                 self.events.holding_over();
                 self.end();
+                self.phase = Phase::Ending { deadline };
                 if self.release.is_flying() {
                     self.debts.interrupt();
                     self.release = Slot::Idle;
                 }
                 self.debts.owe_first(nonce);
             }
-            Phase::Closed | Phase::Ending => {}
+            Phase::Closed | Phase::Ending { .. } => {}
         }
     }
 
@@ -273,7 +294,7 @@ impl Lease {
         match &self.phase {
             Phase::Held(holding) if holding.nonce == nonce => self.lose(LossReason::SessionLost),
             Phase::Seeking(seeking) if seeking.sent_as(nonce) => self.seeking_session_lost(),
-            Phase::Held(_) | Phase::Seeking(_) | Phase::Closed | Phase::Ending => {}
+            Phase::Held(_) | Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => {}
         }
     }
 
@@ -287,7 +308,7 @@ impl Lease {
             }
             Phase::Seeking(seeking) => seeking.sent_as(nonce),
             Phase::Held(holding) => holding.nonce == nonce,
-            Phase::Closed | Phase::Ending => false,
+            Phase::Closed | Phase::Ending { .. } => false,
         };
         if !live {
             self.owe(nonce, Undo::Release);
@@ -310,6 +331,13 @@ impl Lease {
     fn release_answered(&mut self, reply: Reply) {
         if !matches!(reply, Reply::Released | Reply::Gone) {
             return self.release_failed(Failure::Unknown);
+        }
+        if reply == Reply::Gone
+            && let Phase::Ending { deadline } = self.phase
+            && self.now < deadline
+            && self.debts.sent_once().is_some_and(|debt| debt.asked)
+        {
+            self.release_found_gone = true;
         }
         if let Some(debt) = self.debts.acknowledged()
             && debt.asked
@@ -342,7 +370,8 @@ impl Lease {
         match &self.phase {
             Phase::Held(_) => self.lose(LossReason::ClockWentBack),
             Phase::Seeking(_) => self.deny(DenyReason::ClockWentBack),
-            Phase::Closed | Phase::Ending => {}
+            Phase::Ending { .. } => self.phase = Phase::Ending { deadline: Instant::ZERO },
+            Phase::Closed => {}
         }
     }
 
@@ -376,14 +405,17 @@ impl Lease {
 
     /// The application knows how it ended: nothing but debts and the watch is left.
     fn end(&mut self) {
-        self.phase = Phase::Ending;
+        self.phase = Phase::Ending { deadline: Instant::ZERO };
         self.establish = Slot::Idle;
         self.claim = Slot::Idle;
         self.watch = Slot::Idle;
     }
 
     fn close_if_settled(&mut self) {
-        if matches!(self.phase, Phase::Ending) && self.debts.is_empty() && self.watched.is_none() {
+        if matches!(self.phase, Phase::Ending { .. })
+            && self.debts.is_empty()
+            && self.watched.is_none()
+        {
             self.phase = Phase::Closed;
             self.events.closed();
         }
@@ -441,7 +473,7 @@ impl Lease {
         match &self.phase {
             Phase::Seeking(seeking) => seeking.limit(&self.config),
             Phase::Held(holding) => holding.limit(),
-            Phase::Closed | Phase::Ending => Instant::NEVER,
+            Phase::Closed | Phase::Ending { .. } => Instant::NEVER,
         }
     }
 

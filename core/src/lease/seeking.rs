@@ -121,7 +121,7 @@ impl Lease {
                 }
             }
             Phase::Held(_) => self.send_renewal()?,
-            Phase::Closed | Phase::Ending => return None,
+            Phase::Closed | Phase::Ending { .. } => return None,
         };
         self.establish = flight.into();
         Some(output)
@@ -155,7 +155,7 @@ impl Lease {
                 Waiting::Queue => self.watched == Some(seeking.nonce),
                 Waiting::Poll | Waiting::PollAndWatch | Waiting::Block => true,
             },
-            Phase::Held(_) | Phase::Closed | Phase::Ending => false,
+            Phase::Held(_) | Phase::Closed | Phase::Ending { .. } => false,
         }
     }
 
@@ -167,7 +167,7 @@ impl Lease {
                 None => self.acquire_answered(seeking, reply, sent),
             },
             Phase::Held(_) => self.renewal_answered(reply, sent),
-            Phase::Closed | Phase::Ending => {}
+            Phase::Closed | Phase::Ending { .. } => {}
         }
     }
 
@@ -175,7 +175,7 @@ impl Lease {
         match &self.phase {
             Phase::Seeking(_) => self.seeking_failed(failure),
             Phase::Held(_) => self.renewal_failed(failure),
-            Phase::Closed | Phase::Ending => {}
+            Phase::Closed | Phase::Ending { .. } => {}
         }
     }
 

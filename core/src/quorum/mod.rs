@@ -79,6 +79,8 @@ struct Releasing<const N: usize> {
     parent: OpId,
     nonce: Nonce,
     acknowledged: [bool; N],
+    /// How many of those did not have the lock.
+    gone: u8,
 }
 
 impl<const N: usize> Quorum<N> {
@@ -139,6 +141,14 @@ impl<const N: usize> Quorum<N> {
     #[must_use]
     pub fn held(&self, now: Instant) -> Option<Held> {
         self.lease.held(now)
+    }
+
+    /// Returns whether the release showed that the lease had been lost: so many nodes did not have
+    /// it that no majority can have. Only the replies before [`Event::Released`] count. See
+    /// [`Lease::release_found_gone`].
+    #[must_use]
+    pub const fn release_found_gone(&self) -> bool {
+        self.lease.release_found_gone()
     }
 
     /// Processes one input at the host's time `now`. See [`Lease::handle`].
@@ -224,8 +234,9 @@ impl<const N: usize> Quorum<N> {
             }
             RequestKind::Release { nonce } => {
                 let owing = self.give_back(nonce);
-                self.releasing =
-                    Some(Releasing { parent, nonce, acknowledged: owing.map(|owes| !owes) });
+                let acknowledged = owing.map(|owes| !owes);
+                let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
+                self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
                 self.release_acknowledged();
             }
             RequestKind::Enqueue { .. }
@@ -403,10 +414,13 @@ impl<const N: usize> Quorum<N> {
             return self.release_failed(index, Failure::Unknown);
         }
         let Some(node) = self.nodes.get_mut(index) else { return };
+        let gone = reply == NodeReply::Gone && node.debts.sent_once().is_some();
         let Some(debt) = node.debts.acknowledged() else { return };
         if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == debt.nonce)
             && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
         {
+            // A node that acknowledges again, after a late grant, has been counted.
+            releasing.gone = releasing.gone.saturating_add(u8::from(gone && !*acknowledged));
             *acknowledged = true;
             self.release_acknowledged();
         }
@@ -417,8 +431,9 @@ impl<const N: usize> Quorum<N> {
         let acknowledged = |releasing: &mut Releasing<N>| {
             releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
         };
-        if let Some(Releasing { parent: op, .. }) = self.releasing.take_if(acknowledged) {
-            let reply = Reply::Released;
+        if let Some(Releasing { parent: op, gone, .. }) = self.releasing.take_if(acknowledged) {
+            let had_no_majority = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
+            let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
             self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
         }
     }

@@ -15,6 +15,7 @@ pub(crate) trait Machine: fmt::Debug {
     fn handle(&mut self, now: Instant, told: Told);
     fn poll(&mut self) -> Said;
     fn held(&self, now: Instant) -> Option<Held>;
+    fn release_found_gone(&self) -> bool;
     fn highest_token(&self) -> Option<Token>;
     fn remember(&mut self, token: Token);
     /// Whom it takes for the leader, if it has an opinion.
@@ -164,6 +165,10 @@ impl Machine for Lease {
         self.held(now)
     }
 
+    fn release_found_gone(&self) -> bool {
+        self.release_found_gone()
+    }
+
     fn highest_token(&self) -> Option<Token> {
         self.highest_token()
     }
@@ -186,6 +191,10 @@ impl Machine for Election {
 
     fn held(&self, now: Instant) -> Option<Held> {
         self.held(now)
+    }
+
+    fn release_found_gone(&self) -> bool {
+        self.release_found_gone()
     }
 
     fn highest_token(&self) -> Option<Token> {
@@ -216,6 +225,10 @@ impl<const N: usize> Machine for Quorum<N> {
         self.held(now)
     }
 
+    fn release_found_gone(&self) -> bool {
+        self.release_found_gone()
+    }
+
     fn highest_token(&self) -> Option<Token> {
         self.highest_token()
     }
@@ -238,6 +251,10 @@ impl<const N: usize> Machine for QuorumElection<N> {
 
     fn held(&self, now: Instant) -> Option<Held> {
         self.held(now)
+    }
+
+    fn release_found_gone(&self) -> bool {
+        self.release_found_gone()
     }
 
     fn highest_token(&self) -> Option<Token> {

@@ -469,6 +469,9 @@ impl World {
             if let Some(recorder) = &mut self.recorder {
                 recorder.said(ledger.instance(), said);
             }
+            if let Said::Event { event: Event::Released { .. }, .. } = said {
+                ledger.judge_release(machine.release_found_gone())?;
+            }
             ledger.said(&said, machine.held(instant), &mut self.coverage)?;
             match said {
                 Said::Event { event, .. } => self.told(client, event)?,

@@ -10,6 +10,11 @@ impl Ledger {
         self.first_of_drain = true;
     }
 
+    /// Judges whether the release that has just ended revealed a loss.
+    pub(crate) fn judge_release(&self, found_gone: bool) -> Result<(), Violation> {
+        self.undoing.judge_gone(found_gone, self.now)
+    }
+
     /// Judges one output. `held`: the claim at the instant of the last `handle`.
     pub(crate) fn said(
         &mut self,

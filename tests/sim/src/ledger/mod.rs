@@ -312,7 +312,7 @@ impl Ledger {
                 if before.held.is_some() && !before.went_back {
                     self.gave_back = true;
                     if let Some(nonce) = self.nonce() {
-                        self.undoing.asked_for(nonce, now);
+                        self.undoing.asked_for(nonce, before.held, now);
                     }
                     coverage.note(Seen::GaveBack);
                     if self.is_asking(Ask::renews) {

@@ -57,7 +57,7 @@ impl Ledger {
         let sent_at = as_of.map_or(sent.at, |as_of| as_of.as_micros().min(sent.at));
         if Class::of(sent.ask) == Class::Undoes && matches!(reply, Reply::Released | Reply::Gone) {
             self.dues[0].acknowledge(nonce);
-            self.undoing.acknowledged(0, op, sent.ask);
+            self.undoing.acknowledged(0, op, sent.ask, reply == Reply::Gone, self.now);
             if !sent.ask.releases() {
                 self.silent.retain(|silent| *silent != nonce);
             }

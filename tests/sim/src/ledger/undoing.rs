@@ -46,6 +46,12 @@ struct Asked {
     first: Option<Micros>,
     sent: [bool; MOST_SITES],
     acknowledged: [bool; MOST_SITES],
+    /// The lease's deadline. A session has none that can be seen from outside.
+    deadline: Option<Micros>,
+    /// How many copies of the release may have reached each site.
+    copies: [u32; MOST_SITES],
+    /// The sites that answered `Gone` to the only copy, before the deadline.
+    gone: [bool; MOST_SITES],
     /// It may have to be sent twice, or came to nothing with its session.
     disturbed: bool,
 }
@@ -69,13 +75,20 @@ impl Undoing {
     }
 
     /// The application gives back what it holds under `nonce`. That goes before any other.
-    pub(super) fn asked_for(&mut self, nonce: Nonce, now: Micros) {
+    pub(super) fn asked_for(&mut self, nonce: Nonce, held: Option<Held>, now: Micros) {
+        let deadline = match held.map(|held| held.basis) {
+            Some(Basis::Term { until }) => Some(until.as_micros()),
+            Some(_) | None => None,
+        };
         self.asked = Some(Asked {
             nonce,
             at: now,
             first: None,
             sent: [false; MOST_SITES],
             acknowledged: [false; MOST_SITES],
+            deadline,
+            copies: [0; MOST_SITES],
+            gone: [false; MOST_SITES],
             disturbed: false,
         });
         if !self.quorum && self.flying[0].take().is_some() {
@@ -95,6 +108,7 @@ impl Undoing {
         if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == nonce) {
             asked.first.get_or_insert(now);
             asked.sent[site] = true;
+            asked.copies[site] += 1;
         }
         let disconnects = !ask.releases();
         let lapse = if disconnects { Micros::MAX } else { now + self.lapse };
@@ -132,7 +146,14 @@ impl Undoing {
         })
     }
 
-    pub(super) fn acknowledged(&mut self, site: usize, op: OpId, ask: Ask) {
+    pub(super) fn acknowledged(
+        &mut self,
+        site: usize,
+        op: OpId,
+        ask: Ask,
+        gone: bool,
+        now: Micros,
+    ) {
         if !self.lands(site, op) {
             return;
         }
@@ -143,6 +164,8 @@ impl Undoing {
         }
         if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == nonce) {
             asked.acknowledged[site] = ask.releases();
+            let in_time = asked.deadline.is_none_or(|deadline| now < deadline);
+            asked.gone[site] |= gone && in_time && ask.releases() && asked.copies[site] == 1;
         }
     }
 
@@ -156,6 +179,9 @@ impl Undoing {
     ) {
         if !self.lands(site, op) {
             return;
+        }
+        if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == ask.nonce()) {
+            asked.copies[site] -= u32::from(failure == Failure::NotSent && asked.copies[site] > 0);
         }
         let (shortest, longest) = pause_after(failure, self.term);
         let for_good = matches!(failure, Failure::Refused { permanent: true, .. });
@@ -199,6 +225,23 @@ impl Undoing {
         self.owed.clear();
         self.flying = [None; MOST_SITES];
         self.asked = None;
+    }
+
+    /// Checks that the release reports a loss if it proves one, and only then.
+    pub(super) fn judge_gone(&self, found_gone: bool, now: Micros) -> Result<(), Violation> {
+        let Some(asked) = &self.asked else { return Ok(()) };
+        let (gone, tolerated) = (times(&asked.gone), self.sites - self.majority);
+        // A quorum does not ask the nodes that it knows not to have the lock.
+        let unasked = if self.quorum { self.sites - times(&asked.sent) } else { 0 };
+        require(!found_gone || gone + unasked > tolerated, "S9", || {
+            format!("a loss is reported at {now} without proof: {asked:?}")
+        })?;
+        let repeated = self.quorum && asked.at + self.attempt <= now;
+        let in_time = asked.deadline.is_some_and(|deadline| now < deadline);
+        let proven = in_time && gone > tolerated && !repeated && !asked.disturbed;
+        require(found_gone || !proven, "S9", || {
+            format!("a loss is not reported at {now}: {asked:?}")
+        })
     }
 
     /// The application is told how its release ended.

@@ -162,7 +162,7 @@ impl Ledger {
             }
             (NodeRequest::Release { .. }, NodeReply::Released | NodeReply::Gone) => {
                 self.dues[site].acknowledge(nonce);
-                self.undoing.acknowledged(site, op, sent.ask);
+                self.undoing.acknowledged(site, op, sent.ask, reply == NodeReply::Gone, self.now);
                 same(before, held, "S6", "the end of a release")?;
             }
             (NodeRequest::Lock { .. }, NodeReply::Busy { .. }) => {
