@@ -383,8 +383,10 @@ impl Inner {
 
     fn release(&self, key: &Key) -> Reply {
         let Some(holding) = self.holdings.remove(key) else { return Reply::Gone };
+        // The monitor may not have noticed yet. A check that fails proves nothing.
+        let deleted = matches!(holding.file.is_in_force(), Ok(false));
         holding.release(&key.lock);
-        Reply::Released
+        if deleted { Reply::Gone } else { Reply::Released }
     }
 
     /// Closes, and no more: whoever inherited the lock keeps it.

@@ -36,6 +36,17 @@ fn remove_lock_and_counter(fixture: &Fixture) {
 }
 
 #[test]
+fn a_release_finds_a_deleted_lock_file_gone() {
+    let fixture = Fixture::new();
+    let store = FileStore::open(fixture.path("")).unwrap();
+    let _notices = hold(&store, "nightly", 1);
+    fs::remove_file(fixture.path("nightly.lock")).unwrap();
+    let (request, notices) = (RequestKind::Release { nonce: nonce(1) }, Notices::new(|_| {}));
+    let call = Call { lock: &name("nightly"), request, time_left: None, notices: &notices };
+    assert_eq!(block_on(store.execute(call)).unwrap().reply, Reply::Gone);
+}
+
+#[test]
 fn the_holder_is_told_without_a_renewal() {
     let changes: [fn(&Path); 7] = [
         |folder| fs::remove_file(folder.join("nightly.lock")).unwrap(),

@@ -147,8 +147,10 @@ enum Stage {
     Verifying {
         revision: Token,
     },
-    /// Revokes the lease.
-    Revoking,
+    /// Reads its own key before a revoke, which succeeds even if the key has been deleted.
+    Leaving,
+    /// Revokes the lease, and then gives this reply.
+    Revoking(Reply),
     /// Deletes the key.
     Deleting,
     /// Takes back what was done, to say this.
@@ -201,7 +203,7 @@ impl<'a> Conversation<'a> {
                 self.send(Stage::KeepingAlive, Operation::KeepAlive { lease: self.seat.lease })
             }
             RequestKind::Release { .. } if self.seat.keep => self.delete(Stage::Deleting),
-            RequestKind::Release { .. } => self.revoke(Stage::Revoking),
+            RequestKind::Release { .. } => self.read(Stage::Leaving, self.own_key(), None),
             RequestKind::Watch { .. } => self.read(Stage::Locating, self.own_key(), None),
             RequestKind::Unwatch { .. } => self.done(Reply::Released),
             RequestKind::Disconnect { .. } | _ => Step::Done(Err(Trouble::Unsupported)),
@@ -264,7 +266,12 @@ impl<'a> Conversation<'a> {
                     self.precede(revision, false)
                 })
             }
-            (Stage::Revoking, Answer::Revoked) => Some(self.done(Reply::Released)),
+            (Stage::Leaving, Answer::Txn { found, .. }) => {
+                let [own] = *found else { return None };
+                let reply = if self.ours(own).is_some() { Reply::Released } else { Reply::Gone };
+                Some(self.revoke(Stage::Revoking(reply)))
+            }
+            (Stage::Revoking(reply), Answer::Revoked) => Some(self.done(reply)),
             (Stage::Deleting, Answer::Txn { succeeded, .. }) => {
                 Some(self.done(if succeeded { Reply::Released } else { Reply::Gone }))
             }
@@ -287,7 +294,7 @@ impl<'a> Conversation<'a> {
                 self.seat = Seat::own(self.nonce);
                 self.grant(term)
             }
-            (Stage::KeepingAlive | Stage::Revoking, _) if status.is_no_lease() => {
+            (Stage::KeepingAlive | Stage::Revoking(_), _) if status.is_no_lease() => {
                 self.done(Reply::Gone)
             }
             (Stage::Undoing(outcome), _) if status.is_no_lease() => Step::Done(outcome),

@@ -341,6 +341,8 @@ mod tests {
     fn releasing_an_expired_lease_on_etcd_3_6_reports_gone() {
         let request = RequestKind::Release { nonce: NONCE };
         let (mut conversation, step) = start(b"nightly", request, Seat::own(NONCE));
+        let no_key = br#"{"header":{"revision":"9"}}"#;
+        let step = read(&sent(step), no_key, |answer| conversation.next(answer));
         let expired = br#"{"code":5,"message":"etcdserver: requested lease not found"}"#;
         let step = read(&sent(step), expired, |answer| conversation.next(answer));
         assert!(matches!(step, Step::Done(Ok(Reply::Gone))), "{step:?}");
