@@ -80,10 +80,12 @@ pub(crate) unsafe fn send(
         Err(error) => return error,
     };
     let mut texts = Texts { rest: buffer, length: 0 };
+    // A proxy may cache only these methods. On a PUT, Azure would store the header with the blob.
+    let fresh = if matches!(method, "GET" | "HEAD") { "Cache-Control: no-cache\n" } else { "" };
     let request = tenure_http_request {
         method: texts.put(&method),
         path: texts.put(&path),
-        headers: texts.put(&format_args!("{headers}\n")),
+        headers: texts.put(&format_args!("{headers}\n{fresh}")),
         body: texts.put(body),
         length: texts.length,
     };

@@ -25,6 +25,9 @@ fn check(
                 break;
             }
             assert_eq!(result, TENURE_AGAIN);
+            let headers = CStr::from_ptr(next.headers).to_str().unwrap();
+            let is_cacheable = [c"GET", c"HEAD"].contains(&CStr::from_ptr(next.method));
+            assert_eq!(headers.contains("Cache-Control: no-cache\r\n"), is_cacheable, "{headers}");
             let query = [next.path, next.body].map(|part| CStr::from_ptr(part).to_str().unwrap());
             let query = query.concat();
             let early = tenure_settings_verdict(&raw const settings, &raw mut refused, text, 4096);

@@ -129,6 +129,10 @@ impl HttpClient {
         if matches!(*request.method(), Method::PUT | Method::POST) {
             // hyper omits it for an empty body, but some services require it.
             request.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+        } else if matches!(*request.method(), Method::GET | Method::HEAD) {
+            // A proxy may cache only these. No service requires the header to be signed.
+            let no_cache = HeaderValue::from_static("no-cache");
+            request.headers_mut().insert(header::CACHE_CONTROL, no_cache);
         }
         let host = HeaderValue::from_str(self.host.as_str()).map_err(StoreError::not_sent)?;
         request.headers_mut().insert(header::HOST, host);

@@ -37,6 +37,26 @@ fn empty(status: u16) -> String {
 }
 
 #[tokio::test]
+async fn reads_tell_caches_not_to_answer() {
+    let (listener, host) = listen().await;
+    for (method, expected) in [(Method::GET, true), (Method::HEAD, true), (Method::PUT, false)] {
+        let client = HttpClient::new(&host, None).unwrap();
+        let request = Request::builder().method(&method).uri("/lease").body(Bytes::new()).unwrap();
+        let server = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                head.push(stream.read_u8().await.unwrap().into());
+            }
+            stream.write_all(empty(200).as_bytes()).await.unwrap();
+            head
+        };
+        let (_, head) = join!(client.send(request), server);
+        assert_eq!(head.contains("cache-control: no-cache\r\n"), expected, "{head}");
+    }
+}
+
+#[tokio::test]
 async fn background_requests_leave_a_connection_for_leases() {
     let (listener, host) = listen().await;
     let client = HttpClient::new(&host, None).unwrap();
