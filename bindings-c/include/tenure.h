@@ -664,6 +664,12 @@ tenure_result tenure_lease_poll(tenure_lease *lease, tenure_output *output);
 // TENURE_OK and fills `held`, or returns TENURE_NOT_HELD.
 tenure_result tenure_lease_held(const tenure_lease *lease, uint64_t now, tenure_held *held);
 
+// Writes whether the release showed that the lease had been lost, so that another holder may have
+// overlapped with your work. Call it at TENURE_EVENT_RELEASED. It is 1 if the store answered
+// TENURE_REPLY_GONE before the deadline, to a release that the machine sent only once. If your
+// client may have repeated a release by itself, pass TENURE_REPLY_RELEASED instead.
+tenure_result tenure_lease_release_found_gone(const tenure_lease *lease, uint32_t *gone);
+
 // Records a token seen earlier for this lock, for example in a previous run of your program, so
 // that the machine can detect a store that lost its data.
 tenure_result tenure_lease_remember(tenure_lease *lease, uint64_t seen);
@@ -683,6 +689,9 @@ tenure_result tenure_quorum_poll(tenure_quorum *quorum, tenure_output *output);
 
 // Checks whether the lease is held. See tenure_lease_held().
 tenure_result tenure_quorum_held(const tenure_quorum *quorum, uint64_t now, tenure_held *held);
+
+// Writes whether the release found no majority. See tenure_lease_release_found_gone().
+tenure_result tenure_quorum_release_found_gone(const tenure_quorum *quorum, uint32_t *gone);
 
 // Records a token seen earlier. See tenure_lease_remember().
 tenure_result tenure_quorum_remember(tenure_quorum *quorum, uint64_t seen);
@@ -705,6 +714,9 @@ tenure_result tenure_election_poll(tenure_election *election, tenure_output *out
 tenure_result tenure_election_held(const tenure_election *election,
                                    uint64_t now,
                                    tenure_held *held);
+
+// Writes whether resigning revealed a loss. See tenure_lease_release_found_gone().
+tenure_result tenure_election_release_found_gone(const tenure_election *election, uint32_t *gone);
 
 // Writes the token of the leader that this observer knows of at `now`. Send that token with every
 // request to the leader. Returns TENURE_NOT_HELD if no leader is known.

@@ -105,6 +105,21 @@ pub unsafe extern "C" fn tenure_election_held(
     })
 }
 
+/// Writes whether resigning revealed a loss. See tenure_lease_release_found_gone().
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_election_release_found_gone(
+    election: *const tenure_election,
+    gone: *mut u32,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let place = unsafe { Place::at(gone) }?;
+        // SAFETY: as the header says; it is only read.
+        place.put(unsafe { open(election.cast_mut()) }?.release_found_gone().into());
+        Ok(())
+    })
+}
+
 /// Writes the token of the leader that this observer knows of at `now`. Send that token with every
 /// request to the leader. Returns TENURE_NOT_HELD if no leader is known.
 #[unsafe(no_mangle)]

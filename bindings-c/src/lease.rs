@@ -89,6 +89,24 @@ pub unsafe extern "C" fn tenure_lease_held(
     })
 }
 
+/// Writes whether the release showed that the lease had been lost, so that another holder may have
+/// overlapped with your work. Call it at TENURE_EVENT_RELEASED. It is 1 if the store answered
+/// TENURE_REPLY_GONE before the deadline, to a release that the machine sent only once. If your
+/// client may have repeated a release by itself, pass TENURE_REPLY_RELEASED instead.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_lease_release_found_gone(
+    lease: *const tenure_lease,
+    gone: *mut u32,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let place = unsafe { Place::at(gone) }?;
+        // SAFETY: as the header says; it is only read.
+        place.put(unsafe { open(lease.cast_mut()) }?.release_found_gone().into());
+        Ok(())
+    })
+}
+
 /// Records a token seen earlier for this lock, for example in a previous run of your program, so
 /// that the machine can detect a store that lost its data.
 #[unsafe(no_mangle)]

@@ -66,6 +66,10 @@ impl AnyQuorum {
         each!(self, quorum => quorum.held(now))
     }
 
+    fn release_found_gone(&self) -> bool {
+        each!(self, quorum => quorum.release_found_gone())
+    }
+
     fn remember(&mut self, token: Token) {
         each!(self, quorum => quorum.remember(token));
     }
@@ -132,6 +136,21 @@ pub unsafe extern "C" fn tenure_quorum_held(
         // SAFETY: as the header says; it is only read.
         let held = unsafe { open(quorum.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
+        Ok(())
+    })
+}
+
+/// Writes whether the release found no majority. See tenure_lease_release_found_gone().
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_quorum_release_found_gone(
+    quorum: *const tenure_quorum,
+    gone: *mut u32,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let place = unsafe { Place::at(gone) }?;
+        // SAFETY: as the header says; it is only read.
+        place.put(unsafe { open(quorum.cast_mut()) }?.release_found_gone().into());
         Ok(())
     })
 }

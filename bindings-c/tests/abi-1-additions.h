@@ -43,3 +43,6 @@ tenure_result tenure_shared_fence_install_read(tenure_shared_fence *fence, uint6
 tenure_result tenure_shared_fence_admit_read(const tenure_shared_fence *fence, uint64_t read_token);
 tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
                                        tenure_shared_fence_state *state);
+tenure_result tenure_lease_release_found_gone(const tenure_lease *lease, uint32_t *gone);
+tenure_result tenure_quorum_release_found_gone(const tenure_quorum *quorum, uint32_t *gone);
+tenure_result tenure_election_release_found_gone(const tenure_election *election, uint32_t *gone);

@@ -41,6 +41,8 @@ struct client {
     size_t lock_length;
     /* The store answers the next request, and nobody hears it. */
     int deaf;
+    /* The lock is freed just before its release arrives. */
+    int broken;
     /* What was told last. */
     tenure_event event;
     /* Why it was denied, if it was. */
@@ -92,6 +94,10 @@ static uint64_t handle(struct client *client, const tenure_input *input)
         answer.kind = TENURE_INPUT_FAILED;
         answer.op = output.request.op;
         answer.failure.kind = TENURE_FAILURE_NOT_SENT;
+        if (client->broken) {
+            tenure_input ignored = answer;
+            store_ask(output.request, client->lock, client->lock_length, &ignored);
+        }
         store_ask(output.request, client->lock, client->lock_length, &answer);
         if (client->deaf) {
             client->deaf = 0;
@@ -206,6 +212,26 @@ static void a_holder_that_stands_still_is_followed_and_refused(void)
     give_back(&newer);
 }
 
+static int found_gone(const struct client *client)
+{
+    uint32_t gone;
+    REQUIRE(CALL(release_found_gone)(&client->machine, &gone) == TENURE_OK);
+    return (int)gone;
+}
+
+static void a_release_reveals_a_loss(void)
+{
+    struct client client;
+    int broken;
+    for (broken = 0; broken < 2; broken++) {
+        open_client(&client, "broken", 6, 60 * SECOND);
+        take(&client);
+        client.broken = broken;
+        give_back(&client);
+        REQUIRE(found_gone(&client) == broken);
+    }
+}
+
 static void a_lost_answer_leaves_nothing_behind(void)
 {
     struct client client;
@@ -215,7 +241,7 @@ static void a_lost_answer_leaves_nothing_behind(void)
     REQUIRE(busy("deaf", 4));
     client.deaf = 1;
     give_back(&client);
-    REQUIRE(!busy("deaf", 4));
+    REQUIRE(!found_gone(&client) && !busy("deaf", 4));
 }
 
 static void names_are_bytes(void)
@@ -266,6 +292,7 @@ int main(int argc, char **argv)
     store_open(argc - 1, argv + 1);
     one_holds_and_the_next_has_a_higher_token();
     a_lost_answer_leaves_nothing_behind();
+    a_release_reveals_a_loss();
     names_are_bytes();
     a_lease_is_kept_beyond_its_term();
     a_holder_that_stands_still_is_followed_and_refused();

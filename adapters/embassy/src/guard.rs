@@ -75,12 +75,14 @@ impl<'a> Guard<'a> {
     /// This method is cancel-safe: the runner completes the release if the future is dropped.
     pub async fn release(self) -> Released {
         self.attempt.0.handle(Input::Release);
-        let confirmed = self.attempt.0.until(|state| match state.told {
-            Told::Released { confirmed } => Some(confirmed),
-            Told::Lost(_) => Some(false),
+        let released = self.attempt.0.until(|state| match state.told {
+            Told::Released { confirmed, found_gone } => {
+                Some(Released { confirmed: confirmed && !found_gone, found_gone })
+            }
+            Told::Lost(_) => Some(Released { confirmed: false, found_gone: false }),
             Told::Nothing | Told::Acquired(_) | Told::Stopping | Told::Denied(_) => None,
         });
-        Released { confirmed: confirmed.await }
+        released.await
     }
 }
 
@@ -100,6 +102,9 @@ pub struct Released {
     /// Whether the server confirmed the release. If not, the lease was already lost, or it expired
     /// before the server replied. In every case it is not held.
     pub confirmed: bool,
+    /// Whether the release itself revealed a loss: the server no longer had the lease, although its
+    /// deadline had not passed. Another holder may have overlapped with the work.
+    pub found_gone: bool,
 }
 
 /// An acquire in progress, or its grant. Dropping it releases the lease.

@@ -36,7 +36,7 @@ pub(crate) enum Told {
     Acquired(Token),
     Stopping,
     Lost(LossReason),
-    Released { confirmed: bool },
+    Released { confirmed: bool, found_gone: bool },
     Denied(DenyReason),
 }
 
@@ -163,7 +163,10 @@ impl State {
             Event::Acquired { token, .. } => self.told = Told::Acquired(token),
             Event::Stopping { .. } => self.told = Told::Stopping,
             Event::Lost { reason } => self.told = Told::Lost(reason),
-            Event::Released { confirmed } => self.told = Told::Released { confirmed },
+            Event::Released { confirmed } => {
+                let found_gone = self.lease.release_found_gone();
+                self.told = Told::Released { confirmed, found_gone };
+            }
             Event::Denied { reason } => self.told = Told::Denied(reason),
             Event::TokenWentBack { seen, .. } => self.went_back = Some(seen),
             Event::Closed => self.closed = true,

@@ -43,7 +43,8 @@ impl Lock {
     /// # Errors
     ///
     /// [`WithError::Acquire`] as for [`acquire`](Self::acquire). [`WithError::Lost`] if the lease was
-    /// lost before the work ended. It contains the output if the work completed nevertheless.
+    /// lost before the work ended, or the release [found it gone](Released::found_gone). It contains
+    /// the output if the work completed nevertheless.
     #[doc(alias("using", "run", "synchronized"))]
     pub async fn with<T>(&self, work: impl AsyncFnOnce(&Guard) -> T) -> Result<T, WithError<T>> {
         run_and_release(self.acquire().await?, work).await
@@ -115,8 +116,8 @@ pub(crate) async fn run_and_release<G: Scope, T>(
         .await
     };
     let held = guard.still_held();
-    guard.end().await;
-    match (outcome, held) {
+    let released = guard.end().await;
+    match (outcome, held.and(released.check())) {
         (Ok(Ok(output)), Ok(())) => Ok(output),
         (Ok(Ok(output)), Err(error)) => Err(WithError::Lost { error, output: Some(output) }),
         (Ok(Err(error)), _) => Err(WithError::Lost { error, output: None }),

@@ -4,6 +4,8 @@ use futures_util::future::select_all;
 use tenure_core::{Basis, Instant, LossReason, Token};
 use tokio::sync::watch;
 
+use crate::error::Lost;
+
 /// The status of a lease, as last seen by its renewal task.
 ///
 /// Before you act on a lease, check [`Guard::held`](crate::Guard::held), which reads the clock.
@@ -28,7 +30,8 @@ pub enum Status {
         /// Why the lease was lost.
         reason: LossReason,
     },
-    /// The lease was released. This status is final.
+    /// The lease was released. This status is final, also if the release
+    /// [revealed a loss](Released::found_gone).
     Released,
 }
 
@@ -119,6 +122,18 @@ pub struct Released {
     /// Whether the store acknowledged the release. If not, the lease had already been lost, or the
     /// store did not answer in time. In either case, the lease is not held.
     pub confirmed: bool,
+    /// Whether the release itself revealed a loss: the store no longer had the lease, although its
+    /// deadline had not passed. Another holder may have overlapped with the work.
+    pub found_gone: bool,
+}
+
+impl Released {
+    pub(crate) const UNCONFIRMED: Self = Self { confirmed: false, found_gone: false };
+
+    /// Returns the loss that the release revealed.
+    pub(crate) const fn check(self) -> Result<(), Lost> {
+        if self.found_gone { Err(Lost { reason: LossReason::Gone }) } else { Ok(()) }
+    }
 }
 
 /// Evidence that the store lost data: it granted a token that is not higher than one seen before.

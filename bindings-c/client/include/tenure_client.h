@@ -349,11 +349,13 @@ tenure_client_status tenure_client_held(tenure_client_lease lease, int64_t *rema
 // request if that is longer. The release then goes on in the background. The handle is invalid
 // afterwards, whatever the status.
 //
-// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, so that the work may have
-// overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that it was held until this call.
+// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, or the store no longer had
+// it, so that the work may have overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that
+// no loss is known.
 tenure_client_status tenure_client_release(tenure_client_lease lease);
 
-// Like tenure_client_release(), but does not wait for the store. For event loops.
+// Like tenure_client_release(), but does not wait for the store, and so cannot report a loss that only
+// the store knows of. For event loops.
 tenure_client_status tenure_client_begin_release(tenure_client_lease lease);
 
 // Waits at most 2 s for the releases that run in the background, after

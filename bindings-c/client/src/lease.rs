@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use tenure::{ReadToken, Token};
+use tenure::{LossReason, ReadToken, Token};
 
 use crate::{
     boundary::{Output, TENURE_CLIENT_FOREVER, call},
@@ -103,8 +103,9 @@ pub unsafe extern "C" fn tenure_client_held(
 /// request if that is longer. The release then goes on in the background. The handle is invalid
 /// afterwards, whatever the status.
 ///
-/// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, so that the work may have
-/// overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that it was held until this call.
+/// Returns TENURE_CLIENT_LEASE_LOST if the lease was lost before this call, or the store no longer had
+/// it, so that the work may have overlapped with another holder's. TENURE_CLIENT_UNCONFIRMED means that
+/// no loss is known.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_release(lease: tenure_client_lease) -> tenure_client_status {
     call(|| {
@@ -113,12 +114,16 @@ pub extern "C" fn tenure_client_release(lease: tenure_client_lease) -> tenure_cl
         let released = release.wait_timeout(lease.attempt_timeout.max(RELEASE_WAIT));
         let confirmed = released.is_some_and(|released| released.confirmed);
         held?;
+        if released.is_some_and(|released| released.found_gone) {
+            return Err(lease.causes.lost(LossReason::Gone));
+        }
         let message = "the store did not confirm the release: the lock is free after its TTL";
         confirmed.then_some(()).ok_or_else(|| Error::new(TENURE_CLIENT_UNCONFIRMED, message))
     })
 }
 
-/// Like tenure_client_release(), but does not wait for the store. For event loops.
+/// Like tenure_client_release(), but does not wait for the store, and so cannot report a loss that only
+/// the store knows of. For event loops.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_begin_release(lease: tenure_client_lease) -> tenure_client_status {
     call(|| handles::remove::<Lease>(lease.id)?.begin_release()?.0)

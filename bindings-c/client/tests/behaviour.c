@@ -100,6 +100,19 @@ static void a_lease_is_kept_beyond_its_ttl(void)
     OK(tenure_client_release(lease));
 }
 
+// The client cannot break a lock, so this needs Redis and its command.
+static void a_release_that_finds_the_lease_gone_reports_the_loss(void)
+{
+    if (strncmp(url, "redis://", 8) != 0)
+        return;
+    char delete[512];
+    snprintf(delete, sizeof delete, "redis-cli -u '%.*s' DEL deleted >/dev/null", (int)strcspn(url, "?"), url);
+    tenure_client_lease lease = take(store, "deleted", NULL);
+    REQUIRE(system(delete) == 0);
+    EXPECT(LEASE_LOST, tenure_client_release(lease));
+    SAYS("the store no longer has it");
+}
+
 // The other process of the next case: it stops itself while it holds the lock.
 static int hold_and_stall(void)
 {
@@ -361,6 +374,7 @@ static void (*cases[])(void) = {
     a_cancelled_wait_leaves_nothing_behind,
     a_lease_is_kept_beyond_its_ttl,
     a_stalled_or_dead_holder_is_replaced,
+    a_release_that_finds_the_lease_gone_reports_the_loss,
     names_are_bytes,
     the_warning_and_the_loss_arrive_in_all_three_ways,
     a_fence_rejects_lower_tokens,

@@ -264,6 +264,9 @@ impl<'a> Holder<'a> {
     pub(crate) async fn release(&self, release: impl Future<Output = Released>) {
         let config = self.lock().config();
         let released = timeout(config.attempt_timeout(), release).await;
+        if released.as_ref().is_ok_and(|released| released.found_gone) {
+            return self.report.released_gone();
+        }
         let ttl = config.worst_case().map(|_| config.term());
         self.report.released(released.is_ok_and(|released| released.confirmed), ttl);
     }

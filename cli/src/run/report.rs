@@ -236,6 +236,20 @@ impl Report {
         self.warning("released", json!({ "confirmed": false, "text": text }), || text.clone());
     }
 
+    /// Reports a release that found the lease gone, unless a loss has been reported already.
+    pub(super) fn released_gone(&self) {
+        if self.progress().lost {
+            return self.released(false, None);
+        }
+        let text = format!(
+            "the lease of {} was lost while the command ran: the store no longer had it at the \
+             release, so another holder may have run at the same time",
+            self.any_lock
+        );
+        let fields = json!({ "confirmed": false, "found_gone": true, "text": text });
+        self.warning("released", fields, || text.clone());
+    }
+
     /// `file` keeps the highest token from run to run.
     pub(super) fn token_went_back(&self, lock: &OsStr, tokens: TokenWentBack, file: Option<&Path>) {
         let fields = json!({

@@ -53,6 +53,19 @@ fn a_lease_is_kept_until_it_is_released() {
 }
 
 #[test]
+fn a_release_that_finds_another_holder_reports_the_loss() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let guard = valve.acquire([1; 16]).await.unwrap();
+        redis.free("valve");
+        let other = redis.take("valve");
+        let released = guard.release().await;
+        assert!(released.found_gone && !released.confirmed, "{released:?}");
+        assert_eq!(redis.holder("valve"), Some(other));
+    });
+}
+
+#[test]
 fn holders_exclude_each_other() {
     let redis = Redis::default();
     let other = redis.take("valve");

@@ -168,7 +168,7 @@ impl Guard {
     /// It does not wait for a store whose failures have already cost the lease.
     #[doc(alias = "unlock")]
     pub fn release(self) -> Released {
-        pending::wait(self.into_async().clean_up()).unwrap_or(Released { confirmed: false })
+        pending::wait(self.into_async().clean_up()).unwrap_or(Released::UNCONFIRMED)
     }
 
     /// Releases the lease without waiting. The release goes on even if the result is dropped.

@@ -180,8 +180,8 @@ pub(super) fn run_and_release<G: Scope, T>(
     }
     let output = work(&guard);
     let held = guard.still_held();
-    guard.end();
-    match held {
+    let released = guard.end();
+    match held.and(released.check()) {
         Ok(()) => Ok(output),
         Err(error) => Err(WithError::Lost { error, output: Some(output) }),
     }

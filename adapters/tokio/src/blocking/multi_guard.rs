@@ -180,7 +180,7 @@ impl MultiGuard {
     /// Releases all leases at once, and waits like [`Guard::release`].
     #[doc(alias = "unlock")]
     pub fn release(self) -> Released {
-        pending::wait(self.into_async().clean_up()).unwrap_or(Released { confirmed: false })
+        pending::wait(self.into_async().clean_up()).unwrap_or(Released::UNCONFIRMED)
     }
 
     /// Releases all leases without waiting. The release goes on even if the result is dropped.

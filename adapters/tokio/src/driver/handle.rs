@@ -84,8 +84,9 @@ impl Driver {
         }
         async move {
             poll_fn(|cx| self.poll(cx, goal)).await;
-            let confirmed = self.view.with_engine(|engine| engine.release_confirmed());
-            Released { confirmed: confirmed == Some(true) }
+            self.view
+                .with_engine(|engine| engine.release_outcome())
+                .unwrap_or(Released::UNCONFIRMED)
         }
     }
 

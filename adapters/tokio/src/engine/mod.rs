@@ -25,7 +25,7 @@ use crate::{
     machine::{self, Machine, Output},
     request::{self, Request, Response},
     sleep,
-    status::{Status, Stopping, TokenWentBack},
+    status::{Released, Status, Stopping, TokenWentBack},
 };
 
 /// How often one step alternates between the machine and the store. It bounds the work of a step
@@ -263,8 +263,9 @@ impl Engine {
         self.token.map(Ok).or_else(|| self.history.as_mut()?.take_denial().map(Err))
     }
 
-    pub(crate) fn release_confirmed(&self) -> bool {
-        self.released == Some(true)
+    pub(crate) fn release_outcome(&self) -> Released {
+        let found_gone = self.machine.release_found_gone();
+        Released { confirmed: self.released == Some(true) && !found_gone, found_gone }
     }
 
     pub(crate) fn token_went_back(&self) -> Option<TokenWentBack> {
@@ -442,6 +443,12 @@ impl Engine {
             Event::Released { confirmed } => {
                 self.released = Some(confirmed);
                 self.publisher.publish(Status::Released);
+                // At the time limit, the loss has been recorded already.
+                if self.machine.release_found_gone() && self.publisher.status() == Status::Released
+                {
+                    let loss = Event::Lost { reason: LossReason::Gone };
+                    return telemetry::record(loss, &self.context.name, token, None);
+                }
             }
             Event::Denied { reason } => self.history.get_or_insert_default().denial = Some(reason),
             Event::TokenWentBack { seen, got } => {

@@ -64,6 +64,10 @@ impl Machine for Candidate<Election> {
         self.election.remember(token);
     }
 
+    fn release_found_gone(&self) -> bool {
+        self.election.release_found_gone()
+    }
+
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {
         loss_after_tick(self.clone(), now)
     }
@@ -107,6 +111,10 @@ impl<const N: usize> Machine for Candidate<QuorumElection<N>> {
 
     fn remember(&mut self, token: Token) {
         self.election.remember(token);
+    }
+
+    fn release_found_gone(&self) -> bool {
+        self.election.release_found_gone()
     }
 
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {

@@ -18,6 +18,9 @@ pub(crate) trait Machine: Send {
 
     fn remember(&mut self, token: Token);
 
+    /// See [`tenure_core::Lease::release_found_gone`].
+    fn release_found_gone(&self) -> bool;
+
     /// Returns the loss that the machine would report if it were told the time `now`.
     fn pending_loss(&self, now: Instant) -> Option<LossReason>;
 

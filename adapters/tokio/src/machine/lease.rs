@@ -27,6 +27,10 @@ impl Machine for Lease {
         Self::remember(self, token);
     }
 
+    fn release_found_gone(&self) -> bool {
+        Self::release_found_gone(self)
+    }
+
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {
         loss_after_tick(self.clone(), now)
     }

@@ -122,6 +122,10 @@ impl Machine for TimeLimited {
         self.inner.remember(token);
     }
 
+    fn release_found_gone(&self) -> bool {
+        self.inner.release_found_gone()
+    }
+
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {
         let reached = self.unreported_loss || now >= self.end;
         self.inner.pending_loss(now).or_else(|| reached.then_some(LossReason::TimeLimit))

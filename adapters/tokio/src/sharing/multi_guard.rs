@@ -206,7 +206,11 @@ impl MultiGuard {
     ) -> impl Future<Output = Released> + Send {
         let guards = self.holdings.into_iter().flat_map(|it| [it.exclusive, it.shared]).flatten();
         let releases = join_all(guards.map(release));
-        async move { Released { confirmed: releases.await.iter().all(|it| it.confirmed) } }
+        async move {
+            let each = releases.await;
+            let found_gone = each.iter().any(|it| it.found_gone);
+            Released { confirmed: each.iter().all(|it| it.confirmed), found_gone }
+        }
     }
 }
 

@@ -18,6 +18,7 @@ mod metrics;
 mod periods;
 mod queue;
 mod release;
+mod release_finds_gone;
 mod runtime;
 mod scoped;
 mod sharing;

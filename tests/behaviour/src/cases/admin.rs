@@ -6,7 +6,8 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tenure::{
-    ErrorKind, Guard, Lock, LockName, LockStatus, ReadGuard, RwLock, Store as _, Token,
+    ErrorKind, Guard, Lock, LockName, LockStatus, LossReason, ReadGuard, RwLock, Store as _, Token,
+    WithError,
     admin::{self, BreakOutcome},
 };
 
@@ -34,6 +35,8 @@ cases![
     breaking_frees_only_the_grant_with_that_token,
     #[needs(Break)]
     the_holder_of_a_broken_lock_learns_of_it,
+    #[needs(Break)]
+    the_release_of_a_broken_lock_reports_the_loss,
     #[needs(Break, Readers)]
     breaking_one_reader_leaves_the_others,
     what_a_store_does_not_offer_is_refused,
@@ -198,6 +201,44 @@ async fn the_holder_of_a_broken_lock_learns_of_it(ground: &Ground) -> Result<()>
     let outcome = admin::break_lock(&ground.client().await?, victim.name(), victim.token()).await?;
     ensure!(matches!(outcome, BreakOutcome::Freed { .. }), "{outcome:?}");
     within("the loss", victim.lost()).await?;
+    Ok(())
+}
+
+async fn the_release_of_a_broken_lock_reports_the_loss(ground: &Ground) -> Result<()> {
+    let (operator, other) = (ground.client().await?, ground.lock().await?);
+    let break_lock = async |token| {
+        let outcome = admin::break_lock(&operator, other.name(), token).await?;
+        ensure!(matches!(outcome, BreakOutcome::Freed { .. }), "{outcome:?}");
+        Ok(())
+    };
+    // Some stores release a holder that has identified itself in another way.
+    for lock in [ground.lock().await?, identified(ground, None).await?] {
+        let intact = within("the work", lock.with(async |_| ())).await?;
+        ensure!(intact.is_ok(), "{intact:?}");
+        for taken_over in [false, true] {
+            let mut successor = None;
+            let work = async |victim: &Guard| {
+                break_lock(victim.token()).await?;
+                if taken_over {
+                    successor = Some(take(&other).await?);
+                }
+                anyhow::Ok(())
+            };
+            let outcome = within("the work", lock.with(work)).await?;
+            let Err(WithError::Lost { error, output }) = outcome else { bail!("{outcome:?}") };
+            output.transpose()?;
+            ensure!(error.reason == LossReason::Gone, "{error}");
+            if let Some(successor) = successor {
+                give_back(successor).await?;
+            }
+        }
+    }
+    if ground.traits().readers {
+        let reader = read(ground.lock().await?).await?;
+        break_lock(reader.token().to_grant()).await?;
+        let released = reader.release().await;
+        ensure!(!released.confirmed, "{released:?}");
+    }
     Ok(())
 }
 

@@ -37,6 +37,19 @@ fn a_holder_is_found_and_its_grant_broken() {
     }
 }
 
+#[test]
+fn a_lock_that_was_broken_before_the_release_gives_a_warning() {
+    for store in ["redis", "etcd"] {
+        let deployment = find(store).unwrap().start().unwrap();
+        let (home, url) = (Home::new(), deployment.url());
+        let job = format!("tenure break n --store {url} --token $TENURE_TOKEN 2>&1; exit 3");
+        let line = format!("tenure run --store {url} --ttl 1h n -- sh -c '{job}'");
+        let output = home.shell(&line).output().unwrap();
+        assert_eq!(output.status.code(), Some(3), "{store}: {}", stderr(&output));
+        assert!(stderr(&output).contains("was lost while the command ran"), "{store}: {output:?}");
+    }
+}
+
 /// On PostgreSQL each slot counts its tokens from 1, and so do the permits' shared holds.
 #[test]
 fn break_frees_exactly_one_permit() {
