@@ -158,8 +158,13 @@ impl Drop for Lease {
     }
 }
 
+/// The result is whether the store confirmed the release, and the loss that it revealed.
 fn confirmation(release: impl Future<Output = tenure::Released> + Send + 'static) -> Operation {
-    Operation::new(async move { Ok(release.await.confirmed) })
+    Operation::new(async move {
+        let released = release.await;
+        let loss = released.found_gone.then(|| describe(tenure::LossReason::Gone.into()));
+        Ok((released.confirmed, loss))
+    })
 }
 
 fn describe(lost: Lost) -> Loss {

@@ -30,6 +30,44 @@ def test_a_deleted_key_is_reported_everywhere(redis_store, redis_client, name, c
     assert record.tenure == {"lock": name, "token": str(lease.token), "cause": "gone"}
 
 
+@pytest.mark.parametrize("form", ["lock", "period", "reader", "multi", "leader"])
+def test_a_release_that_finds_the_lease_gone_is_a_loss(memory, name, form):
+    def lock():
+        return {
+            "lock": lambda: memory.lock(name),
+            "period": lambda: memory.lock(name, once_per=3600),
+            "reader": lambda: memory.rwlock(name).read,
+            "multi": lambda: memory.multi_lock([name, f"{name}-other"]),
+            "leader": lambda: memory.election(name).campaign("here"),
+        }[form]()
+
+    def break_lock():
+        assert memory.break_lock(name, memory.status(name).holders[0].token)
+
+    lease = lock().acquire()
+    break_lock()
+    assert not lease.release()
+    with pytest.raises(tenure.LeaseLost, match="no longer has it") as left, lock():
+        break_lock()
+    assert left.value.reason == "gone"
+
+
+def test_a_release_that_finds_the_lease_gone_is_a_loss_in_asyncio(memory, name):
+    async def main():
+        lease = await memory.lock(name).acquire_async()
+        memory.break_lock(name, lease.token)
+        assert not await lease.release_async()
+        with pytest.raises(tenure.LeaseLost, match="no longer has it"):
+            async with memory.lock(name) as lease:
+                memory.break_lock(name, lease.token)
+        with pytest.raises(KeyError):
+            async with memory.lock(name) as lease:
+                memory.break_lock(name, lease.token)
+                raise KeyError
+
+    asyncio.run(main())
+
+
 def test_a_stopped_server_gives_a_warning_and_then_a_loss(redis_server, redis_store, name):
     warnings, lost = queue.Queue(), threading.Event()
     lock = redis_store.lock(name, ttl=3, grace=0.9, on_stopping=warnings.put, on_lost=lost.set)

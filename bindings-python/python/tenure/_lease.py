@@ -15,6 +15,8 @@ from ._waiting import run, run_async, wait, wait_async, watch
 if TYPE_CHECKING:
     from ._native import Operation
 
+    _Release = Operation[tuple[bool, tuple[str, str] | None]]
+
 # How long a release waits for a slow log handler on another thread, in seconds.
 _FLUSH_TIMEOUT = 0.1
 
@@ -102,22 +104,28 @@ class BaseLease:
     def release(self) -> bool:
         """End the lease, and return whether the store confirmed that.
 
-        This waits for at most the lock's `attempt_timeout`, and not at all after a loss. The
-        release then goes on in the background. A second call does nothing.
+        The result is false after a loss, also if only the store knew of it. This waits for at most
+        the lock's `attempt_timeout`, and not at all after a known loss. The release then goes on in
+        the background. A second call does nothing.
         """
         release = self._begin_release()
-        confirmed = release is not None and wait(release, self._native.attempt_timeout)
+        answered = release is not None and wait(release, self._native.attempt_timeout)
         flush_events(_FLUSH_TIMEOUT)
-        return release is not None and confirmed and release.result()
+        return release is not None and answered and self._finish_release(release)
 
     async def release_async(self) -> bool:
         """Like `release`, for asyncio. The release goes on if the task is cancelled."""
         release = self._begin_release()
-        confirmed = release is not None and await wait_async(release, self._native.attempt_timeout)
+        answered = release is not None and await wait_async(release, self._native.attempt_timeout)
         flush_events(0)
-        return release is not None and confirmed and release.result()
+        return release is not None and answered and self._finish_release(release)
 
-    def _begin_release(self) -> Operation[bool] | None:
+    def _finish_release(self, release: _Release) -> bool:
+        """Record the loss that a completed release revealed, and return whether it is confirmed."""
+        confirmed, self._loss = release.result()
+        return confirmed
+
+    def _begin_release(self) -> _Release | None:
         """End the lease at once, and return what to wait for, if anything."""
         if self._released:
             return None
@@ -157,6 +165,7 @@ class Lease(BaseLease):
                 run(record)
         finally:
             self.release()
+        self._raise_if_gone()
 
     async def done_async(self) -> None:
         """Like `done`, for asyncio."""
@@ -165,6 +174,11 @@ class Lease(BaseLease):
                 await run_async(record)
         finally:
             await self.release_async()
+        self._raise_if_gone()
+
+    def _raise_if_gone(self) -> None:
+        if self._loss is not None and self._loss[0] == "gone":
+            raise self._error(self._loss)
 
     def _record_done(self) -> Operation[None] | None:
         self.check()

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
 from . import _native
 from ._arguments import Duration, Settings, wait_limit
+from ._deferred import deferred_bodies, refuse_unfinished
 from ._errors import Busy
 from ._lease import BaseLease, Lease, ReadLease
 from ._process import prepare
@@ -125,9 +126,14 @@ class Lock(Generic[L]):
         _report_loss(lease, None if ours else error)
 
     def __call__(self, function: F) -> F:
-        """Decorate a function or a coroutine function, so that each call holds the lock."""
+        """Decorate a function or a coroutine function, so that each call holds the lock.
+
+        Raises `TypeError` for a generator function. If another decorator, such as
+        `contextmanager`, hides one, the call raises it when the body would run after the release.
+        """
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release: use `with` inside it")
+        bodies = deferred_bodies(function)
 
         @functools.wraps(function)
         def locked(*args: object, **kwargs: object) -> object:
@@ -136,12 +142,15 @@ class Lock(Generic[L]):
                 if inspect.iscoroutine(result):
                     result.close()
                     raise TypeError("the coroutine would run after the release: use `async def`")
+                refuse_unfinished(bodies, result)
                 return result
 
         @functools.wraps(function)
         async def locked_async(*args: object, **kwargs: object) -> object:
             async with self:
-                return await function(*args, **kwargs)
+                result = await function(*args, **kwargs)
+                refuse_unfinished(bodies, result)
+                return result
 
         return cast(F, locked_async if inspect.iscoroutinefunction(function) else locked)
 
