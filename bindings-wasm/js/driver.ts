@@ -94,6 +94,10 @@ export class Driver implements Caller {
     return this.#stopped ? undefined : this.#machine.held(clock.now());
   }
 
+  releaseFoundGone(): boolean {
+    return !this.#stopped && this.#machine.releaseFoundGone();
+  }
+
   remember(token: Token): void {
     this.#machine.remember(token);
   }

@@ -47,7 +47,9 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /**
-   * Aborts when the protected work must stop: when the lease is lost, or one grace period before it expires unrenewed.
+   * Aborts when the protected work must stop: when the lease is lost, one grace period before it expires unrenewed,
+   * or before the release that follows a callback's failure. Any other release leaves it as it is, so that a response
+   * that was fetched with it can still be read.
    */
   get signal(): AbortSignal {
     this.#checkClock();
@@ -65,7 +67,10 @@ export class HeldLease implements AsyncDisposable {
     return this.#loss().promise;
   }
 
-  /** Releases the lease. Resolves to whether the store confirmed it; if not, the lease is left to expire. */
+  /**
+   * Releases the lease. Resolves to `false` if the lease was lost, also if only the store knew that, or if the store did
+   * not confirm the release. The lease is then left to expire.
+   */
   release(): Promise<boolean> {
     if (this.#state === "held") {
       this.#state = "released";
@@ -113,12 +118,24 @@ export class HeldLease implements AsyncDisposable {
     if (this.#state !== "released") this.check();
   }
 
+  /** Throws if the store was found not to have the lease. @internal */
+  throwIfGone(): void {
+    if (this.#error?.reason === "gone") throw this.#error;
+  }
+
+  /** Tells the rest of the work to stop, because a part of it has failed. @internal */
+  stopWork(cause: unknown): void {
+    this.#abort(new LeaseLostError(this.name, "released", { cause }));
+  }
+
   /** @internal */
   notify(event: DriverEvent): void {
     if (event.kind === "stopping") {
       this.#abort(new LeaseLostError(this.name, "expired", { cause: this.#driver.lastError }));
     } else if (event.kind === "lost") {
-      this.#lose(new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError }));
+      // The time limit may have come first.
+      if (this.#state !== "lost")
+        this.#lose(new LeaseLostError(this.name, event.reason, { cause: this.#driver.lastError }));
       this.#released.resolve(false);
     } else if (event.kind === "released") {
       this.#released.resolve(event.confirmed);

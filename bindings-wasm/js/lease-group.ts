@@ -61,6 +61,17 @@ export abstract class LeaseGroup implements AsyncDisposable {
   throwIfLost(): void {
     for (const lease of this.#leases) lease.throwIfLost();
   }
+
+  /** @internal */
+  throwIfGone(): void {
+    for (const lease of this.#leases) lease.throwIfGone();
+  }
+
+  /** @internal */
+  stopWork(cause: unknown): void {
+    // After a loss, the group's signal keeps that as its reason.
+    if (!this.signal.aborted) for (const lease of this.#leases) lease.stopWork(cause);
+  }
 }
 
 /** A shared lock. Other readers may hold it too, but no writer. */

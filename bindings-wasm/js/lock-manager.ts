@@ -71,7 +71,8 @@ export class LockManager {
 
   /**
    * Acquires the lock, runs `callback`, releases the lock and returns the callback's result. Rejects with
-   * `LeaseLostError` as soon as the lease is lost; `lease.signal` has aborted by then.
+   * `LeaseLostError` as soon as the lease is lost, or if the release finds it gone; `lease.signal` has aborted by then.
+   * If `callback` throws, the signal aborts before the release.
    */
   request<T>(name: string, callback: Callback<HeldLease, T>): Promise<T>;
   request<T, const Options extends Extended>(
@@ -200,19 +201,24 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
 ): Promise<T> {
   if (!lease) return callback(lease);
   let running: Promise<T> | undefined;
+  let result: T;
   try {
     if (signal?.aborted) throw signal.reason;
     const returned = callback(lease);
     if (Object(returned) === returned) running = Promise.resolve(returned);
     if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
-    const result = await (running ? Promise.race([running, lease.lost()]) : returned);
+    result = await (running ? Promise.race([running, lease.lost()]) : returned);
     lease.throwIfLost();
-    if ("done" in lease) await (lease as Turn).done();
-    return result;
-  } finally {
+  } catch (error) {
+    // Tasks that the callback has started may still be running.
+    lease.stopWork(error);
     const release = () => lease.release();
     // After a loss, the rest of a group still protects the work until that has stopped.
     if (running && lease instanceof LeaseGroup) void running.then(release, release);
     else await release();
+    throw error;
   }
+  await ("done" in lease ? (lease as Turn).done() : lease.release());
+  lease.throwIfGone();
+  return result;
 }

@@ -128,6 +128,8 @@ export class LockRequest implements Listener, Queued {
         this.#end();
         break;
       case "released":
+        // After failures, the caller may have stopped waiting for this release.
+        if (this.isHeld && this.#driver.releaseFoundGone()) return this.event({ kind: "lost", reason: "gone" });
         this.#end();
         break;
       case "closed":

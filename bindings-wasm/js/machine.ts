@@ -41,6 +41,14 @@ export abstract class Machine<Input, Output> {
     return this.#raw.held(now);
   }
 
+  /**
+   * Returns whether the release revealed that the lease had been lost: the store answered `gone` before the deadline, to
+   * a release that was sent only once. Call it at the event `released`.
+   */
+  releaseFoundGone(): boolean {
+    return this.#raw.release_found_gone();
+  }
+
   /** Records a token seen earlier for this lock, so that the machine can detect a store that lost its data. */
   remember(seen: Token): void {
     this.#raw.remember(seen);

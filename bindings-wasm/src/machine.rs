@@ -19,6 +19,7 @@ pub(crate) trait Driven {
     fn poll(&mut self) -> JsValue;
     fn held(&self, now: Instant) -> Option<Held>;
     fn remember(&mut self, token: Token);
+    fn release_found_gone(&self) -> bool;
 }
 
 /// Implements [`Driven`] by the inherent methods of the same names.
@@ -43,6 +44,10 @@ macro_rules! driven {
 
             fn remember(&mut self, token: tenure_core::Token) {
                 self.remember(token);
+            }
+
+            fn release_found_gone(&self) -> bool {
+                self.release_found_gone()
             }
         }
     )*};
@@ -82,6 +87,10 @@ impl RawMachine {
 
     pub fn remember(&mut self, token: &JsValue) -> Result<(), JsValue> {
         Token::from_js(token).map(|token| self.0.remember(token))
+    }
+
+    pub fn release_found_gone(&self) -> bool {
+        self.0.release_found_gone()
     }
 }
 

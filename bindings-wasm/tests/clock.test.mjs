@@ -55,3 +55,23 @@ test("two readings that wobble do not make time run faster", () => {
   for (let step = 0; step < 1_000; step++) counted = pass(1, step % 2 ? 11 : -9);
   assert.equal(counted, 1_000);
 });
+
+test("time goes on after both clocks have jumped back", () => {
+  const pass = clocks();
+  assert.equal(pass(3_600_000, 3_600_000), 3_600_000);
+  assert.equal(pass(-3_600_000, -3_600_000), 3_600_000);
+  assert.equal(pass(100, 100), 3_600_100);
+});
+
+test("readings that lag now and then do not make time run faster", () => {
+  const pass = clocks();
+  let counted;
+  for (let step = 0; step < 100; step++) counted = step % 2 ? pass(110, 110) : pass(-100, -100);
+  assert.equal(counted, 500);
+});
+
+test("readings stay exact after many jumps between 1970 and today", () => {
+  const pass = clocks();
+  for (let jump = 0; jump < 200; jump++) pass(0, jump % 2 ? 1e12 : -1e12);
+  assert.ok(Number.isSafeInteger(pass(0, 0) * 1_000));
+});

@@ -43,6 +43,8 @@ describe("workerd", { concurrency: true }, () => {
       }
 
       await Promise.all([keepsALease(), sharesAManager()]);
+      const [onRedis, onAzure] = target.date > "2024-11-11" ? ["no-store", "no-store"] : ["nothing", "no-cache"];
+      assert.deepEqual(await run("cacheOptions"), { onRedis: [onRedis], onAzure });
       // Without wake-ups between requests, a manager does not order its requests.
       if (target.date > "2024-10-14") assert.deepEqual(await run("webLocks"), []);
     });

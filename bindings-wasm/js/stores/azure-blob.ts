@@ -95,9 +95,7 @@ async function request(
   url.search = [url.search.slice(1), query].filter(Boolean).join("&");
   const headers = Object.fromEntries(lines.map((line) => line.split(": ", 2)));
   const hasContent = method === "PUT" && (query === "" || query === "comp=page");
-  // Firefox answers HEAD from its cache. Workers with a compatibility date before 2024-11-11 refuse the option.
-  const fresh = "cache" in Request.prototype ? ({ cache: "no-store" } as const) : {};
-  const init = { method, headers, body: (hasContent && content) || null, signal: signal ?? null, ...fresh };
+  const init = { method, headers, body: (hasContent && content) || null, signal: signal ?? null };
   const response = await send(url.href, init, options);
   // Cloudflare's Workers keep the connection of a response that has not been read.
   const body = new Uint8Array(await response.arrayBuffer());

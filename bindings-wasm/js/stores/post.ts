@@ -2,12 +2,13 @@ import { StoreError } from "../errors.js";
 import { matters, parsed, unsupported } from "./address.js";
 import { type ServerError, networkError, withServerError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";
+import { uncached } from "./uncached.js";
 
 /** Options for a store that is reached over HTTP. */
 export interface HttpOptions extends StoreOptions {
   /** Headers to send with every request, such as `Authorization`. */
   headers?: Record<string, string>;
-  /** Replaces the global `fetch`. */
+  /** Replaces the global `fetch`. It must pass all options on, and neither cache nor repeat a request. */
   fetch?: typeof globalThis.fetch;
 }
 
@@ -53,7 +54,7 @@ export async function send(
   { headers = {}, fetch = globalThis.fetch }: HttpOptions,
 ): Promise<Response> {
   try {
-    return await fetch(url, { ...request, headers: { ...request.headers, ...headers } });
+    return await fetch(url, uncached({ ...request, headers: { ...request.headers, ...headers } }));
   } catch (error) {
     const { origin, pathname } = new URL(url);
     throw networkError(pathname.includes("@") ? "the store" : origin, error, true, httpSecrets(url, { headers }));

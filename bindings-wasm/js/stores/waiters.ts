@@ -1,4 +1,5 @@
 // Passes a server's wake-ups to the requests that wait. Waiters also poll, so a lost wake-up only delays them.
+import { clock } from "../clock.js";
 import { isPermanent } from "../errors.js";
 import type { Warn } from "./self-check.js";
 
@@ -64,9 +65,9 @@ export class Waiters {
 
   /** Subscribes if there are waiters and no subscription. Call it on each poll, which restores a lost one. */
   listen(): void {
-    if (this.#subscription || this.#byPayload.size === 0 || performance.now() < this.#nextAttempt) return;
+    if (this.#subscription || this.#byPayload.size === 0 || clock.now() / 1_000 < this.#nextAttempt) return;
     const subscription = (this.#subscription = new AbortController());
-    this.#nextAttempt = performance.now() + RETRY;
+    this.#nextAttempt = clock.now() / 1_000 + RETRY;
     const { signal } = subscription;
     const ended = () => {
       if (this.#subscription === subscription) this.#subscription = undefined;

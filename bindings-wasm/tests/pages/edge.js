@@ -18,6 +18,22 @@ async function refused() {
   return locks.acquire("edge", { signal: AbortSignal.timeout(20_000) }).catch(({ name }) => name);
 }
 
+/** Returns how the requests of a lock, which go through the real `fetch`, tell caches not to answer. */
+async function cacheOptions({ url, token, name }) {
+  const seen = new Set();
+  const observed = (address, request) => {
+    seen.add(request.cache ?? request.headers["Cache-Control"] ?? "nothing");
+    return fetch(address, request);
+  };
+  await new LockManager(redis(url, { token, fetch: observed, onWarning() {} })).request(name, () => {});
+  const onRedis = [...seen];
+  seen.clear();
+  // The server refuses the first request of the self-check, which is a HEAD.
+  const locks = new LockManager(azureBlob(`${url}/locks`, { fetch: observed, onWarning() {} }), { onError() {} });
+  await locks.acquire(name, { ifAvailable: true }).catch(() => {});
+  return { onRedis, onAzure: [...seen][0] };
+}
+
 /** One manager for all HTTP requests. */
 let shared;
 
@@ -32,6 +48,7 @@ const actions = {
   },
   share: (store) => (shared ??= connect(store)).request(store.name, (lease) => sleep(20).then(() => `${lease.token}`)),
   abandon: async (store) => `${(await shared.acquire(store.name)).token}`,
+  cacheOptions,
   webLocks: () => failures(new LockManager(memory())),
 };
 

@@ -29,12 +29,17 @@ export interface ClientAdapter {
 
 const SERVER = "Redis";
 
+/** An ioredis cluster reports a closed connection as `-node`, and node-redis's Sentinel client as `client-error`. */
+const INTERRUPTIONS = ["ready", "topology-change", "-node", "client-error"];
+
 export class ClientTransport implements Transport {
   readonly secrets: string[];
   readonly keyPrefix: string;
   readonly #adapter: ClientAdapter;
   #connection: Connection | undefined;
   #connecting: Promise<Connection> | undefined;
+  /** Counts the events around which a client sends its unanswered commands again. */
+  #interruptions = 0;
 
   constructor(adapter: ClientAdapter) {
     this.#adapter = adapter;
@@ -42,6 +47,7 @@ export class ClientTransport implements Transport {
     this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
     // After these the server may be another one, and is checked again.
     for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => (this.#connection = undefined));
+    for (const event of INTERRUPTIONS) adapter.client.on(event, () => this.#interruptions++);
   }
 
   connect(_name: string, timeout: Timeout): Connection | Promise<Connection> {
@@ -69,6 +75,7 @@ export class ClientTransport implements Transport {
       send: (command, timeout) =>
         new Promise((resolve, reject) => {
           const before = this.#connection;
+          const interruptions = this.#interruptions;
           const sent = send(command);
           const settle = onAbort(timeout, () => reject(timedOut(SERVER, true)));
           const failed = async (error: unknown) => {
@@ -78,7 +85,7 @@ export class ClientTransport implements Transport {
             throw new StoreError({ kind: "unknown" }, "the Redis client reconnected", { kind: "unreachable" });
           };
           sent.then(
-            (value) => (settle(), resolve(toAnswer(value))),
+            (value) => (settle(), resolve({ ...toAnswer(value), repeated: this.#interruptions !== interruptions })),
             (error) => (settle(), resolve(failed(error))),
           );
         }),

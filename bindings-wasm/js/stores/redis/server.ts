@@ -96,7 +96,11 @@ export class RedisServer {
         return filter ? filter(last) : last;
       };
       try {
-        return await run(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"], send, last);
+        const asked = { keyspace: this.keyspace, ...question } as Dialects[Name]["question"];
+        const result = await run(operation, asked, send, last);
+        // A second copy of a release finds the lease gone, which is no sign of a loss.
+        const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
+        return isRelease && last?.repeated ? ({ kind: "released" } as typeof result) : result;
       } catch (error) {
         if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw this.#explained(error, last);
         if (!transport.moved) {

@@ -12,6 +12,8 @@ export interface Answer {
   error?: string;
   /** The status of an HTTP response that failed temporarily. */
   failedWith?: number;
+  /** Set if the client may have sent the command more than once. */
+  repeated?: boolean;
 }
 
 /** Aborts when the caller stops waiting. Use `onAbort`: reading the signal of a `Call` is slow. */
