@@ -47,7 +47,7 @@ export class Alarm {
       this.#ring();
     });
     this.#timer = setTimeout(expire, delay);
-    if (setTimeout !== setOriginal) unref((this.#backup = setOriginal(expire, delay)));
+    if (setTimeout !== setOriginal) this.#backup = backUp(expire, delay);
     if (this.#background) this.unref();
   }
 
@@ -67,6 +67,15 @@ export class Alarm {
     this.#backup = this.#expire = undefined;
     this.#due = Infinity;
   }
+}
+
+/** Starts an original timer that keeps neither the process nor `expire` alive. Older Workers have no `WeakRef`. */
+function backUp(expire: () => void, delay: number): Timer | undefined {
+  if (typeof WeakRef !== "function") return undefined;
+  const weak = new WeakRef(expire);
+  const timer = setOriginal(() => weak.deref()?.(), delay);
+  unref(timer);
+  return timer;
 }
 
 function unref(timer: Timer | undefined): void {

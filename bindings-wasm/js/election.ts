@@ -4,7 +4,7 @@ import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
 import { LeaseDeniedError, abortReason, isPermanent } from "./errors.js";
 import type { HeldLease } from "./held-lease.js";
-import { LockManager, runUnder } from "./lock-manager.js";
+import { LockManager, refuseGenerator, runUnder } from "./lock-manager.js";
 import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
 import type { Leaders, Store } from "./store.js";
@@ -64,6 +64,7 @@ export class Election {
   async campaign<T>(value: string, ...rest: [Callback<T>] | [CampaignOptions, Callback<T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [{}, rest[0]] : rest;
     if (typeof callback !== "function") throw new TypeError("a campaign needs a function to run as the leader");
+    refuseGenerator(callback);
     value = toValue(value);
     const protocol = electing(this.#store, this.#leaders, () => value);
     const lease = await this.#locks.acquireWith(protocol, this.name, options);

@@ -191,6 +191,13 @@ function plainOptions({ ttl, grace, onError, signal, ifAvailable }: RequestOptio
 
 function checkCallback(callback: unknown): void {
   if (typeof callback !== "function") throw new TypeError("a request needs a function to run under the lease");
+  refuseGenerator(callback);
+}
+
+/** Calling a generator function runs nothing, so its body would run without the lock. @internal */
+export function refuseGenerator(callback: object): void {
+  if (!Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) return;
+  throw new TypeError("a generator would run after the release: acquire the lock inside it");
 }
 
 /** Runs `callback` under `lease` and releases it, unless `signal` has aborted since the grant. @internal */

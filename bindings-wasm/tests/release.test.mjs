@@ -59,6 +59,14 @@ for (const [form, run] of Object.entries(forms)) {
   });
 }
 
+test("a generator function, whose body would run after the release, is refused", limit, async () => {
+  for (const [form, run] of Object.entries(forms)) {
+    for (const callback of [function* () {}, async function* () {}]) {
+      await assert.rejects(run(redis(server.url, quiet), `generator ${form}`, callback), /after the release/);
+    }
+  }
+});
+
 test("a synchronous throw aborts a signal that is read only later", limit, async () => {
   let held;
   const fail = (lease) => {

@@ -22,13 +22,13 @@ async function refused() {
 async function cacheOptions({ url, token, name }) {
   const seen = new Set();
   const observed = (address, request) => {
-    seen.add(request.cache ?? request.headers["Cache-Control"] ?? "nothing");
+    if (request.method !== "PUT") seen.add(request.cache ?? request.headers["Cache-Control"] ?? "nothing");
     return fetch(address, request);
   };
   await new LockManager(redis(url, { token, fetch: observed, onWarning() {} })).request(name, () => {});
   const onRedis = [...seen];
   seen.clear();
-  // The server refuses the first request of the self-check, which is a HEAD.
+  // This server refuses every request, but the self-check gets as far as a HEAD.
   const locks = new LockManager(azureBlob(`${url}/locks`, { fetch: observed, onWarning() {} }), { onError() {} });
   await locks.acquire(name, { ifAvailable: true }).catch(() => {});
   return { onRedis, onAzure: [...seen][0] };
