@@ -25,8 +25,9 @@ impl Sabotage {
     /// An error where the list has changed since the run.
     pub(super) fn recorded() -> Result<Self> {
         let transcript = transcript("sabotage")?;
-        let run = transcript.runs.first().context("nothing was sabotaged")?;
-        let kills: BTreeMap<_, _> = run.text.lines().filter_map(kill).collect();
+        // A later run may cover only the mutants that were added since the full one.
+        let lines = transcript.runs.iter().flat_map(|run| run.text.lines());
+        let kills: BTreeMap<_, _> = lines.filter_map(kill).collect();
         let mutants = mutant::list()?;
         let anew = "measure anew: `cargo xtask verification sabotage`";
         if let Some(new) = mutants.iter().find(|mutant| !kills.contains_key(&mutant.name)) {
