@@ -12,11 +12,11 @@ use crate::{
     boundary::{Place, address, bytes, call, read},
     election::leader_of,
     input::{
-        tenure_input, tenure_reply,
+        micros, tenure_input, tenure_reply,
         tenure_reply_kind::{self, TENURE_REPLY_PROCLAIMED, TENURE_REPLY_SEEN},
     },
     output::{
-        micros, tenure_request,
+        tenure_request,
         tenure_request_kind::{self, TENURE_REQUEST_LOOK, TENURE_REQUEST_PROCLAIM},
     },
     redis::{encode, next, resumed},

@@ -117,7 +117,7 @@ pub(crate) async fn run_and_release<G: Scope, T>(
     };
     let held = guard.still_held();
     let released = guard.end().await;
-    match (outcome, held.and(released.check())) {
+    match (outcome, held.and_then(|()| released.check())) {
         (Ok(Ok(output)), Ok(())) => Ok(output),
         (Ok(Ok(output)), Err(error)) => Err(WithError::Lost { error, output: Some(output) }),
         (Ok(Err(error)), _) => Err(WithError::Lost { error, output: None }),

@@ -181,7 +181,7 @@ pub(super) fn run_and_release<G: Scope, T>(
     let output = work(&guard);
     let held = guard.still_held();
     let released = guard.end();
-    match held.and(released.check()) {
+    match held.and_then(|()| released.check()) {
         Ok(()) => Ok(output),
         Err(error) => Err(WithError::Lost { error, output: Some(output) }),
     }
