@@ -114,8 +114,8 @@ impl Job {
             let status = child.wait()?;
             let output = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
             println!("\n== {}\n{output}", self.name);
-            let counted = Count::of_output(&output);
-            *count = counted.unwrap_or(Count { passed: status.success().into(), failed: 0 });
+            let as_one = Count { passed: status.success().into(), failed: 0 };
+            *count = Count::of_output(&output).unwrap_or(as_one);
             shell::success(command, status)
         });
         Step { cpu, ..step }
