@@ -232,7 +232,9 @@ impl World {
             .iter()
             .find(|client| !client.down && client.holds && client.ledger.believes());
         let leads = leads.and_then(|client| Some((client.ledger.nonce()?, client.voice.value)));
-        if leads != self.board.steady.0 {
+        // A quorum's leader whose node lost its data cannot proclaim until it has a majority again.
+        let listed = leads.is_some_and(|(nonce, _)| owner == Some(nonce));
+        if leads != self.board.steady.0 || !listed {
             self.board.steady = (leads, self.now);
         }
         self.check_succession(leads.is_some())?;
@@ -242,7 +244,6 @@ impl World {
         let owned = self.sites.iter().filter(|site| site.owner(self.now) == owner);
         let ends = owned.filter_map(|site| site.remaining(self.now)).min();
         let ends = ends.is_some_and(|left| left.as_micros() < u128::from(2 * hears + SECONDS));
-        let listed = leads.is_some_and(|(nonce, _)| owner == Some(nonce));
         if !listed || ends || self.now < since + hears {
             return Ok(());
         }
