@@ -107,10 +107,10 @@ async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
     cluster.standby.restart().unwrap();
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let promoted = PostgresStore::connect(&cluster.fail_over().await).await.unwrap();
-    match ask(&promoted, &lock, acquire(2)).await.unwrap() {
-        Reply::Busy { holder, .. } => assert_eq!(holder, Some(token(1))),
-        expired => assert_eq!(expired, granted(2, 2)),
-    }
+    let next = ask(&promoted, &lock, acquire(2)).await.unwrap();
+    let is_kept = matches!(next, Reply::Busy { holder, .. } if holder == Some(token(1)));
+    // On a slow machine, the lease may have expired by now.
+    assert!(is_kept || next == granted(2, 2), "{next:?}");
 }
 
 #[tokio::test]
