@@ -28,12 +28,17 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
     store::ignored_options(&*store).for_each(say);
 
     let holders = status::with_permits(&store, &name).await?;
-    let holder = choose(&holders, token, args.slot, store.guarantees().unique_tokens).map_err(
-        |permits| needs_slot(&permits, &args.name, token, is_store_named.then_some(&address)),
-    )?;
+    let unique_tokens = store.guarantees().unique_tokens;
+    let holder = choose(&holders, token, args.slot, unique_tokens).map_err(|permits| {
+        needs_slot(&permits, &args.name, token, is_store_named.then_some(&address))
+    })?;
     let slot = holder.map_or(args.slot, Holder::slot);
     // The user means a slot's token, which may equal another permit's read token.
-    let is_read_token = slot.is_none() && holders.all.iter().any(|it| it.read_token == Some(token));
+    let is_read_token = slot.is_none()
+        && holders.all.iter().any(|it| {
+            let is_unmerged = !unique_tokens && holders.may_be_part_of_permit(it);
+            it.read_token == Some(token) || (is_unmerged && it.grant.token == Some(token))
+        });
     let outcome = if is_read_token {
         BreakOutcome::NotHeld
     } else {
@@ -74,7 +79,9 @@ fn choose(
     slot: Option<u8>,
     unique_tokens: bool,
 ) -> Result<Option<&Holder>, Vec<&Holder>> {
-    let matching: Vec<_> = holders.all.iter().filter(|it| it.grant.token == Some(token)).collect();
+    let candidates = holders.all.iter().filter(|it| it.grant.token == Some(token));
+    let matching: Vec<_> =
+        candidates.filter(|it| unique_tokens || !holders.may_be_part_of_permit(it)).collect();
     let exact = matching.iter().copied().find(|holder| holder.slot() == slot);
     match matching[..] {
         _ if exact.is_some() || slot.is_some() => Ok(exact),

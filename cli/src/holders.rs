@@ -114,6 +114,16 @@ impl Holders {
         self.all.append(&mut permits);
     }
 
+    /// Returns whether `holder` is a reader that may be a permit's shared hold. The two are merged
+    /// only if their process has identified itself, and has no other.
+    pub(crate) fn may_be_part_of_permit(&self, holder: &Holder) -> bool {
+        let process =
+            |it: &Holder| it.grant.info.as_ref().map(|info| (info.host.clone(), info.pid));
+        let mut unmerged =
+            self.all.iter().filter(|it| it.slot().is_some() && it.read_token.is_none());
+        holder.mode == Mode::Shared && unmerged.any(|permit| process(permit) == process(holder))
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
         self.all.is_empty()
     }

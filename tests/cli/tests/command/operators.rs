@@ -71,6 +71,26 @@ fn break_frees_exactly_one_permit() {
     assert!(tenure("tenure run -n n true").status.success());
 }
 
+/// Library clients record no holder by default, so a permit's shared hold looks like any reader.
+#[test]
+fn break_does_not_take_a_permits_shared_hold_for_a_reader() {
+    let deployment = find("postgres").unwrap().start().unwrap();
+    let (home, url) = (Home::new(), deployment.url());
+    let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
+    assert!(
+        tenure("tenure store init && psql -c 'DROP TABLE tenure_v1_holder' $TENURE_STORE")
+            .status
+            .success()
+    );
+    let _holders =
+        [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
+    // Both slots have token 1, and the shared holds have 1 and 2.
+    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
+    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
+    let status = stdout(&tenure("tenure status n"));
+    assert!(status.starts_with("held by 2 readers and 2 permits"), "{status}");
+}
+
 /// The only permit with this token may not be the one that the operator saw.
 #[test]
 fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
