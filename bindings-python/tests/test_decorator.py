@@ -41,6 +41,12 @@ def called_lazily(function):
     return functools.wraps(function)(lambda: iterate())
 
 
+def as_overload(function):
+    dispatch = functools.singledispatch(lambda _: None)
+    dispatch.register(int, lambda _: function())
+    return functools.partial(dispatch, 1)
+
+
 class Traced:
     def __init__(self, function):
         self.function = function
@@ -82,6 +88,8 @@ def make_body(kind, steps):
         ("generator", made_async),
         ("generator", called_lazily),
         ("generator", Traced),
+        ("generator", as_overload),
+        ("generator", lambda body: lambda target=body: target()),
         ("async_generator", contextlib.asynccontextmanager),
         ("async_generator", through(unchanged)),
         ("coroutine", through(asyncio.ensure_future)),
@@ -127,6 +135,22 @@ def test_a_body_that_a_wrapper_finishes_runs_under_the_lock(memory, name):
     assert list(lock(through(lambda lazy: iter(list(lazy)))(rows))()) == [False]
     assert lock(through(asyncio.run)(row))() is False
     assert asyncio.run(lock(functools.wraps(row)(traced))()) is False
+
+
+def test_a_result_may_refer_to_the_locked_function(memory, name):
+    def traced(function):
+        @functools.wraps(function)
+        async def wrapper():
+            return await function()
+
+        return wrapper
+
+    @memory.lock(name)
+    @traced
+    async def job():
+        return {"retry": job}
+
+    assert asyncio.run(job()) == {"retry": job}
 
 
 def test_a_plain_function_may_return_something_lazy(memory, name):

@@ -20,6 +20,7 @@ from types import (
     FrameType,
     FunctionType,
     GeneratorType,
+    MappingProxyType,
     MethodType,
     ModuleType,
 )
@@ -80,15 +81,15 @@ def _wrapped_by(wrapper: object) -> list[object]:
     if isinstance(wrapper, type):
         return []
     if (wrapped := getattr(wrapper, "__wrapped__", None)) is not None:
-        return [wrapped]
+        overloads = getattr(wrapper, "registry", None)  # Those of `functools.singledispatch`.
+        return [wrapped, *(overloads.values() if isinstance(overloads, MappingProxyType) else ())]
     # The rest finds the target of a decorator that does not use `functools.wraps`.
     if type(wrapper) is FunctionType:
         # A function that is referred to by its own name is a helper, and not a wrapped function.
-        return [
-            value
-            for name, value in _closure_of(wrapper).items()
-            if callable(value) and getattr(value, "__name__", None) != name
-        ]
+        closure = [(name, value) for name, value in _closure_of(wrapper).items() if callable(value)]
+        enclosed = (value for name, value in closure if getattr(value, "__name__", None) != name)
+        defaults = [*(wrapper.__defaults__ or ()), *(wrapper.__kwdefaults__ or {}).values()]
+        return [*enclosed, *filter(callable, defaults)]
     attributes = getattr(wrapper, "__dict__", {}).values()
     return [inspect.getattr_static(type(wrapper), "__call__", None), *filter(callable, attributes)]
 
@@ -99,10 +100,15 @@ def _parts_of(whole: object) -> Iterable[object]:
     if issubclass(kind, (type, ModuleType, FrameType, asyncio.AbstractEventLoop)):
         return ()
     if type(whole) is FunctionType:
-        return _closure_of(whole).values()
+        return () if _takes_a_lock(whole.__globals__) else _closure_of(whole).values()
     if (frame := _frame_of(whole)) is not None:
-        return list(frame.f_locals.values())
+        return () if _takes_a_lock(frame.f_globals) else list(frame.f_locals.values())
     return gc.get_referents(whole)
+
+
+def _takes_a_lock(module: dict[str, object]) -> bool:
+    """Return whether code of this module is a lock's wrapper, behind which nothing runs unlocked."""
+    return module.get("__name__") == f"{__package__}._lock"
 
 
 def _frame_of(value: object) -> FrameType | None:
