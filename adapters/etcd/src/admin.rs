@@ -84,6 +84,18 @@ impl Shared {
         let mut status = LockStatus::new(lock.clone(), Inspection::Free);
         let strangers = admin::strangers(lock.as_bytes(), &queue);
         status.warnings.extend(strangers.take(MAX_WARNINGS).map(warning));
+        if status.warnings.is_empty() {
+            let holds =
+                |found: &&dialect::KeyValue<'_>| holders.iter().any(|it| it.key == found.key);
+            let unsure = queue.iter().filter(holds).find(|found| !admin::is_lock(found));
+            status.warnings.extend(unsure.map(|found| {
+                format!(
+                    "the key \"{}\" has a value that Tenure did not write, and is another client's \
+                     election or application data: if it is data, give the lock another name",
+                    found.key.escape_ascii()
+                )
+            }));
+        }
         for holder in holders {
             let mut grant = Grant::new(Some(holder.token), self.remaining(holder.lease).await?);
             grant.holder = holder.nonce.map(|nonce| nonce.to_string());

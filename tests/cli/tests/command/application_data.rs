@@ -111,7 +111,13 @@ fn etcdctl_locks_and_leaders_can_be_broken() {
         let mut holder = Running::of(etcd::etcdctl(server.port()).args(arguments));
         holder.line();
         let lock = arguments[1];
-        assert!(!site.tenure(&format!("status {lock}")).1.contains("data"));
+        // A leader's key looks the same as a service's registration under its lease.
+        let status = site.tenure(&format!("status {lock}")).1;
+        assert_eq!(
+            status.contains(&format!("the key \"{lock}/")),
+            arguments[0] == "elect",
+            "{status}"
+        );
         let (code, said) = site.tenure(&format!("break {lock} --token {}", site.token(lock)));
         assert_eq!(code, 0, "{said}");
         assert_eq!(site.tenure(&format!("run -n {lock} true")).0, 0);
