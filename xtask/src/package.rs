@@ -80,7 +80,20 @@ fn from_packages() -> Result<()> {
     installed_command_runs(outside, &["--path", &format!("tenure-cli-{version}")])?;
     library_takes_a_lock(outside, &format!("tenure = '={version}'"))?;
     // Compiling each crate shows that its package has every file that it includes.
-    run(cargo_in(&new_crate(outside, "everything", &everything)?).args(["check", "--quiet"]))
+    run(cargo_in(&new_crate(outside, "everything", &everything)?).args(["check", "--quiet"]))?;
+    has_no_warnings_with_the_newest_dependencies(&new_crate(outside, "newest", &everything)?)
+}
+
+/// A new project has no lock file, and sees the warnings of crates that it gets by path or from git.
+fn has_no_warnings_with_the_newest_dependencies(project: &Path) -> Result<()> {
+    fs::remove_file(project.join("Cargo.lock"))?;
+    let messages = output(cargo_in(project).args(["check", "--quiet", "--message-format=json"]))?;
+    let messages = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let warnings: String = messages
+        .filter_map(|it| Some(it.pointer("/message/rendered")?.as_str()?.to_owned()))
+        .collect();
+    ensure!(warnings.is_empty(), "with the newest dependencies:\n{warnings}");
+    Ok(())
 }
 
 fn from_git() -> Result<()> {

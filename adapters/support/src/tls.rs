@@ -22,7 +22,12 @@ use tokio_rustls::TlsConnector;
 /// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring_provider()))
+}
+
+#[allow(deprecated, reason = "newer rustls prefers aws-lc-rs, which is much harder to build")]
+fn ring_provider() -> CryptoProvider {
+    ring::default_provider()
 }
 
 /// Makes ring the process-wide provider, unless the program has already installed one.
@@ -32,7 +37,7 @@ pub fn provider() -> Arc<CryptoProvider> {
 pub fn install_default_provider() {
     if CryptoProvider::get_default().is_none() {
         // This fails only if another thread has just installed one, which serves as well.
-        let _ = ring::default_provider().install_default();
+        let _ = ring_provider().install_default();
     }
 }
 
