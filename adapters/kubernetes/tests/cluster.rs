@@ -140,7 +140,8 @@ mod kubernetes {
             "{busy:?}"
         );
         let admin = store.admin().unwrap();
-        let listed = admin.list(b"foreign", None).await.unwrap().locks;
+        // The Leases of other tests can fill the first page.
+        let listed = sql::list_all(&store, b"foreign").await;
         assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
         assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
         assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
