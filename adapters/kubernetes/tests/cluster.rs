@@ -96,243 +96,229 @@ impl Cluster {
     }
 }
 
-/// The module's name lets CI leave these tests to the long suite.
-mod kubernetes {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_lock_is_a_lease_as_client_go_reads_it() {
-        let (cluster, lock) = (Cluster::new(), name("layout"));
-        let (store, term) = (cluster.store().await, Duration::from_millis(20_001));
-        let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
-        ask(&store, &lock, request).await.unwrap();
-        let spec = cluster.lease("layout")["spec"].take();
-        assert_eq!(
-            (&spec["leaseDurationSeconds"], &spec["leaseTransitions"]),
-            (&json!(21), &json!(0))
-        );
-        assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
-        let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
-        for _ in 0..4 {
-            ask(&store, &lock, renew(1)).await.unwrap();
-            let next =
-                cluster.lease("layout")["spec"]["renewTime"].as_str().unwrap()[..19].to_owned();
-            assert!(next > second, "{next} after {second}");
-            second = next;
-        }
-        ask(&store, &lock, release(1)).await.unwrap();
-        assert_eq!(cluster.lease("layout")["spec"]["holderIdentity"], "");
-        assert_eq!(ask(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-        assert_eq!(cluster.lease("layout")["spec"]["leaseTransitions"], 1);
+#[tokio::test]
+async fn a_lock_is_a_lease_as_client_go_reads_it() {
+    let (cluster, lock) = (Cluster::new(), name("layout"));
+    let (store, term) = (cluster.store().await, Duration::from_millis(20_001));
+    let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
+    ask(&store, &lock, request).await.unwrap();
+    let spec = cluster.lease("layout")["spec"].take();
+    assert_eq!((&spec["leaseDurationSeconds"], &spec["leaseTransitions"]), (&json!(21), &json!(0)));
+    assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
+    let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
+    for _ in 0..4 {
+        ask(&store, &lock, renew(1)).await.unwrap();
+        let next = cluster.lease("layout")["spec"]["renewTime"].as_str().unwrap()[..19].to_owned();
+        assert!(next > second, "{next} after {second}");
+        second = next;
     }
+    ask(&store, &lock, release(1)).await.unwrap();
+    assert_eq!(cluster.lease("layout")["spec"]["holderIdentity"], "");
+    assert_eq!(ask(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(cluster.lease("layout")["spec"]["leaseTransitions"], 1);
+}
 
-    #[tokio::test]
-    async fn another_programs_lease_is_respected_shown_and_kept() {
-        let (cluster, lock) = (Cluster::new(), name("foreign"));
-        let lease = "metadata: {name: foreign, labels: {team: a}, annotations: {note: b}}\n\
-            spec: {holderIdentity: pod-7, leaseDurationSeconds: 3600, leaseTransitions: 41, \
-            renewTime: '2001-01-01T00:00:00.000000Z'}";
-        k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
-        let store = cluster.store().await;
-        let busy = ask(&store, &lock, acquire(1)).await.unwrap();
-        assert!(
-            matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(42))),
-            "{busy:?}"
-        );
-        let admin = store.admin().unwrap();
-        // The Leases of other tests can fill the first page.
-        let listed = sql::list_all(&store, b"foreign").await;
-        assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
-        assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
-        assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
-        let metadata = cluster.lease("foreign")["metadata"].take();
-        assert_eq!(
-            (&metadata["labels"]["team"], &metadata["annotations"]["note"]),
-            (&json!("a"), &json!("b"))
-        );
-    }
+#[tokio::test]
+async fn another_programs_lease_is_respected_shown_and_kept() {
+    let (cluster, lock) = (Cluster::new(), name("foreign"));
+    let lease = "metadata: {name: foreign, labels: {team: a}, annotations: {note: b}}\n\
+        spec: {holderIdentity: pod-7, leaseDurationSeconds: 3600, leaseTransitions: 41, \
+        renewTime: '2001-01-01T00:00:00.000000Z'}";
+    k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
+    let store = cluster.store().await;
+    let busy = ask(&store, &lock, acquire(1)).await.unwrap();
+    assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(42))), "{busy:?}");
+    let admin = store.admin().unwrap();
+    // The Leases of other tests can fill the first page.
+    let listed = sql::list_all(&store, b"foreign").await;
+    assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
+    assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
+    assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
+    let metadata = cluster.lease("foreign")["metadata"].take();
+    assert_eq!(
+        (&metadata["labels"]["team"], &metadata["annotations"]["note"]),
+        (&json!("a"), &json!("b"))
+    );
+}
 
-    #[tokio::test]
-    async fn a_renewal_does_not_recreate_a_deleted_lease() {
-        let (cluster, lock) = (Cluster::new(), name("deleted"));
-        let store = cluster.store().await;
-        ask(&store, &lock, acquire(1)).await.unwrap();
-        k8s::request(cluster.port(), "DELETE", &format!("{LEASES}/deleted"), "").unwrap();
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    }
+#[tokio::test]
+async fn a_renewal_does_not_recreate_a_deleted_lease() {
+    let (cluster, lock) = (Cluster::new(), name("deleted"));
+    let store = cluster.store().await;
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    k8s::request(cluster.port(), "DELETE", &format!("{LEASES}/deleted"), "").unwrap();
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+}
 
-    #[tokio::test]
-    async fn the_last_token_is_refused_and_does_not_wrap() {
-        let cluster = Cluster::new();
-        let lease = "metadata: {name: full}\nspec: {leaseTransitions: 2147483647}";
-        k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
-        let error = ask(&cluster.store().await, &name("full"), acquire(1)).await.unwrap_err();
-        assert!(error.to_string().contains("2^31 tokens"), "{error}");
-    }
+#[tokio::test]
+async fn the_last_token_is_refused_and_does_not_wrap() {
+    let cluster = Cluster::new();
+    let lease = "metadata: {name: full}\nspec: {leaseTransitions: 2147483647}";
+    k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
+    let error = ask(&cluster.store().await, &name("full"), acquire(1)).await.unwrap_err();
+    assert!(error.to_string().contains("2^31 tokens"), "{error}");
+}
 
-    #[tokio::test]
-    async fn the_servers_stamp_gives_the_age() {
-        let (cluster, lock) = (Cluster::new(), name("aged"));
-        ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
-        let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
-        let first = stamp(cluster.lease("aged"));
-        tokio::time::sleep(Duration::from_millis(1_100)).await;
-        ask(&cluster.store().await, &lock, renew(1)).await.unwrap();
-        assert!(stamp(cluster.lease("aged")) > first);
+#[tokio::test]
+async fn the_servers_stamp_gives_the_age() {
+    let (cluster, lock) = (Cluster::new(), name("aged"));
+    ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
+    let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
+    let first = stamp(cluster.lease("aged"));
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    ask(&cluster.store().await, &lock, renew(1)).await.unwrap();
+    assert!(stamp(cluster.lease("aged")) > first);
 
-        let (proxy, store) = cluster.proxied().await;
-        let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
-        proxy.respond("GET", 1, head, &cluster.lease("aged").to_string());
-        assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-    }
+    let (proxy, store) = cluster.proxied().await;
+    let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
+    proxy.respond("GET", 1, head, &cluster.lease("aged").to_string());
+    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+}
 
-    #[tokio::test]
-    async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
-        let cluster = Cluster::new();
-        let versions = [
-            ("200 OK", r#"{"major":"1","minor":"24","gitVersion":"v1.24.17"}"#, false),
-            ("200 OK", r#"{"major":"1","minor":"24+","gitVersion":"v1.24.17-eks-5e0fdde"}"#, false),
-            ("200 OK", r#"{"major":"1","minor":"9"}"#, false),
-            ("200 OK", r#"{"major":"","minor":"","gitVersion":"v0.0.0-master"}"#, false),
-            ("200 OK", "<html>", false),
-            ("403 Forbidden", r#"{"major":"1","minor":"30"}"#, false),
-            ("200 OK", r#"{"major":"1","minor":"25+"}"#, true),
-            ("200 OK", r#"{"major":"","minor":"","gitVersion":"v1.30.2-gke.100"}"#, true),
-        ];
-        for (number, (status, version, is_trusted)) in versions.into_iter().enumerate() {
-            let lease = format!("versioned-{number}");
-            ask(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
-            let (proxy, server) = cluster.proxy().await;
-            proxy.respond("GET /version", 1, status, version);
-            let url = cluster.url(&server, &format!("token: {LOCKER}"));
-            let store = KubernetesStore::connect(&url).await.unwrap();
-
-            let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
-            proxy.respond("GET", 1, head, &cluster.lease(&lease).to_string());
-            let reply = ask(&store, &name(&lease), acquire(2)).await.unwrap();
-            assert_eq!(reply == granted(2, 2), is_trusted, "{version}: {reply:?}");
-            assert_eq!(store.guarantees().findings.is_empty(), is_trusted, "{version}");
-        }
-    }
-
-    #[tokio::test]
-    async fn rights_and_the_namespace_are_checked_when_connecting() {
-        let cluster = Cluster::new();
-        let refused = async |url: String| KubernetesStore::connect(&url).await.unwrap_err();
-        assert_eq!(refused(cluster.url_as(GUEST)).await.kind(), ErrorKind::Permission);
-        let error = refused(cluster.url_as("wrong-s3cr3t")).await;
-        assert_eq!(error.kind(), ErrorKind::Authentication);
-        assert!(!format!("{error:?} {:?}", cluster.store().await).contains("s3cr3t"));
-
-        let elsewhere = cluster.url_as(ADMIN).replace("//?", "//new?");
-        assert_eq!(refused(elsewhere.clone()).await.kind(), ErrorKind::NotInitialised);
-        init(&elsewhere).await.unwrap();
-        let store = KubernetesStore::connect(&elsewhere).await.unwrap();
-        assert!(store.scope().unwrap().starts_with("namespace new at 127.0.0.1:"));
-
-        let rule = "rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get]}]";
-        k8s::grant(cluster.port(), "guest", &format!("metadata: {{name: reader}}\n{rule}"))
-            .unwrap();
-        let reader = KubernetesStore::connect(&cluster.url_as(GUEST)).await.unwrap();
-        assert!(reader.guarantees().findings[0].text.contains("may not write"));
-        assert_eq!(reader.inspect(&name("rights")).await.unwrap(), Inspection::Free);
-        let denied = ask(&reader, &name("rights"), acquire(1)).await.unwrap_err();
-        assert_eq!(denied.kind(), ErrorKind::Permission);
-    }
-
-    #[tokio::test]
-    async fn the_certificate_is_verified_and_a_plugin_logs_in() {
-        let cluster = Cluster::new();
-        let ca = cluster.servers[1].folder().join("apiserver.crt");
-        let server = format!("server: 'https://127.0.0.1:{}'", cluster.port());
-        let trusted = format!("{server}, certificate-authority: '{}'", ca.display());
-        let credential = json!({
-            "apiVersion": "client.authentication.k8s.io/v1",
-            "kind": "ExecCredential",
-            "status": { "token": LOCKER },
-        });
-        fs::write(cluster.file("token"), credential.to_string()).unwrap();
-        let plugin = |script: &str| {
-            let version = "apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never";
-            let args = format!("[-c, '{script}', '{}']", cluster.file("token").display());
-            format!("exec: {{{version}, command: sh, args: {args}}}")
-        };
-        let connect = async |server: &str, user: &str| {
-            KubernetesStore::connect(&cluster.url(server, user)).await
-        };
-        connect(&trusted, &plugin("cat $0")).await.unwrap();
-        let misnamed = format!("{trusted}, tls-server-name: other.invalid");
-        assert_eq!(connect(&misnamed, &plugin("cat $0")).await.unwrap_err().kind(), ErrorKind::Tls);
-        let failed = connect(&trusted, &plugin("cat $0; echo log in first >&2; exit 1")).await;
-        let text = failed.unwrap_err().to_string();
-        assert!(text.contains("log in first") && !text.contains("s3cr3t"), "{text}");
-    }
-
-    #[tokio::test]
-    async fn expired_credentials_are_loaded_again() {
-        let (cluster, lock) = (Cluster::new(), name("expired"));
+#[tokio::test]
+async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
+    let cluster = Cluster::new();
+    let versions = [
+        ("200 OK", r#"{"major":"1","minor":"24","gitVersion":"v1.24.17"}"#, false),
+        ("200 OK", r#"{"major":"1","minor":"24+","gitVersion":"v1.24.17-eks-5e0fdde"}"#, false),
+        ("200 OK", r#"{"major":"1","minor":"9"}"#, false),
+        ("200 OK", r#"{"major":"","minor":"","gitVersion":"v0.0.0-master"}"#, false),
+        ("200 OK", "<html>", false),
+        ("403 Forbidden", r#"{"major":"1","minor":"30"}"#, false),
+        ("200 OK", r#"{"major":"1","minor":"25+"}"#, true),
+        ("200 OK", r#"{"major":"","minor":"","gitVersion":"v1.30.2-gke.100"}"#, true),
+    ];
+    for (number, (status, version, is_trusted)) in versions.into_iter().enumerate() {
+        let lease = format!("versioned-{number}");
+        ask(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
         let (proxy, server) = cluster.proxy().await;
+        proxy.respond("GET /version", 1, status, version);
         let url = cluster.url(&server, &format!("token: {LOCKER}"));
         let store = KubernetesStore::connect(&url).await.unwrap();
-        ask(&store, &lock, acquire(1)).await.unwrap();
-        proxy.intercept(|request| {
-            let expired = "HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n";
-            String::from_utf8_lossy(request).contains(LOCKER).then(|| expired.into())
-        });
-        let error = ask(&store, &lock, renew(1)).await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::Authentication);
-        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
-        cluster.url(&server, &format!("token: {ADMIN}"));
-        soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
-        assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    }
 
-    #[tokio::test]
-    async fn throttling_and_conflicts_cost_no_lease() {
-        let (cluster, lock) = (Cluster::new(), name("throttled"));
-        let (proxy, store) = cluster.proxied().await;
-        proxy.respond("POST", 2, "409 Conflict", "{}");
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-        proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
-        let error = ask(&store, &lock, renew(1)).await.unwrap_err();
-        let retry_after = Some(Duration::from_secs(600));
-        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
-        assert_eq!(error.kind(), ErrorKind::Overloaded);
-
-        proxy.respond("PUT", 1, "503 Service Unavailable\r\nretry-after: 600", "");
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
-        let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
-        assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
-        proxy.respond("PUT", 2, "409 Conflict", "{}");
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+        let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
+        proxy.respond("GET", 1, head, &cluster.lease(&lease).to_string());
+        let reply = ask(&store, &name(&lease), acquire(2)).await.unwrap();
+        assert_eq!(reply == granted(2, 2), is_trusted, "{version}: {reply:?}");
+        assert_eq!(store.guarantees().findings.is_empty(), is_trusted, "{version}");
     }
+}
 
-    #[tokio::test]
-    async fn a_denial_by_a_server_that_is_starting_is_temporary() {
-        let cluster = Cluster::new();
-        let (proxy, store) = cluster.proxied().await;
-        for (denials, permanent) in [(2, false), (1, true)] {
-            proxy.respond("GET", denials, "403 Forbidden", "{}");
-            let failure = ask(&store, &name("starting"), acquire(1)).await.unwrap_err().failure();
-            assert_eq!(failure, Failure::Refused { permanent, retry_after: None });
-        }
-    }
+#[tokio::test]
+async fn rights_and_the_namespace_are_checked_when_connecting() {
+    let cluster = Cluster::new();
+    let refused = async |url: String| KubernetesStore::connect(&url).await.unwrap_err();
+    assert_eq!(refused(cluster.url_as(GUEST)).await.kind(), ErrorKind::Permission);
+    let error = refused(cluster.url_as("wrong-s3cr3t")).await;
+    assert_eq!(error.kind(), ErrorKind::Authentication);
+    assert!(!format!("{error:?} {:?}", cluster.store().await).contains("s3cr3t"));
 
-    #[tokio::test]
-    async fn a_listing_has_pages_and_hashed_names() {
-        let cluster = Cluster::new();
-        let store = cluster.store().await;
-        for number in 0..105 {
-            ask(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
-        }
-        let (mut count, mut cursor, mut pages) = (0, None, 0);
-        while pages == 0 || cursor.is_some() {
-            let page = store.admin().unwrap().list(b"Job/", cursor.as_deref()).await.unwrap();
-            (count, cursor, pages) = (count + page.locks.len(), page.next, pages + 1);
-        }
-        assert_eq!((count, pages), (105, 2));
+    let elsewhere = cluster.url_as(ADMIN).replace("//?", "//new?");
+    assert_eq!(refused(elsewhere.clone()).await.kind(), ErrorKind::NotInitialised);
+    init(&elsewhere).await.unwrap();
+    let store = KubernetesStore::connect(&elsewhere).await.unwrap();
+    assert!(store.scope().unwrap().starts_with("namespace new at 127.0.0.1:"));
+
+    let rule = "rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get]}]";
+    k8s::grant(cluster.port(), "guest", &format!("metadata: {{name: reader}}\n{rule}")).unwrap();
+    let reader = KubernetesStore::connect(&cluster.url_as(GUEST)).await.unwrap();
+    assert!(reader.guarantees().findings[0].text.contains("may not write"));
+    assert_eq!(reader.inspect(&name("rights")).await.unwrap(), Inspection::Free);
+    let denied = ask(&reader, &name("rights"), acquire(1)).await.unwrap_err();
+    assert_eq!(denied.kind(), ErrorKind::Permission);
+}
+
+#[tokio::test]
+async fn the_certificate_is_verified_and_a_plugin_logs_in() {
+    let cluster = Cluster::new();
+    let ca = cluster.servers[1].folder().join("apiserver.crt");
+    let server = format!("server: 'https://127.0.0.1:{}'", cluster.port());
+    let trusted = format!("{server}, certificate-authority: '{}'", ca.display());
+    let credential = json!({
+        "apiVersion": "client.authentication.k8s.io/v1",
+        "kind": "ExecCredential",
+        "status": { "token": LOCKER },
+    });
+    fs::write(cluster.file("token"), credential.to_string()).unwrap();
+    let plugin = |script: &str| {
+        let version = "apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never";
+        let args = format!("[-c, '{script}', '{}']", cluster.file("token").display());
+        format!("exec: {{{version}, command: sh, args: {args}}}")
+    };
+    let connect =
+        async |server: &str, user: &str| KubernetesStore::connect(&cluster.url(server, user)).await;
+    connect(&trusted, &plugin("cat $0")).await.unwrap();
+    let misnamed = format!("{trusted}, tls-server-name: other.invalid");
+    assert_eq!(connect(&misnamed, &plugin("cat $0")).await.unwrap_err().kind(), ErrorKind::Tls);
+    let failed = connect(&trusted, &plugin("cat $0; echo log in first >&2; exit 1")).await;
+    let text = failed.unwrap_err().to_string();
+    assert!(text.contains("log in first") && !text.contains("s3cr3t"), "{text}");
+}
+
+#[tokio::test]
+async fn expired_credentials_are_loaded_again() {
+    let (cluster, lock) = (Cluster::new(), name("expired"));
+    let (proxy, server) = cluster.proxy().await;
+    let url = cluster.url(&server, &format!("token: {LOCKER}"));
+    let store = KubernetesStore::connect(&url).await.unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    proxy.intercept(|request| {
+        let expired = "HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n";
+        String::from_utf8_lossy(request).contains(LOCKER).then(|| expired.into())
+    });
+    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Authentication);
+    assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
+    cluster.url(&server, &format!("token: {ADMIN}"));
+    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+}
+
+#[tokio::test]
+async fn throttling_and_conflicts_cost_no_lease() {
+    let (cluster, lock) = (Cluster::new(), name("throttled"));
+    let (proxy, store) = cluster.proxied().await;
+    proxy.respond("POST", 2, "409 Conflict", "{}");
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
+    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    let retry_after = Some(Duration::from_secs(600));
+    assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
+    assert_eq!(error.kind(), ErrorKind::Overloaded);
+
+    proxy.respond("PUT", 1, "503 Service Unavailable\r\nretry-after: 600", "");
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
+    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
+    proxy.respond("PUT", 2, "409 Conflict", "{}");
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+#[tokio::test]
+async fn a_denial_by_a_server_that_is_starting_is_temporary() {
+    let cluster = Cluster::new();
+    let (proxy, store) = cluster.proxied().await;
+    for (denials, permanent) in [(2, false), (1, true)] {
+        proxy.respond("GET", denials, "403 Forbidden", "{}");
+        let failure = ask(&store, &name("starting"), acquire(1)).await.unwrap_err().failure();
+        assert_eq!(failure, Failure::Refused { permanent, retry_after: None });
     }
+}
+
+#[tokio::test]
+async fn a_listing_has_pages_and_hashed_names() {
+    let cluster = Cluster::new();
+    let store = cluster.store().await;
+    for number in 0..105 {
+        ask(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
+    }
+    let (mut count, mut cursor, mut pages) = (0, None, 0);
+    while pages == 0 || cursor.is_some() {
+        let page = store.admin().unwrap().list(b"Job/", cursor.as_deref()).await.unwrap();
+        (count, cursor, pages) = (count + page.locks.len(), page.next, pages + 1);
+    }
+    assert_eq!((count, pages), (105, 2));
 }
 
 /// The server accepts every `PUT`, and returns the new version to later reads.
