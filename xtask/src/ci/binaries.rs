@@ -1,6 +1,7 @@
 //! The test binaries of the one workspace build.
 
 use std::{
+    collections::HashSet,
     fs,
     path::{Path, PathBuf},
 };
@@ -57,13 +58,13 @@ pub(super) fn build() -> Result<Vec<Binary>> {
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     let artifacts: Vec<_> = artifacts.filter(|artifact| artifact.profile.test).collect();
 
-    let (mut binaries, files) = (Vec::new(), source_files()?);
-    for package in packages()? {
+    let (mut binaries, packages) = (Vec::new(), packages()?);
+    for package in &packages {
         let folder = package.manifest_path.parent().context("a manifest is in no folder")?;
         for target in &package.targets {
             let Some(built) = artifacts.iter().find(|artifact| artifact.target == *target) else {
                 let name = format!("the target {} of {}", target.name, package.name);
-                let is_test = target.test || target.is_integration() || target.has_tests(&files);
+                let is_test = target.test || target.is_integration();
                 ensure!(!is_test, "{name} has tests, but no job runs them: remove `test = false`");
                 continue;
             };
@@ -76,6 +77,7 @@ pub(super) fn build() -> Result<Vec<Binary>> {
             });
         }
     }
+    check_coverage(&binaries, &packages)?;
     Ok(binaries)
 }
 
@@ -92,20 +94,36 @@ impl Target {
     fn is_integration(&self) -> bool {
         self.kind == ["test"]
     }
+}
 
-    /// Returns whether its source has a test attribute. A library owns the files beside it.
-    fn has_tests(&self, files: &[String]) -> bool {
-        let path = self.src_path.as_path();
-        let owns_folder = path.ends_with("lib.rs")
-            || (path.ends_with("main.rs") && !path.with_file_name("lib.rs").exists());
-        let own = path.parent().filter(|_| owns_folder).unwrap_or(path);
-        let files = files.iter().map(|file| root().join(file));
-        files.filter(|file| file.starts_with(own)).any(|file| declares_a_test(&file))
+/// Fails if a package has a file with tests that none of the binaries was compiled from.
+fn check_coverage(binaries: &[Binary], packages: &[Package]) -> Result<()> {
+    let mut compiled = HashSet::new();
+    for binary in binaries {
+        // The compiler's dependency file has a line `FILE:` for each source.
+        let sources = fs::read_to_string(binary.executable.with_extension("d"))?;
+        let sources = sources.lines().filter_map(|line| line.strip_suffix(':'));
+        compiled.extend(sources.filter_map(|file| root().join(file).canonicalize().ok()));
     }
+    let mut missing = Vec::new();
+    for name in source_files()? {
+        let file = root().join(&name);
+        let manifest = file.ancestors().map(|it| it.join("Cargo.toml")).find(|it| it.exists());
+        let is_member = packages.iter().any(|it| Some(&it.manifest_path) == manifest.as_ref());
+        if is_member && declares_a_test(&file) && !compiled.contains(&file.canonicalize()?) {
+            missing.push(name);
+        }
+    }
+    ensure!(
+        missing.is_empty(),
+        "no job runs the tests in {}: add the missing `mod`, or remove `test = false`",
+        missing.join(", ")
+    );
+    Ok(())
 }
 
 fn declares_a_test(file: &Path) -> bool {
-    let text = fs::read_to_string(file).unwrap_or_default();
-    let mut lines = text.lines().map(str::trim_start);
-    lines.any(|line| line.starts_with("#[test]") || line.starts_with("#[tokio::test"))
+    let is_test = |line: &str| line.starts_with("#[test]") || line.starts_with("#[tokio::test");
+    file.extension().is_some_and(|extension| extension == "rs")
+        && fs::read_to_string(file).is_ok_and(|text| text.lines().map(str::trim_start).any(is_test))
 }
