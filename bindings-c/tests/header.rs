@@ -5,8 +5,6 @@
     reason = "a test may panic, and is its own documentation"
 )]
 
-mod abi;
-
 use tenure_c::{
     TENURE_ABI_VERSION, TENURE_VERSION_MAJOR, TENURE_VERSION_MINOR, TENURE_VERSION_PATCH,
     tenure_abi_version, tenure_version,
@@ -14,12 +12,12 @@ use tenure_c::{
 
 #[test]
 fn the_header_is_that_of_the_source() {
-    abi::is_generated("include/tenure.h");
+    crate::abi::is_generated("include/tenure.h");
 }
 
 #[test]
 fn what_is_declared_stays() {
-    abi::keeps_the_releases("tenure.h");
+    crate::abi::keeps_the_releases("tenure.h");
 }
 
 #[test]

@@ -3,15 +3,13 @@
 //! Add to these lists, but never remove from them. The events that need a server are checked in
 //! `tests/cli`.
 
-mod support;
-
 use std::fs;
 
+use crate::support::{Home, Running, SCHEMES, assert_fields, stderr, stdout};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use support::{Home, Running, SCHEMES, assert_fields, stderr, stdout};
 
 const STORE: &str = "--store=file:///locks --store-file=locks";
 const LEASE: &str = "--ttl=1m30s --grace=500ms --json -q --quiet";

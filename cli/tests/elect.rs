@@ -2,13 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
-mod support;
-
 use std::{fs, os::unix::process::ExitStatusExt as _};
 
+use crate::support::{Home, Running, exists, stderr, stdout};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
-use support::{Home, Running, exists, stderr, stdout};
 
 const LEAD: &str = "echo $TENURE_NAME $TENURE_TOKEN; exec sleep 1000";
 
@@ -132,7 +130,7 @@ fn a_watch_tells_each_change() {
 
 #[test]
 fn processes_left_by_the_command_are_stopped_before_the_next_leader_starts() {
-    support::check_leftovers_are_stopped(&[]);
+    crate::support::check_leftovers_are_stopped(&[]);
 }
 
 #[test]

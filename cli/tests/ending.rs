@@ -1,7 +1,5 @@
 //! However `tenure run` ends, its command ends first, and the lock is let go of last.
 
-mod support;
-
 use std::{
     io::Write as _,
     os::unix::process::{CommandExt as _, ExitStatusExt as _},
@@ -9,6 +7,7 @@ use std::{
     thread,
 };
 
+use crate::support::{Home, Running, boottime_ms, exists, until_gone};
 use nix::{
     fcntl::{FcntlArg, fcntl},
     sys::{
@@ -17,7 +16,6 @@ use nix::{
     },
     unistd::Pid,
 };
-use support::{Home, Running, boottime_ms, exists, until_gone};
 
 /// Prints the process ids of itself, a child and a grandchild in a session of its own; then sleeps.
 const FAMILY: &str = "sleep 1000 & echo $!; \
@@ -49,14 +47,14 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     assert_eq!(next.code(), 0);
 
     let token = home.output(["run", "n", "--", "sh", "-c", "echo $TENURE_TOKEN"]);
-    assert_eq!(support::stdout(&token), "3\n", "tokens rise over a kill");
+    assert_eq!(crate::support::stdout(&token), "3\n", "tokens rise over a kill");
 }
 
 #[test]
 fn the_watchdog_has_the_lock_open_and_the_command_has_not() {
     let home = Home::new();
     let list = "readlink /proc/$PPID/fd/*; echo; readlink /proc/$$/fd/*";
-    let output = support::stdout(&home.output(["run", "n", "--", "sh", "-c", list]));
+    let output = crate::support::stdout(&home.output(["run", "n", "--", "sh", "-c", list]));
     let (watchdog, command) = output.split_once("\n\n").unwrap();
     assert!(watchdog.contains("/tenure/locks/"), "{watchdog}");
     assert!(!command.contains("/tenure/locks/"), "{command}");

@@ -1,9 +1,7 @@
 //! `status`, `doctor` and `demo`.
 
-mod support;
-
+use crate::support::{Home, stdout};
 use serde_json::Value;
-use support::{Home, stdout};
 
 #[test]
 fn status_tells_who_holds_a_lock() {

@@ -3,12 +3,10 @@
 //! With `TENURE_RECORD=FOLDER`, the tests write this build's listings into that folder.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
-mod support;
-
 use std::{collections::BTreeSet, env, fs, path::Path};
 
+use crate::support::{Home, stderr, stdout};
 use serde_json::Value;
-use support::{Home, stderr, stdout};
 
 /// Returns the lines of every release's `listing`, after recording `current` if that is asked for.
 fn released(listing: &str, current: &BTreeSet<String>) -> BTreeSet<String> {

@@ -1,10 +1,8 @@
 //! `tenure run` on the file store: one command at a time, and what the command sees.
 
-mod support;
-
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
-use support::{Home, stderr, stdout};
+use crate::support::{Home, stderr, stdout};
 
 #[test]
 fn the_command_sees_the_name_and_a_token_that_rises() {

@@ -1,10 +1,8 @@
 //! No part of a password reaches any output or file, wherever it is typed.
 
-mod support;
-
 use std::thread;
 
-use support::{Home, SCHEMES, leaks, stderr, stdout};
+use crate::support::{Home, SCHEMES, leaks, stderr, stdout};
 
 /// Nothing listens on port 1. Each password meets every connection string and a third of the schemes.
 ///

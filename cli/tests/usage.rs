@@ -1,10 +1,8 @@
 //! The command line: what makes no sense exits 64 and says what to write.
 
-mod support;
-
 use std::os::unix::process::CommandExt;
 
-use support::{Home, stderr, stdout};
+use crate::support::{Home, stderr, stdout};
 
 #[test]
 fn usage_errors_exit_64_and_say_what_to_write() {

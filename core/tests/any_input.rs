@@ -1,13 +1,5 @@
 //! Any inputs in any order: the machine never panics, never spins, never waits into the past, and
 //! keeps S5, S6, S21 and its order of events. Runs are numbered; a failure names its run.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
 use core::{panic::AssertUnwindSafe, time::Duration};
 use std::panic::catch_unwind;

@@ -1,12 +1,4 @@
 //! D7, S24: what a configuration may be.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
 use core::time::Duration;
 

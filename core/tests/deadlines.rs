@@ -1,16 +1,6 @@
 //! D1–D4, S3, S4, S11, S21–S24: when a lease ends.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use core::time::Duration;
 use tenure_core::{
     Basis, Drift, Event, Failure, Input, Instant, LossReason, Promise, Reply, RequestKind, Wait,

@@ -1,17 +1,6 @@
 //! Who leads, with which value, and who may know it.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::{TERM, config, granted, ms, refused, span, token};
+use crate::common::{TERM, config, granted, ms, refused, span, token};
 use tenure_core::{
     Drift, Election, ElectionInput, ElectionOutput, Event, Failure, Input, Leader, LossReason,
     Nonce, OpId, Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput,

@@ -1,12 +1,4 @@
 //! T2: S17–S20.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
 use tenure_core::{Fence, StaleToken, Token, WriteRefused};
 

@@ -1,16 +1,6 @@
 //! Unknown outcomes, late grants, releases, ends: S5–S10, S12, S14, S16, S29.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tenure_core::{
     DenyReason, Event, Failure, Input, LossReason, Nonce, OpId, Reply, RequestKind, Wait, Waiting,
 };

@@ -1,16 +1,6 @@
 //! N stores as one: S25, D5, tokens in one or two rounds, what is not kept is released.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::{
+use crate::common::{
     TERM, ms,
     quorum::{Machine, Request, accepted, busy, guess_of, locked, nonce_of},
     refused, span, token,

@@ -1,16 +1,6 @@
 //! How a majority keeps a lease: S25, D5, L2.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::{
+use crate::common::{
     TERM, ms,
     quorum::{Machine, accepted, busy},
     refused, span,

@@ -1,18 +1,7 @@
 //! L6: whom a waiter for a quorum's lock asks and when, so that a crowd does not keep itself from it, and neither does
 //! a node that is silent.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::std_instead_of_alloc,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::{
+use crate::common::{
     TERM,
     quorum::{Machine, accepted, busy, nonce_of},
     span,

@@ -1,16 +1,6 @@
 //! Renewal, `AtRisk`, the kill-switch, loss: S5, S21, D7, L2.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use core::time::Duration;
 use tenure_core::{
     Assurance, Basis, Event, Failure, Input, LossReason, Promise, Reply, RequestKind, Wait,

@@ -1,5 +1,4 @@
 //! The fence for readers and writers (S37).
-#![cfg(test)]
 
 use tenure_core::{Fence, ReadNote, ReadToken, SharedFence, StaleToken, Token};
 

@@ -1,16 +1,6 @@
 //! What a machine costs in memory, and that the same inputs give the same outputs (S30).
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tenure_core::{Failure, Input, Lease, Output, Reply, Wait, Waiting};
 
 #[test]

@@ -1,17 +1,7 @@
 //! A trace of (now, input) → outputs, stored with postcard, replays byte for byte.
 #![cfg(feature = "serde")]
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tenure_core::{Failure, Input, Instant, Lease, LeaseConfig, Nonce, Output, Reply, Token, Wait};
 
 type Step = (Instant, Input, Vec<Output>);

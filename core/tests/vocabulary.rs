@@ -1,10 +1,4 @@
 //! What the vocabulary says of itself, and its edges.
-#![allow(
-    missing_docs,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
 use core::time::Duration;
 use tenure_core::{

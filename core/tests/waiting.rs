@@ -1,16 +1,6 @@
 //! Waiting: polled, hinted, in the store. S27, L3, L6.
-#![allow(
-    missing_docs,
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tenure_core::{
     Assurance, Basis, DenyReason, Event, Failure, Input, Instant, Nonce, Promise, Reply,
     RequestKind, Wait, Waiting,

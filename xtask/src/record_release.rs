@@ -27,8 +27,10 @@ pub(crate) fn run_on_head() -> Result<()> {
         report.step("release: the npm package", || wasm::record(&folder.join("npm")));
         report.step("release: the Python package", || python::record(&folder.join("python.txt")));
         report.step("release: the command and its stored data", || {
-            let mut tests = cargo_test(&WORKSPACE);
-            run(tests.args(["--test=released", "--test=layout"]).env("TENURE_RECORD", &folder))
+            for tests in [&["--test=integration", "released::"][..], &["--test=layout"]] {
+                run(cargo_test(&WORKSPACE).args(tests).env("TENURE_RECORD", &folder))?;
+            }
+            Ok(())
         });
     })?;
     println!("review and commit {}", folder.display());

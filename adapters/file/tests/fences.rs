@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     env, fs,
     io::{self, Write},
@@ -12,9 +10,9 @@ use std::{
     process::{Command, Stdio},
 };
 
+use crate::support::*;
 use futures_lite::future::block_on;
 use rustix::process::{Gid, getgroups};
-use support::*;
 use tenure_core::{Failure, Token};
 use tenure_file::FileFence;
 use tenure_store::{ConnectError, FenceError, Store as _};
@@ -195,7 +193,7 @@ fn version(number: u64, count: u64) -> String {
 
 fn child(data: &Data, number: u64) -> std::process::Child {
     Command::new(env::current_exe().unwrap())
-        .args(["--exact", "child_that_writes", "--nocapture"])
+        .args(["--exact", "fences::child_that_writes", "--nocapture"])
         .env(FOLDER, &data.path)
         .env("TENURE_FILE_TEST_TOKEN", number.to_string())
         .stdout(Stdio::null())

@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     fs,
     os::unix::fs::{MetadataExt, PermissionsExt, symlink},
@@ -11,7 +9,7 @@ use std::{
     process::Command,
 };
 
-use support::*;
+use crate::support::*;
 use tenure_core::{Failure, Token};
 use tenure_file::FileStore;
 use tenure_store::ConnectError;

@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     env, fs,
     io::{BufRead, BufReader, Read, Write},
@@ -11,8 +9,8 @@ use std::{
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
 };
 
+use crate::support::*;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
-use support::*;
 use tenure_core::{Failure, Reply};
 use tenure_file::FileStore;
 use tenure_store::Inspection;
@@ -61,7 +59,7 @@ impl Holder {
 /// This test binary again, running one of its tests.
 fn this_test(test: &str) -> Command {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", test, "--nocapture"]);
+    command.args(["--exact", &format!("processes::{test}"), "--nocapture"]);
     command
 }
 

@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     env,
     fs::{self, File},
@@ -12,8 +10,8 @@ use std::{
     thread,
 };
 
+use crate::support::*;
 use futures_lite::future::block_on;
-use support::*;
 use tenure_core::{Leader, Reply, Token};
 use tenure_file::FileStore;
 use tenure_store::{FenceError, Store as _};
@@ -150,7 +148,7 @@ fn processes_exclude_each_other_and_tokens_rise_while_others_prune() {
     fs::write(folder.path().join("last"), "0").unwrap();
     let mut children = [(); 3].map(|()| {
         Command::new(env::current_exe().unwrap())
-            .args(["--exact", "child_that_contends", "--nocapture"])
+            .args(["--exact", "pruning::child_that_contends", "--nocapture"])
             .env(FOLDER, folder.path())
             .stdout(Stdio::null())
             .spawn()

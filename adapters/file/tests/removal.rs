@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     fs,
     path::Path,
@@ -12,8 +10,8 @@ use std::{
     time::Duration,
 };
 
+use crate::support::*;
 use futures_lite::future::block_on;
-use support::*;
 use tenure_core::{Input, Reply, RequestKind};
 use tenure_file::FileStore;
 use tenure_store::{Call, Notices, Store as _};

@@ -1,7 +1,5 @@
 //! Each request of a machine, in one process.
 
-mod support;
-
 use std::{
     fs,
     future::Future as _,
@@ -9,8 +7,8 @@ use std::{
     task::{Context, Waker},
 };
 
+use crate::support::*;
 use futures_lite::future::block_on;
-use support::*;
 use tenure_core::{Failure, Reply, RequestKind, Token, Waiting};
 use tenure_file::FileStore;
 use tenure_store::{Call, Failover, Fairness, Inspection, Notices, Store as _, Tenancy};
@@ -228,10 +226,10 @@ fn a_look_tells_who_has_it() {
     assert_eq!(inspect(store, "nightly"), Inspection::Free);
 
     // A holder that dies does not say so; a lock file that makes no sense still can be held.
-    support::token(acquire(store, "nightly", 2), 2);
+    crate::support::token(acquire(store, "nightly", 2), 2);
     disconnect(store, "nightly", 2).unwrap();
     assert_eq!(inspect(store, "nightly"), Inspection::Free);
-    support::token(acquire(store, "nightly", 3), 3);
+    crate::support::token(acquire(store, "nightly", 3), 3);
     fs::write(fixture.path("nightly.lock"), "nonsense").unwrap();
     let held = Inspection::Held { token: None, remaining: None, holder: None };
     assert_eq!(inspect(store, "nightly"), held);

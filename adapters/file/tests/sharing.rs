@@ -1,8 +1,6 @@
 //! Readers, their fence, and what operators see.
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-mod support;
-
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -11,8 +9,8 @@ use std::{
     time::UNIX_EPOCH,
 };
 
+use crate::support::*;
 use futures_lite::future::block_on;
-use support::*;
 use tenure_core::{ReadToken, Reply, RequestKind, Token};
 use tenure_file::{FileFence, FileStore};
 use tenure_store::{

@@ -1,8 +1,6 @@
 //! Each way in which a request can fail, and what it leaves in the store.
 
-mod support;
-
-use support::*;
+use crate::support::*;
 use tenure_core::{Assurance, Failure, Reply, RequestKind, Waiting};
 use tenure_memory::{Fault, Gate, Kind, MemoryStore};
 use tenure_store::StoreError;

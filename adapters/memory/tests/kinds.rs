@@ -1,10 +1,8 @@
 //! The store of each kind, when nothing fails.
 
-mod support;
-
 use std::time::Duration;
 
-use support::*;
+use crate::support::*;
 use tenure_core::{Assurance, Failure, Input, Promise, Reply, Token, Waiting};
 use tenure_memory::{Kind, MemoryStore};
 use tenure_store::{Fairness, Inspection, Store as _, Tenancy};

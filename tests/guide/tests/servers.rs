@@ -1,7 +1,5 @@
 //! The guide's recipes on a real PostgreSQL and a real Redis.
 
-mod process;
-
 use anyhow::{Context as _, Result};
 use tenure::{
     FenceError, Lock, Token,

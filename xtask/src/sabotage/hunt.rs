@@ -100,9 +100,8 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
 }
 
 fn by_test(copy: &Copy, mutant: &Mutant, test: &str) -> Result<Kill> {
-    let Some((file, name)) = test.split_once("::") else { bail!("{test} is not `file::name`") };
     let mut tests = copy.tests();
-    tests.args(["--quiet", "--test", file, "--", "--exact", name]);
+    tests.args(["--quiet", "--test=integration", "--", "--exact", test]);
     let (_, told) = told(&mut tests, mutant)?;
     if told.contains("test result: FAILED. 0 passed; 1 failed") {
         let invariant = mutant.killed_by.join(", ");

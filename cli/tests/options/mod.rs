@@ -2,9 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod holders;
 mod nesting;
 mod periods;

@@ -1,0 +1,4 @@
+//! The integration tests of the dialects, in one binary.
+
+mod readers;
+mod resp;

@@ -1,0 +1,4 @@
+//! The tests of addresses and URLs, in one binary.
+
+mod address;
+mod url;

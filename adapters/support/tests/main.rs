@@ -1,0 +1,4 @@
+//! The tests of the shared adapter code, in one binary.
+
+mod admission;
+mod connecting;

@@ -1,0 +1,12 @@
+//! The tests of the command that need no server, in one binary.
+
+mod compatibility;
+mod elect;
+mod ending;
+mod look;
+mod options;
+mod released;
+mod run;
+mod secrets;
+mod support;
+mod usage;

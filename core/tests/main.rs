@@ -1,0 +1,28 @@
+//! The tests of the core, in one binary.
+#![allow(
+    clippy::arithmetic_side_effects,
+    clippy::indexing_slicing,
+    clippy::panic,
+    clippy::std_instead_of_alloc,
+    clippy::unwrap_used,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test may panic"
+)]
+
+mod any_input;
+mod common;
+mod config;
+mod deadlines;
+mod election;
+mod fences;
+mod outcomes;
+mod queue;
+mod quorum;
+mod quorum_renewal;
+mod quorum_waiting;
+mod renewal;
+mod shared_fence;
+mod sizes;
+mod traces;
+mod vocabulary;
+mod waiting;

@@ -1,0 +1,5 @@
+//! Runs the shell blocks of the guide.
+
+mod local;
+mod process;
+mod servers;

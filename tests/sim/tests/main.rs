@@ -1,0 +1,8 @@
+//! The tests of the simulator, in one binary.
+
+mod configuration;
+mod crowd;
+mod negative;
+mod records;
+mod seeds;
+mod shrinking;
