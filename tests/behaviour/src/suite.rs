@@ -6,7 +6,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use libtest_mimic::{Arguments, Trial};
-use tokio::runtime;
+use tokio::{runtime, sync::Semaphore};
 
 use crate::{
     case::{Case, Need},
@@ -23,6 +23,10 @@ const LIMIT: Duration = Duration::from_secs(600);
 /// The default number of concurrent cases. They mostly wait for a TTL to pass.
 const CONCURRENCY: usize = 20;
 
+/// The number of concurrent cases on shared servers that are not made for crowds. On a busy machine,
+/// more would queue for so long that renewals time out.
+const UNCROWDED_CONCURRENCY: usize = 5;
+
 /// Runs the cases that apply to each subject, and takes the arguments of `cargo test`.
 ///
 /// Call it first in `main`: some cases start the program again as a second lock holder.
@@ -34,7 +38,7 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
     let mut rigs = Vec::new();
     let mut trials = Vec::new();
     for subject in subjects {
-        let shared = Arc::new(SharedRig { subject: subject.clone(), rig: Mutex::default() });
+        let shared = Arc::new(SharedRig::new(subject));
         for (name, case) in cases_of(subject) {
             let shared = Arc::clone(&shared);
             trials.push(Trial::test(name, move || {
@@ -68,6 +72,7 @@ fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
     let rig = if own { shared.subject.start()? } else { shared.get()? };
     let mut ground = Ground::new(rig, shared.subject.clone(), case.name);
     let runtime = runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    let _turn = if own { None } else { Some(runtime.block_on(shared.turns.acquire())?) };
     let run =
         runtime.block_on(async { tokio::time::timeout(LIMIT, (case.run)(&mut ground)).await });
     // A blocked task must not keep the suite from finishing.
@@ -79,9 +84,16 @@ fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
 struct SharedRig {
     subject: Subject,
     rig: Mutex<Option<Arc<dyn Rig>>>,
+    turns: Semaphore,
 }
 
 impl SharedRig {
+    fn new(subject: &Subject) -> Self {
+        let turns =
+            if subject.traits.crowded { Semaphore::MAX_PERMITS } else { UNCROWDED_CONCURRENCY };
+        Self { subject: subject.clone(), rig: Mutex::default(), turns: Semaphore::new(turns) }
+    }
+
     fn get(&self) -> Result<Arc<dyn Rig>> {
         let mut rig = self.rig.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(rig) = &*rig {
