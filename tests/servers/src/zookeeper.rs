@@ -50,11 +50,11 @@ pub fn start(lines: &[&str]) -> Result<Server> {
 /// They do not start, or do not find each other.
 pub fn ensemble(lines: &[&str]) -> Result<[Server; 3]> {
     let [a, b, c, d, e, f] = free_ports()?;
-    let mut lines = lines.to_vec();
+    // The last value of a setting counts.
+    let mut lines = [&["initLimit=20", "syncLimit=5"], lines].concat();
     let others = [(1, a, b), (2, c, d), (3, e, f)]
         .map(|(id, quorum, election)| format!("server.{id}=127.0.0.1:{quorum}:{election}"));
     lines.extend(others.iter().map(String::as_str));
-    lines.extend(["initLimit=20", "syncLimit=5"]);
     let member = |id: &str| ZooKeeper::with(&lines).file("data/myid", id).start();
     let servers = [member("1")?, member("2")?, member("3")?];
     for server in &servers {

@@ -92,7 +92,8 @@ async fn a_follower_s_word_counts_from_an_earlier_beat() {
 /// T1, with the server that a holder talks to cut off at any moment: it stops before another is granted.
 #[tokio::test]
 async fn who_loses_its_server_stops_before_another_is_granted() {
-    let servers = zookeeper::ensemble(&[]).unwrap();
+    // The leader must not drop its other follower for being slow, or no quorum remains.
+    let servers = zookeeper::ensemble(&["syncLimit=240"]).unwrap();
     let follower = servers.iter().find(|server| !zookeeper::leads(server)).unwrap();
     let other = servers.iter().find(|server| server.port() != follower.port()).unwrap();
     let lock_at = async |port| {
