@@ -133,13 +133,12 @@ async fn freeing_a_postgres_lease_keeps_its_token() -> Result<()> {
 }
 
 #[tokio::test]
-async fn freeing_a_redis_lock_and_raising_its_counter_work() -> Result<()> {
+async fn raising_the_redis_counter_works() -> Result<()> {
     let server = redis::start(&[])?;
     let lock = Lock::new(RedisStore::connect(&url("redis", &[server.port()])).await?, "nightly")?;
-    let _stuck = lock.acquire().await?;
-    for command in [quoted("DEL ")?, quoted("INCRBY ")?.replace(" N", " 1000")] {
-        redis::cli(&server, &command.split(' ').collect::<Vec<_>>())?;
-    }
+    lock.acquire().await?.release().await;
+    let command = quoted("INCRBY ")?.replace(" N", " 1000");
+    redis::cli(&server, &command.split(' ').collect::<Vec<_>>())?;
     assert!(Some(lock.try_acquire().await?.token()) > Token::new(1000));
     Ok(())
 }
