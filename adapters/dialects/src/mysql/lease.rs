@@ -140,16 +140,11 @@ const fn granted(nonce: Nonce, token: Token, term: Duration) -> Reply {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use tenure_core::{Failure, LeaseConfig};
+    use tenure_core::Failure;
 
     use super::*;
-    use crate::sql::{Cell, ErrorCode, NAME_MAX};
+    use crate::sql::{Cell, ErrorCode, lease_checks::*};
 
-    const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_nanos(30_000_000_999);
-    const TAKE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
-    const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
     const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
 
     fn answered(request: RequestKind, answers: &[Answer<'_>]) -> Result<Reply, Trouble> {
@@ -213,22 +208,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_asked_is_not_sent() {
-        let refused = |lock: &[u8], request| match start(lock, request).1 {
-            Step::Done(Err(trouble)) => trouble,
-            Step::Done(Ok(_)) | Step::Send(_) => panic!("not refused"),
-        };
-        let acquire = |term| RequestKind::Acquire { nonce: NONCE, term, block: false };
-        let too_long = LeaseConfig::MAX_TERM + Duration::from_micros(1);
-        for term in [Duration::ZERO, Duration::from_nanos(999), too_long, Duration::MAX] {
-            assert_eq!(refused(b"a", acquire(term)), Trouble::TermOutOfRange, "{term:?}");
-        }
-        let block = RequestKind::Acquire { nonce: NONCE, term: TERM, block: true };
-        assert_eq!(refused(b"a", block), Trouble::Unsupported);
-        assert_eq!(
-            refused(b"a", RequestKind::Claim { nonce: NONCE, term: TERM }),
-            Trouble::Unsupported
-        );
-        assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Trouble::NameTooLong);
+        invalid_requests_are_refused(|lock, request| start(lock, request).1);
     }
 
     proptest! {

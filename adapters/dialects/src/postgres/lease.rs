@@ -109,16 +109,11 @@ pub(super) fn millis(patience: Duration) -> i64 {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use tenure_core::{Failure, LeaseConfig, Nonce, Promise, Token};
+    use tenure_core::{Failure, Promise, Token};
 
     use super::*;
-    use crate::sql::{Cell, ErrorCode, NAME_MAX};
+    use crate::sql::{Cell, ErrorCode, lease_checks::*};
 
-    const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_nanos(30_000_000_999);
-    const TAKE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
-    const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
     const PATIENCE: Duration = Duration::from_secs(2);
 
     fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, Trouble> {
@@ -177,22 +172,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_asked_is_not_sent() {
-        let refused = |lock: &[u8], request| match start(lock, request, PATIENCE).1 {
-            Step::Done(Err(trouble)) => trouble,
-            Step::Done(Ok(_)) | Step::Send(_) => panic!("not refused"),
-        };
-        let acquire = |term| RequestKind::Acquire { nonce: NONCE, term, block: false };
-        let too_long = LeaseConfig::MAX_TERM + Duration::from_micros(1);
-        for term in [Duration::ZERO, Duration::from_nanos(999), too_long, Duration::MAX] {
-            assert_eq!(refused(b"a", acquire(term)), Trouble::TermOutOfRange, "{term:?}");
-        }
-        let block = RequestKind::Acquire { nonce: NONCE, term: TERM, block: true };
-        assert_eq!(refused(b"a", block), Trouble::Unsupported);
-        assert_eq!(
-            refused(b"a", RequestKind::Claim { nonce: NONCE, term: TERM }),
-            Trouble::Unsupported
-        );
-        assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Trouble::NameTooLong);
+        invalid_requests_are_refused(|lock, request| start(lock, request, PATIENCE).1);
     }
 
     #[test]
@@ -212,17 +192,7 @@ mod tests {
         fn hostile_rows_grant_nothing(
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..6),
         ) {
-            for request in [TAKE, KEEP, FREE] {
-                match row(&cells, request) {
-                    Ok(Reply::Granted { nonce, token, .. }) => {
-                        prop_assert_eq!(nonce, NONCE);
-                        prop_assert_eq!(cells[0].integer(), Some(1));
-                        prop_assert_eq!(cells[1].integer(), Some(token.get().cast_signed()));
-                    }
-                    Ok(_) => {}
-                    Err(trouble) => prop_assert_eq!(trouble, Trouble::Garbled),
-                }
-            }
+            only_a_grant_grants(&cells, row);
         }
     }
 }

@@ -19,6 +19,8 @@ mod error_reply;
 mod key;
 pub(crate) mod leader;
 pub(crate) mod lease;
+#[cfg(test)]
+pub(crate) mod lease_checks;
 pub(crate) mod prune;
 pub(crate) mod read_fence;
 mod short_text;

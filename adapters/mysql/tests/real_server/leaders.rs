@@ -1,9 +1,9 @@
 //! What a leader shows beside its lock, as far as it is the server's own. The rest is in `tests/behaviour`.
 
-use tenure_core::{Failure, Leader, Reply};
+use tenure_core::{Failure, Leader};
 use tenure_mysql::{MySqlGetLockStore, MySqlStore, init, mysql_async::prelude::Queryable as _};
 use tenure_servers::Proxy;
-use tenure_store::{LockName, Store};
+use tenure_store::Store as _;
 
 use crate::{asking::*, database::Database};
 
@@ -15,24 +15,11 @@ async fn tables_of_an_earlier_release_have_locks_and_no_elections() {
     let lease = database.store().await;
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let lock = name(database.name());
-    locks_and_leads_nobody(&lease, &lock).await;
-    locks_and_leads_nobody(&get_lock, &lock).await;
+    sql::lease::locks_without_elections(&lease, &lock).await;
+    sql::lease::locks_without_elections(&get_lock, &lock).await;
     init(&database.url()).await.unwrap();
     assert_eq!(lease.leaders().unwrap().look(&lock).await.unwrap(), None);
     assert_eq!(get_lock.leaders().unwrap().look(&lock).await.unwrap(), None);
-}
-
-async fn locks_and_leads_nobody(store: &impl Store, lock: &LockName) {
-    let leaders = store.leaders().unwrap();
-    ask(store, lock, acquire(1)).await.unwrap();
-    let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
-    let error = leaders.proclaim(lock, leader, b"here").await.unwrap_err();
-    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
-    for error in [error, leaders.look(lock).await.unwrap_err()] {
-        assert!(error.to_string().contains("`tenure store init URL`"), "{error}");
-    }
-    assert!(matches!(ask(store, lock, renew(1)).await, Ok(Reply::Renewed { .. })));
-    assert_eq!(ask(store, lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -41,16 +28,9 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
     let lease = database.store().await;
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let lock = name(database.name());
-    let leader = |number| Leader { nonce: nonce(number), token: token(1), edition: 1 };
     ask(&lease, &lock, acquire(1)).await.unwrap();
     ask(&get_lock, &lock, acquire(2)).await.unwrap();
-    lease.leaders().unwrap().proclaim(&lock, leader(1), b"one").await.unwrap();
-    get_lock.leaders().unwrap().proclaim(&lock, leader(2), b"two").await.unwrap();
-    let one = lease.leaders().unwrap().look(&lock).await.unwrap().unwrap();
-    let two = get_lock.leaders().unwrap().look(&lock).await.unwrap().unwrap();
-    assert_eq!((one.leader, &*one.value), (leader(1), &b"one"[..]));
-    assert_eq!((two.leader, &*two.value), (leader(2), &b"two"[..]));
-    assert!(one.remaining.is_some_and(|left| left <= TERM) && two.remaining.is_none());
+    sql::lease::elections_are_separate((&lease, &get_lock), &lock, token(1)).await;
 }
 
 #[tokio::test]

@@ -1,7 +1,5 @@
 //! What a lease of the table does.
 
-use std::time::Duration;
-
 use tenure_core::{Failure, Leader, Promise, Reply, RequestKind, Token};
 use tenure_dialects::mysql::SESSION;
 use tenure_mysql::{
@@ -9,7 +7,7 @@ use tenure_mysql::{
     mysql_async::{Row, TxOpts, prelude::Queryable as _},
 };
 use tenure_servers::{Proxy, mariadb};
-use tenure_store::{Inspection, LockName, Store as _, StoreError};
+use tenure_store::{LockName, Store as _, StoreError};
 
 use crate::{
     asking::*,
@@ -21,28 +19,7 @@ const LATER: Failure = Failure::Refused { permanent: false, retry_after: None };
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    let Reply::Busy { retry_after: Some(left), holder } =
-        ask(&store, &lock, acquire(2)).await.unwrap()
-    else {
-        panic!("not busy");
-    };
-    assert!(left <= TERM && left > TERM / 2, "{left:?}");
-    assert_eq!(holder, Token::new(1));
-    let Inspection::Held { token, remaining: Some(left), .. } = store.inspect(&lock).await.unwrap()
-    else {
-        panic!("not held");
-    };
-    assert!(token == Token::new(1) && left <= TERM && left > TERM / 2, "{left:?}");
-
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Released);
-
+    sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
     let row: Option<(String, i64)> = database
         .client()
         .await
@@ -126,67 +103,19 @@ async fn insist(
 #[tokio::test]
 async fn only_the_holder_keeps_and_frees() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    ask(&store, &lock, acquire(1)).await.unwrap();
-
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free, "a renewal must not create");
+    sql::lease::obeys_only_the_holder(&database.store().await).await;
 }
 
 #[tokio::test]
 async fn a_term_ends_by_itself_and_a_renewal_never_shortens_it() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    let micro = Duration::from_micros(1);
-    let short = |number| RequestKind::Acquire { nonce: nonce(number), term: micro, block: false };
-    ask(&store, &lock, short(1)).await.unwrap();
-    let second = soon(async {
-        loop {
-            if let Reply::Granted { token, .. } = ask(&store, &lock, acquire(2)).await.unwrap() {
-                return token;
-            }
-        }
-    })
-    .await;
-    assert_eq!(second, token(2));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    let shorter = RequestKind::Renew { nonce: nonce(2), term: micro };
-    assert_eq!(ask(&store, &lock, shorter).await.unwrap(), Reply::Renewed { term: micro });
-    assert!(matches!(ask(&store, &lock, acquire(3)).await.unwrap(), Reply::Busy { .. }));
+    sql::lease::expires_and_is_never_shortened(&database.store().await).await;
 }
 
 #[tokio::test]
 async fn names_are_any_bytes_up_to_4096() {
     let database = Database::new().await;
-    let store = database.store().await;
-    let names: [&[u8]; 8] = [
-        b"a",
-        b"A",
-        b"a ",
-        "grün \u{1f512}".as_bytes(),
-        b"\0",
-        b"\xff\xfe",
-        b"'; DROP TABLE tenure_v1_lease; --",
-        &[b'x'; 4096],
-    ];
-    for name in names {
-        let lock = LockName::new(name).unwrap();
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    }
-    for name in names {
-        let lock = LockName::new(name).unwrap();
-        assert!(matches!(ask(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
-    }
-    let too_long = LockName::new([b'x'; 4097]).unwrap();
-    let error = ask(&store, &too_long, acquire(1)).await.unwrap_err();
-    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    sql::lease::accepts_any_name(&database.store().await).await;
 }
 
 #[tokio::test]
@@ -274,15 +203,7 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let database = Database::new().await;
     let proxy = Proxy::before(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let lock = name("nightly");
-    proxy.hold(true);
-    let (reply, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
-        soon(proxy.heard()).await;
-        proxy.cut();
-    });
-    assert_eq!(reply.unwrap_err().failure(), Failure::Unknown);
-    proxy.hold(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    sql::lease::reconnects_after_a_cut(&store, &proxy).await;
 }
 
 #[tokio::test]
@@ -317,13 +238,7 @@ async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let database = Database::new().await;
     let proxy = Proxy::before(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let lock = name("nightly");
-    proxy.swallow(true);
-    let patience = Duration::from_millis(50);
-    let asked = ask_within(&store, &lock, acquire(1), Some(patience));
-    assert!(tokio::time::timeout(patience, asked).await.is_err(), "the machine gives up first");
-    proxy.swallow(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    sql::lease::reconnects_after_silence(&store, &proxy).await;
 }
 
 /// Its connections stay, and root may write there as before, while somebody else gets the same leases from its

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use tenure_core::{Failure, Input, Promise, Reply, RequestKind, Token};
 use tenure_postgres::PostgresStore;
 use tenure_servers::Proxy;
-use tenure_store::{Inspection, LockName, Renewal, Store as _};
+use tenure_store::{Renewal, Store as _};
 use tokio::time::timeout;
 
 use crate::{asking::*, database::Database};
@@ -14,28 +14,7 @@ use crate::{asking::*, database::Database};
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    let Reply::Busy { retry_after: Some(left), holder } =
-        ask(&store, &lock, acquire(2)).await.unwrap()
-    else {
-        panic!("not busy");
-    };
-    assert!(left <= TERM && left > TERM / 2, "{left:?}");
-    assert_eq!(holder, Token::new(1));
-    let Inspection::Held { token, remaining: Some(left), .. } = store.inspect(&lock).await.unwrap()
-    else {
-        panic!("not held");
-    };
-    assert!(token == Token::new(1) && left <= TERM && left > TERM / 2, "{left:?}");
-
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Released);
-
+    sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
     let client = database.client().await;
     let row = client.query_one("SELECT name, token FROM tenure_v1_lease", &[]).await.unwrap();
     assert_eq!((row.get::<_, &str>(0), row.get::<_, i64>(1)), ("nightly", 2), "the row stays");
@@ -110,63 +89,19 @@ async fn a_race_that_is_lost_is_busy() {
 #[tokio::test]
 async fn only_the_holder_keeps_and_frees() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    ask(&store, &lock, acquire(1)).await.unwrap();
-
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free, "a renewal must not create");
+    sql::lease::obeys_only_the_holder(&database.store().await).await;
 }
 
 #[tokio::test]
 async fn a_term_ends_by_itself_and_a_renewal_never_shortens_it() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    let micro = Duration::from_micros(1);
-    let short = |number| RequestKind::Acquire { nonce: nonce(number), term: micro, block: false };
-    ask(&store, &lock, short(1)).await.unwrap();
-    let second = loop {
-        if let Reply::Granted { token, .. } = ask(&store, &lock, acquire(2)).await.unwrap() {
-            break token;
-        }
-    };
-    assert_eq!(second, token(2));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    let shorter = RequestKind::Renew { nonce: nonce(2), term: micro };
-    assert_eq!(ask(&store, &lock, shorter).await.unwrap(), Reply::Renewed { term: micro });
-    assert!(matches!(ask(&store, &lock, acquire(3)).await.unwrap(), Reply::Busy { .. }));
+    sql::lease::expires_and_is_never_shortened(&database.store().await).await;
 }
 
 #[tokio::test]
 async fn names_are_any_bytes_up_to_4096() {
     let database = Database::new().await;
-    let store = database.store().await;
-    let names: [&[u8]; 7] = [
-        b"a",
-        b"A",
-        "grün \u{1f512}".as_bytes(),
-        b"\0",
-        b"\xff\xfe",
-        b"'; DROP TABLE tenure_v1_lease; --",
-        &[b'x'; 4096],
-    ];
-    for name in names {
-        let lock = LockName::new(name).unwrap();
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    }
-    for name in names {
-        let lock = LockName::new(name).unwrap();
-        assert!(matches!(ask(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
-    }
-    let too_long = LockName::new([b'x'; 4097]).unwrap();
-    let error = ask(&store, &too_long, acquire(1)).await.unwrap_err();
-    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    sql::lease::accepts_any_name(&database.store().await).await;
 }
 
 #[tokio::test]
@@ -292,17 +227,7 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let (watched, mut arrive) = notices();
     let watch = RequestKind::Watch { nonce: nonce(9) };
     tell(&store, &lock, watch, Some(TIME_LEFT), &watched).await.unwrap();
-    proxy.hold(true);
-    let (reply, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
-        proxy.heard().await;
-        proxy.cut();
-    });
-    assert_eq!(reply.unwrap_err().failure(), Failure::Unknown);
-    proxy.hold(false);
-    let Reply::Granted { token: first, .. } = ask(&store, &lock, acquire(1)).await.unwrap() else {
-        panic!("not granted under its nonce")
-    };
-    assert_eq!(first, token(1));
+    sql::lease::reconnects_after_a_cut(&store, &proxy).await;
     assert_eq!(soon(arrive.recv()).await, Some(Input::Hint), "a wake-up may have been missed");
     ask(&store, &lock, release(1)).await.unwrap();
     assert_eq!(soon(arrive.recv()).await, Some(Input::Hint), "it listens again");
@@ -313,11 +238,5 @@ async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let database = Database::new().await;
     let proxy = Proxy::before(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let lock = name("nightly");
-    proxy.swallow(true);
-    let patience = Duration::from_millis(50);
-    let asked = ask_within(&store, &lock, acquire(1), Some(patience));
-    assert!(timeout(patience, asked).await.is_err(), "the machine gives up first");
-    proxy.swallow(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    sql::lease::reconnects_after_silence(&store, &proxy).await;
 }

@@ -3,50 +3,23 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tenure_core::{Failure, Reply, Token};
+use tenure_core::Failure;
 use tenure_servers::Proxy;
 use tenure_sqlserver::SqlServerStore;
-use tenure_store::{Inspection, Store as _};
 
 use crate::{asking::*, leases, server};
 
 #[tokio::test]
 async fn only_the_holder_keeps_and_frees() {
     let server = server().await;
-    let (store, other, lock) = (leases(&server).await, leases(&server).await, name("a"));
-    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1), "asked again");
-    let Reply::Busy { retry_after: Some(left), holder } =
-        ask(&other, &lock, acquire(2)).await.unwrap()
-    else {
-        panic!("two holders")
-    };
-    assert!(left <= TERM && holder == Token::new(1), "{left:?} {holder:?}");
-    let Inspection::Held { token, remaining: Some(_), .. } = other.inspect(&lock).await.unwrap()
-    else {
-        panic!("not held")
-    };
-    assert_eq!(token, Token::new(1));
-
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone, "it creates nothing");
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    sql::lease::is_acquired_renewed_and_released(&leases(&server).await).await;
+    sql::lease::obeys_only_the_holder(&leases(&server).await).await;
 }
 
 #[tokio::test]
 async fn names_are_any_bytes_up_to_4096() {
     let server = server().await;
-    let store = leases(&server).await;
-    let longest = "x".repeat(4096);
-    for text in ["x", "X", "x ", "\0", "größe \u{1f512}", "'; --", "%_[", &longest] {
-        assert_eq!(ask(&store, &name(text), acquire(1)).await.unwrap(), granted(1, 1), "{text}");
-    }
-    let error = ask(&store, &name(&"x".repeat(4097)), acquire(1)).await.unwrap_err();
-    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    sql::lease::accepts_any_name(&leases(&server).await).await;
 }
 
 #[tokio::test]
@@ -70,15 +43,7 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let server = server().await;
     let proxy = Proxy::before(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
-    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("a"));
-    proxy.hold(true);
-    let (asked, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
-        soon(proxy.heard()).await;
-        proxy.cut();
-    });
-    assert_eq!(asked.unwrap_err().failure(), Failure::Unknown);
-    proxy.hold(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    sql::lease::reconnects_after_a_cut(&SqlServerStore::connect(&url).await.unwrap(), &proxy).await;
 }
 
 #[tokio::test]
@@ -86,16 +51,12 @@ async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let server = server().await;
     let proxy = Proxy::before(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
-    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("a"));
-    proxy.swallow(true);
-    let shortly = Duration::from_millis(100);
-    let asked = ask_within(&store, &lock, acquire(1), Some(shortly / 2));
-    assert!(tokio::time::timeout(shortly, asked).await.is_err(), "the machine gives up first");
-    proxy.swallow(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("nightly"));
+    sql::lease::reconnects_after_silence(&store, &proxy).await;
 
     // Where nobody drops the request, the store gives up by itself.
     proxy.swallow(true);
+    let shortly = Duration::from_millis(100);
     let unanswered = soon(ask_within(&store, &lock, acquire(1), Some(shortly))).await;
     assert_eq!(unanswered.unwrap_err().failure(), Failure::Unknown);
     proxy.swallow(false);

@@ -1,6 +1,7 @@
 //! Checks that the tests of all SQL stores share.
 
 mod admin;
+pub mod lease;
 mod read_fence;
 mod readers;
 

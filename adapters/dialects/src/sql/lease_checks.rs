@@ -1,0 +1,49 @@
+//! Checks that the unit tests of all lease tables share.
+
+use core::time::Duration;
+
+use tenure_core::{LeaseConfig, Nonce, Reply, RequestKind};
+
+use super::{Cell, NAME_MAX, Step, Trouble};
+
+pub(crate) const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
+const TERM: Duration = Duration::from_nanos(30_000_000_999);
+pub(crate) const TAKE: RequestKind =
+    RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
+pub(crate) const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+pub(crate) const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
+
+/// Checks that `start` sends nothing for a TTL, request or name that the table cannot take.
+pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) -> Step<'_, Reply>) {
+    let refused = |lock: &[u8], request| match start(lock, request) {
+        Step::Done(Err(error)) => Some(error),
+        Step::Done(Ok(_)) | Step::Send(_) => None,
+    };
+    let too_long = LeaseConfig::MAX_TERM.saturating_add(Duration::from_micros(1));
+    for term in [Duration::ZERO, Duration::from_nanos(999), too_long, Duration::MAX] {
+        let acquire = RequestKind::Acquire { nonce: NONCE, term, block: false };
+        assert_eq!(refused(b"a", acquire), Some(Trouble::TermOutOfRange), "{term:?}");
+    }
+    let block = RequestKind::Acquire { nonce: NONCE, term: TERM, block: true };
+    for request in [block, RequestKind::Claim { nonce: NONCE, term: TERM }] {
+        assert_eq!(refused(b"a", request), Some(Trouble::Unsupported));
+    }
+    assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Some(Trouble::NameTooLong));
+}
+
+/// Checks that `row` reads a grant only from cells that state one.
+pub(crate) fn only_a_grant_grants(
+    cells: &[Cell<'_>],
+    row: impl Fn(&[Cell<'_>], RequestKind) -> Result<Reply, Trouble>,
+) {
+    for request in [TAKE, KEEP, FREE] {
+        match row(cells, request) {
+            Ok(Reply::Granted { nonce, token, .. }) => {
+                let stated = [0, 1].map(|at| cells.get(at).and_then(|cell| cell.integer()));
+                assert_eq!((nonce, stated), (NONCE, [Some(1), Some(token.get().cast_signed())]));
+            }
+            Ok(_) => {}
+            Err(error) => assert_eq!(error, Trouble::Garbled),
+        }
+    }
+}
