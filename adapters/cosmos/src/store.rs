@@ -2,10 +2,7 @@ use std::sync::Arc;
 
 use tenure_azure::Identity;
 use tenure_core::{Leader, Token};
-use tenure_store::{
-    Admin, Admitting, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders,
-    LockName, Looking, Proclaiming, Profile, Store,
-};
+use tenure_store::{Admitting, ConnectError, Fences, Leaders, LockName, Looking, Proclaiming};
 use tenure_support::record;
 
 use crate::{collection::Collection, self_check::self_check};
@@ -55,39 +52,7 @@ impl RecordStore {
     }
 }
 
-impl Store for RecordStore {
-    fn profile(&self) -> Profile {
-        self.0.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.0.guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        self.0.scope()
-    }
-
-    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        self.0.execute(call)
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.0.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        Some(self)
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        Some(self)
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.0.admin()
-    }
-}
+tenure_support::delegate_record_store!(RecordStore);
 
 impl Fences for RecordStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
