@@ -29,6 +29,7 @@
 pub mod admin;
 mod election;
 mod guard;
+mod guard_methods;
 mod lock;
 mod multi_guard;
 mod pending;

@@ -8,7 +8,8 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    guard::{Guard, Scope, call_after},
+    guard::{Guard, Scope},
+    guard_methods::{call_after, guard_methods},
     pending::{self, Pending, or_panic},
 };
 use crate::{
@@ -21,8 +22,8 @@ use crate::{
 /// Leases that are valid only together: the blocking form of
 /// [`tenure::MultiGuard`](crate::MultiGuard).
 ///
-/// Its methods are those of [`Guard`], for the earliest deadline and the first loss. Every other
-/// blocking guard converts into this type.
+/// Its methods are those of [`Guard`], for the earliest deadline, the worst status and the first loss.
+/// A release frees all leases at once. Every other blocking guard converts into this type.
 #[must_use = "a guard that is dropped at once releases its leases"]
 pub struct MultiGuard {
     /// `None` only while the guard is being released.
@@ -63,87 +64,6 @@ impl MultiGuard {
         self.as_async().held()
     }
 
-    /// Checks that every lease is still held.
-    ///
-    /// # Errors
-    ///
-    /// [`Lost`] if [`held`](Self::held) would return `None`.
-    pub fn check(&self) -> Result<(), Lost> {
-        self.as_async().check()
-    }
-
-    /// Returns the time until the earliest deadline, like [`Guard::remaining`].
-    #[must_use]
-    pub fn remaining(&self) -> Option<Duration> {
-        self.as_async().remaining()
-    }
-
-    /// Returns whether the work should stop, like [`Guard::should_stop`].
-    #[must_use]
-    pub fn should_stop(&self) -> bool {
-        self.as_async().view().stopping().is_some()
-    }
-
-    /// Returns the worst status of the leases, as last seen by Tenure's thread.
-    #[must_use]
-    pub fn status(&self) -> Status {
-        self.as_async().view().status()
-    }
-
-    /// Returns a token for other threads, like [`Guard::cancellation_token`].
-    #[must_use]
-    pub fn cancellation_token(&self) -> CancellationToken {
-        self.as_async().cancellation_token()
-    }
-
-    /// Waits until a lease is lost, and returns the reason.
-    ///
-    /// # Panics
-    ///
-    /// This and the other waits panic on Tenure's own thread.
-    pub fn wait_lost(&self) -> LossReason {
-        or_panic(pending::wait(self.as_async().lost()))
-    }
-
-    /// Waits at most `timeout` for a lease to be lost.
-    pub fn wait_lost_timeout(&self, timeout: Duration) -> Option<LossReason> {
-        or_panic(pending::wait_timeout(pin!(self.as_async().lost()), timeout))
-    }
-
-    /// Waits until the work should stop, like [`Guard::wait_stopping`].
-    pub fn wait_stopping(&self) -> Stopping {
-        or_panic(pending::wait(self.as_async().stopping()))
-    }
-
-    /// Waits at most `timeout` for the work to have to stop.
-    pub fn wait_stopping_timeout(&self, timeout: Duration) -> Option<Stopping> {
-        or_panic(pending::wait_timeout(pin!(self.as_async().stopping()), timeout))
-    }
-
-    /// Returns a wait that another thread can own, like [`Guard::begin_wait_lost`].
-    pub fn begin_wait_lost(&self) -> Pending<'static, Option<LossReason>> {
-        let view = self.as_async().view().clone();
-        Pending::new(async move { view.wait_lost().await })
-    }
-
-    /// Returns a wait that another thread can own, like [`Guard::begin_wait_stopping`].
-    pub fn begin_wait_stopping(&self) -> Pending<'static, Option<Stopping>> {
-        let view = self.as_async().view().clone();
-        Pending::new(async move { view.wait_stopping().await })
-    }
-
-    /// Calls `callback` once at the first loss, like [`Guard::on_lost`].
-    pub fn on_lost(&self, callback: impl FnOnce(LossReason) + Send + 'static) {
-        let view = self.as_async().view().clone();
-        call_after(async move { view.wait_lost().await }, callback);
-    }
-
-    /// Calls `callback` once when the work should stop, like [`Guard::on_stopping`].
-    pub fn on_stopping(&self, callback: impl FnOnce(Stopping) + Send + 'static) {
-        let view = self.as_async().view().clone();
-        call_after(async move { view.wait_stopping().await }, callback);
-    }
-
     /// Installs every member's tokens, like
     /// [`tenure::MultiGuard::install_fence`](crate::MultiGuard::install_fence).
     ///
@@ -177,17 +97,6 @@ impl MultiGuard {
         self.as_async().lock_descriptors()
     }
 
-    /// Releases all leases at once, and waits like [`Guard::release`].
-    #[doc(alias = "unlock")]
-    pub fn release(self) -> Released {
-        pending::wait(self.into_async().clean_up()).unwrap_or(Released::UNCONFIRMED)
-    }
-
-    /// Releases all leases without waiting. The release goes on even if the result is dropped.
-    pub fn begin_release(self) -> Pending<'static, Released> {
-        Pending::new(self.into_async().clean_up())
-    }
-
     /// Returns the same leases for async code, on any executor.
     #[must_use = "the guard is only borrowed"]
     pub fn as_async(&self) -> &sharing::MultiGuard {
@@ -199,6 +108,8 @@ impl MultiGuard {
         self.inner.take().unwrap_or_else(|| unreachable!("only `self` methods take the leases"))
     }
 }
+
+guard_methods!(MultiGuard);
 
 impl Drop for MultiGuard {
     fn drop(&mut self) {
