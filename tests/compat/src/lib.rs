@@ -5,7 +5,7 @@ mod dump;
 mod stores;
 
 pub use command::{Running, Tenure, poll};
-pub use stores::{Deployment, STORES, Store};
+pub use stores::{Deployment, FORMAT_2_STORES, STORES, Store};
 
 /// Returns lock names that a store has to escape or hash: one with special characters, one long.
 #[must_use]

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 use libtest_mimic::{Arguments, Trial};
-use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names, poll};
+use tenure_compat::{Deployment, FORMAT_2_STORES, STORES, Store, Tenure, awkward_names, poll};
 
 /// The exit code for a busy lock.
 const BUSY: i32 = 75;
@@ -30,7 +30,7 @@ enum Order {
 fn main() -> Result<ExitCode> {
     let has_format_2 = Tenure::released("")?.exits(0, &["run", "--help"])?.contains("--shared");
     let mut trials = Vec::new();
-    for store in STORES {
+    for store in STORES.iter().chain(FORMAT_2_STORES.iter().filter(|_| has_format_2)) {
         let mut scenarios: Vec<(_, Scenario)> =
             vec![("exclusion", exclusion), ("tokens", tokens), ("leader", leader)];
         if store.has_fence {

@@ -1,11 +1,13 @@
 //! The stores: their servers, their URLs and how to read their raw state.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use regex::Regex;
 use tempfile::TempDir;
-use tenure_servers::{Server, azurite, cosmos, etcd, mariadb, postgres, redis, url, zookeeper};
+use tenure_servers::{
+    Server, azurite, cosmos, etcd, kubernetes, mariadb, postgres, redis, s3, url, zookeeper,
+};
 
 use crate::{Tenure, dump};
 
@@ -19,8 +21,8 @@ pub struct Store {
     pub has_fence: bool,
     /// Whether it supports `tenure run --shared`.
     pub has_readers: bool,
-    scheme: &'static str,
-    query: &'static str,
+    /// Returns its URL, for the ports of its servers and a temporary folder.
+    url: fn(&[u16], &Path) -> String,
     /// Whether it needs `tenure store init`.
     pub needs_init: bool,
     start: fn() -> Result<Vec<Server>>,
@@ -44,8 +46,7 @@ const FILE: Store = Store {
     name: "file",
     has_fence: true,
     has_readers: true,
-    scheme: "file",
-    query: "",
+    url: |_, folder| format!("file://{}", folder.display()),
     needs_init: false,
     start: || Ok(Vec::new()),
     dump: |at| dump::file::files(at.folder.path()),
@@ -54,7 +55,7 @@ const FILE: Store = Store {
 
 const REDIS: Store = Store {
     name: "redis",
-    scheme: "redis",
+    url: |ports, _| url("redis", ports),
     start: || Ok(vec![redis::start(&[])?]),
     dump: |at| dump::redis::keys(&at.servers),
     masks: &[
@@ -66,7 +67,7 @@ const REDIS: Store = Store {
 
 const POSTGRES: Store = Store {
     name: "postgres",
-    scheme: "postgres",
+    url: |ports, _| url("postgres", ports),
     needs_init: true,
     start: || Ok(vec![postgres::start(&[])?]),
     dump: |at| dump::sql::postgres(at.port()),
@@ -76,7 +77,7 @@ const POSTGRES: Store = Store {
 
 const MYSQL: Store = Store {
     name: "mysql",
-    scheme: "mysql",
+    url: |ports, _| url("mysql", ports),
     needs_init: true,
     start: || Ok(vec![mariadb::start(&dump::sql::SHOW_USER_LOCKS)?]),
     dump: |at| dump::sql::mysql(at.port()),
@@ -86,7 +87,7 @@ const MYSQL: Store = Store {
 
 const COSMOS: Store = Store {
     name: "cosmos",
-    scheme: "cosmos+http",
+    url: |ports, _| url("cosmos+http", ports),
     has_readers: false,
     needs_init: true,
     start: || Ok(vec![cosmos::start()?]),
@@ -94,14 +95,14 @@ const COSMOS: Store = Store {
     ..FILE
 };
 
-/// Every store that a local server or emulator can run.
+/// The stores of the first release that a local server or emulator can run.
 pub const STORES: &[Store] = &[
     Store { masks: &[(r"pid \d+\\nhost [^\\]*", r"pid <pid>\nhost <host>")], ..FILE },
     REDIS,
-    Store { name: "redis_fair", query: "?queue=fair", ..REDIS },
+    Store { name: "redis_fair", url: |ports, _| url("redis", ports) + "?queue=fair", ..REDIS },
     Store {
         name: "redlock",
-        scheme: "redlock",
+        url: |ports, _| url("redlock", ports),
         has_fence: false,
         has_readers: false,
         start: || (0..3).map(|_| redis::start(&[])).collect(),
@@ -110,12 +111,21 @@ pub const STORES: &[Store] = &[
         ..REDIS
     },
     POSTGRES,
-    Store { name: "postgres_advisory", scheme: "postgres+advisory", ..POSTGRES },
+    Store {
+        name: "postgres_advisory",
+        url: |ports, _| url("postgres+advisory", ports),
+        ..POSTGRES
+    },
     MYSQL,
-    Store { name: "mysql_getlock", scheme: "mysql+getlock", has_readers: false, ..MYSQL },
+    Store {
+        name: "mysql_getlock",
+        url: |ports, _| url("mysql+getlock", ports),
+        has_readers: false,
+        ..MYSQL
+    },
     Store {
         name: "etcd",
-        scheme: "etcd",
+        url: |ports, _| url("etcd", ports),
         start: || Ok(vec![etcd::start(&[])?]),
         dump: |at| dump::etcd::keys(at.port()),
         // Tokens are revisions, which also count the records of earlier holders.
@@ -124,7 +134,7 @@ pub const STORES: &[Store] = &[
     },
     Store {
         name: "zookeeper",
-        scheme: "zookeeper",
+        url: |ports, _| url("zookeeper", ports),
         start: start_zookeeper,
         dump: |at| block_on(dump::zookeeper::nodes(at.port())),
         masks: &[
@@ -139,7 +149,7 @@ pub const STORES: &[Store] = &[
     },
     Store {
         name: "azure_blob",
-        scheme: "azure-blob+http",
+        url: |ports, _| url("azure-blob+http", ports),
         has_readers: false,
         needs_init: true,
         start: || Ok(vec![azurite::start_blobs()?]),
@@ -149,10 +159,36 @@ pub const STORES: &[Store] = &[
     COSMOS,
     Store {
         name: "azure_table",
-        scheme: "azure-table+http",
+        url: |ports, _| url("azure-table+http", ports),
         start: || Ok(vec![azurite::start_tables()?]),
         dump: |at| block_on(dump::azure::entities(&at.url)),
         ..COSMOS
+    },
+];
+
+const SQLITE: Store = Store {
+    name: "sqlite",
+    has_readers: false,
+    url: |_, folder| format!("sqlite://{}/locks.db", folder.display()),
+    dump: |at| bail!("the layout test cannot read {}", at.store.name),
+    ..FILE
+};
+
+/// The stores that came with storage format 2. They are only tested side by side.
+pub const FORMAT_2_STORES: &[Store] = &[
+    SQLITE,
+    Store {
+        name: "kubernetes",
+        url: |ports, folder| kubernetes::url(ports[1], folder),
+        start: || Ok(kubernetes::start()?.into()),
+        ..SQLITE
+    },
+    Store {
+        name: "s3",
+        url: |ports, _| s3::url(ports[0], "locks"),
+        needs_init: true,
+        start: || Ok(vec![s3::start_minio()?]),
+        ..SQLITE
     },
 ];
 
@@ -161,11 +197,7 @@ impl Store {
     pub fn deploy(&'static self, build: fn(&str) -> Result<Tenure>) -> Result<Deployment> {
         let (servers, folder) = ((self.start)()?, TempDir::new()?);
         let ports: Vec<_> = servers.iter().map(Server::port).collect();
-        let url = if ports.is_empty() {
-            format!("{}://{}", self.scheme, folder.path().display())
-        } else {
-            url(self.scheme, &ports) + self.query
-        };
+        let url = (self.url)(&ports, folder.path());
         let tenure = build(&url)?;
         if self.needs_init {
             tenure.exits(0, &["store", "init"])?;
