@@ -1,3 +1,5 @@
+//! Checks of a lease table.
+
 use std::time::Duration;
 
 use tenure_core::{Failure, Leader, Reply, RequestKind, Token};
