@@ -5,8 +5,9 @@
 
 use std::{collections::BTreeSet, env, fs, path::Path};
 
-use crate::support::{Home, stderr, stdout};
 use serde_json::Value;
+
+use crate::support::{Home, stderr, stdout};
 
 /// Returns the lines of every release's `listing`, after recording `current` if that is asked for.
 fn released(listing: &str, current: &BTreeSet<String>) -> BTreeSet<String> {
@@ -34,6 +35,9 @@ fn flags(home: &Home, command: &str, found: &mut BTreeSet<String>) {
         let names = line.split_whitespace().take_while(|word| word.starts_with('-'));
         found.extend(names.map(|flag| format!("{command}{}", flag.trim_end_matches([',', '.']))));
     }
+    let aliases = help.split("[alias").skip(1).filter_map(|rest| Some(rest.split_once(']')?.0));
+    let aliases = aliases.flat_map(str::split_whitespace).filter(|word| word.starts_with('-'));
+    found.extend(aliases.map(|flag| format!("{command}{}", flag.trim_end_matches(','))));
 }
 
 /// A flag that is hidden from the help passes, if the parser still knows it.
@@ -81,13 +85,8 @@ fn every_released_json_field_keeps_its_type() {
         home.hold(&["--shared", "readers"]),
         home.hold(&["--limit", "1", "permits"]),
     ];
-    // A holder describes itself while its command starts.
     for name in ["writer", "readers", "permits"] {
-        let is_described = |_| {
-            let status = home.objects(&["status", "--json", name]).remove(0);
-            status["holders"].as_array().is_some_and(|all| all.len() == 1 && all[0]["pid"].is_u64())
-        };
-        assert!((0..1_000).any(is_described), "{name}");
+        wait_until_described(&home, &[name]);
     }
     for line in [
         "doctor --json",
@@ -105,15 +104,55 @@ fn every_released_json_field_keeps_its_type() {
         "run --json --at-most 3s free -- sleep 1000",
         "run --json --at-least 1d once -- true",
         "run --json --at-least 1d once -- false",
+        "run --json -w 4s writer -- true",
+        "run --json --store unheard-of://host free -- true",
+        "run --json /var/lock/job -- true",
+        "run --json --store-file f free -- sh -c 'rm -r f; exec sleep 1000'",
+        "elect --json free --value v -- true",
     ] {
-        let output = home.output(line.split(' '));
-        for text in (stdout(&output) + &stderr(&output)).lines() {
-            let object: Value = serde_json::from_str(text).expect(text);
-            let event = object["event"].as_str().unwrap_or("answer");
-            fields(&format!("{line} | {event}"), &object, &mut found);
-        }
+        printed_fields(&home, line, &mut found);
     }
-    let released = released("json.txt", &found);
-    let gone: Vec<_> = released.difference(&found).collect();
+    assert_kept("json.txt", &found);
+}
+
+/// The file store cannot break a lock.
+#[cfg(feature = "sqlite")]
+#[test]
+fn every_released_json_field_of_break_keeps_its_type() {
+    let (home, mut found) = (Home::new(), BTreeSet::new());
+    let url = format!("sqlite://{}", home.folder.path().join("db").display());
+    let _holder = home.hold(&["--store", &url, "job"]);
+    wait_until_described(&home, &["--store", &url, "job"]);
+    for line in [
+        "break --json --store sqlite://$PWD/db job --token 2",
+        "break --json --store sqlite://$PWD/db job --token 1",
+    ] {
+        printed_fields(&home, line, &mut found);
+    }
+    assert_kept("json-break.txt", &found);
+}
+
+/// A holder describes itself while its command starts.
+fn wait_until_described(home: &Home, lock: &[&str]) {
+    let is_described = |_| {
+        let status = home.objects(&[&["status", "--json"], lock].concat()).remove(0);
+        status["holders"].as_array().is_some_and(|all| all.len() == 1 && all[0]["pid"].is_u64())
+    };
+    assert!((0..1_000).any(is_described), "{lock:?}");
+}
+
+/// Adds the fields of each object that the command prints for the shell words in `line`.
+fn printed_fields(home: &Home, line: &str, found: &mut BTreeSet<String>) {
+    let output = home.shell(&format!("tenure {line}")).output().unwrap();
+    for text in (stdout(&output) + &stderr(&output)).lines() {
+        let object: Value = serde_json::from_str(text).expect(text);
+        let event = object["event"].as_str().unwrap_or("answer");
+        fields(&format!("{line} | {event}"), &object, found);
+    }
+}
+
+fn assert_kept(listing: &str, found: &BTreeSet<String>) {
+    let released = released(listing, found);
+    let gone: Vec<_> = released.difference(found).collect();
     assert!(gone.is_empty(), "{gone:#?}");
 }
