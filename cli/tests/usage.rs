@@ -191,7 +191,7 @@ fn prune_needs_confirmation_and_keeps_tokens_rising() {
     assert!(token().trim().parse::<u64>().unwrap() > 1);
 }
 
-#[cfg(all(feature = "servers", not(feature = "sqlserver")))]
+#[cfg(not(feature = "sqlserver"))]
 #[test]
 fn a_build_without_sql_server_names_the_feature() {
     let url = "sqlserver://127.0.0.1:1/app";
