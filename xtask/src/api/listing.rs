@@ -63,12 +63,24 @@ impl<'j> Listing<'j> {
             let (name, item) = (text(&import["name"]), self.get(&import["id"]));
             if import["is_glob"] == true {
                 self.members(&item["inner"]["module"]["items"], prefix);
+                self.glob_of_crate(text(&import["source"]), prefix);
             } else if item.is_null() {
                 self.lines.insert(format!("{prefix}{name}: re-export"));
                 self.follow(&import["id"], &format!("{prefix}{name}"));
             } else {
                 self.item(item, &format!("{prefix}{name}"));
             }
+        }
+    }
+
+    /// Lists the names that `pub use source::*` exports, if that is another of our crates. The
+    /// items are described in that crate's listing.
+    fn glob_of_crate(&mut self, source: &str, prefix: &str) {
+        let Some(home) = self.crates.get(source) else { return };
+        let get = |id: &Value| &home["index"][id.to_string()];
+        for item in elements(&get(&home["root"])["inner"]["module"]["items"]).map(get) {
+            let name = item["name"].as_str().unwrap_or_else(|| text(&item["inner"]["use"]["name"]));
+            self.lines.insert(format!("{prefix}{name}: re-export"));
         }
     }
 
