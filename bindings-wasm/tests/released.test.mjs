@@ -42,6 +42,7 @@ function typeCheck(entry, { declarations, plain, generic }, folder) {
     export type Values = Fits<typeof New, typeof Old>;
     export type Types = [
       ${plain.map((name) => `Fits<New.${name}, Old.${name}>, Fits<keyof Old.${name}, keyof New.${name}>,`).join("\n")}
+      ${plain.map((name) => `Fits<Extract<Old.${name}, string>, New.${name}>,`).join("\n")}
     ];`;
 }
 
