@@ -116,7 +116,11 @@ impl Job {
             println!("\n== {}\n{output}", self.name);
             let as_one = Count { passed: status.success().into(), failed: 0 };
             *count = Count::of_output(&output).unwrap_or(as_one);
-            shell::success(command, status)
+            shell::success(command, status)?;
+            if count.passed == 0 && !output.contains(" 0 filtered out") {
+                bail!("no test matches the job's filter");
+            }
+            Ok(())
         });
         Step { cpu, ..step }
     }
