@@ -1,23 +1,20 @@
 //! include/tenure.h says what the library does, and goes on saying it.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    reason = "a test may panic, and is its own documentation"
-)]
 
 use tenure_c::{
     TENURE_ABI_VERSION, TENURE_VERSION_MAJOR, TENURE_VERSION_MINOR, TENURE_VERSION_PATCH,
     tenure_abi_version, tenure_version,
 };
 
+use crate::abi;
+
 #[test]
 fn the_header_is_that_of_the_source() {
-    crate::abi::is_generated("include/tenure.h");
+    abi::is_generated("include/tenure.h");
 }
 
 #[test]
 fn what_is_declared_stays() {
-    crate::abi::keeps_the_releases("tenure.h");
+    abi::keeps_the_releases("tenure.h");
 }
 
 #[test]
