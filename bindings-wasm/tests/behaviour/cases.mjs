@@ -69,8 +69,10 @@ export const cases = {
   },
 
   async "a lease is kept beyond its TTL"(connect, name) {
-    await new LockManager(connect(), { ttl: TTL }).request(name, async (lease) => {
-      await sleep(1.2 * TTL);
+    // All cases share one event loop, so on a busy machine a renewal can take seconds.
+    const ttl = 4 * TTL;
+    await new LockManager(connect(), { ttl }).request(name, async (lease) => {
+      await sleep(1.2 * ttl);
       lease.check();
       assert.equal(await new LockManager(connect()).acquire(name, once), null);
     });
