@@ -107,7 +107,7 @@ def _parts_of(whole: object) -> Iterable[object]:
 
 
 def _takes_a_lock(module: dict[str, object]) -> bool:
-    """Return whether code of this module is a lock's wrapper, behind which nothing runs unlocked."""
+    """Return whether this module has the lock wrappers, behind which nothing runs unlocked."""
     return module.get("__name__") == f"{__package__}._lock"
 
 
