@@ -7,7 +7,7 @@ export const TOKEN = "let me in";
 
 /** Starts a bridge to the Redis at this port, and gives its address back. */
 export async function bridge(port) {
-  const server = createServer(async (request, response) => {
+  const serve = async (request, response) => {
     response.setHeader("Access-Control-Allow-Origin", "*");
     response.setHeader("Access-Control-Allow-Headers", "*");
     if (request.method === "OPTIONS") return response.end();
@@ -18,7 +18,9 @@ export async function bridge(port) {
     response.statusCode = "error" in answer ? 400 : 200;
     response.setHeader("Content-Type", "application/json");
     response.end(JSON.stringify(answer));
-  });
+  };
+  // A client may give up, and a test may stop its Redis, while a request is under way.
+  const server = createServer((request, response) => serve(request, response).catch(() => response.destroy()));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   // The process ends when its tests have.

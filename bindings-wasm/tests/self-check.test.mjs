@@ -18,6 +18,10 @@ const quiet = { onWarning() {} };
 const gateway = `http://127.0.0.1:${env.TENURE_ETCD}`;
 const take = (store, name = "checked") => new LockManager(store).request(name, (lease) => lease.token);
 
+// Before the first test: Node runs a hook at once if the tests that it knows have ended.
+const azure = await azurite();
+after(() => azure.stop());
+
 /** Starts a Redis whose settings the test may change. */
 async function ownRedis(t, ...flags) {
   const free = createServer().listen(0, "127.0.0.1");
@@ -166,9 +170,6 @@ test("an error of etcd 3.6, which has no member `error`, is understood", limit, 
       : fetch(url, request);
   await assert.rejects(take(etcd(gateway, { fetch: denied, ...quiet })), (error) => error.cause.failure.permanent);
 });
-
-const azure = await azurite();
-after(() => azure.stop());
 
 test("Azure Blob: hidden metadata is refused, and never resets the token", limit, async () => {
   let hidden = false;

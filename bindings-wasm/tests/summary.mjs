@@ -12,6 +12,8 @@ export default async function* summary(events) {
     } else if (type === "test:pass" || type === "test:fail") {
       count.failed++;
       yield `test ${data.name} ... FAILED\n${inspect(data.details?.error ?? "skipped")}\n`;
+    } else if (type === "test:diagnostic" && /^(Error|Warning):/.test(data.message)) {
+      yield `${data.message}\n`;
     } else if (type === "test:stderr") {
       yield data.message;
     }
