@@ -178,6 +178,9 @@ async fn tls_takes_only_certificates_of_its_authority() {
     let base = format!("zookeepers://localhost:{}", server.port());
 
     let url = format!("{base}?ca={ours}&cert={certificate}&key={key}");
+    // The server's first handshake loads its TLS classes, which can outlast the connect timeout.
+    let is_ready = async { while ZooKeeperStore::connect(&url).await.is_err() {} };
+    let _ = tokio::time::timeout(GENEROUS, is_ready).await;
     let store = ZooKeeperStore::connect(&url).await.unwrap();
     token(ask(&store, &name("nightly"), enqueue(1)).await.unwrap());
 

@@ -66,8 +66,7 @@ async fn round_trips_are_the_fewest_possible() {
 #[tokio::test]
 async fn a_thousand_locks_share_a_session_and_its_renewals() {
     const VANISHED: usize = 200;
-    // Nobody renews the first before the last is taken.
-    let server = server(&["maxSessionTimeout=60000"]);
+    let server = server(&["maxSessionTimeout=600000"]);
     let proxy = Proxy::before(server.port()).await.unwrap();
     let store = store(proxy.port()).await;
     let locks: Vec<_> = (0..1_000).map(|number| name(format!("lock/{number}"))).collect();
@@ -82,7 +81,7 @@ async fn a_thousand_locks_share_a_session_and_its_renewals() {
             .map(|lock| {
                 let (store, lock) = (store.clone(), lock.clone());
                 let nonce = enqueue_of(&lock).nonce();
-                let renew = RequestKind::Renew { nonce, term: GENEROUS };
+                let renew = RequestKind::Renew { nonce, term: LONG_TTL };
                 tokio::spawn(async move { ask(&store, &lock, renew).await.unwrap() })
             })
             .collect();
@@ -92,7 +91,7 @@ async fn a_thousand_locks_share_a_session_and_its_renewals() {
         }
         (replies, proxy.round_trips() - before)
     };
-    let renewed = Reply::Renewed { term: GENEROUS };
+    let renewed = Reply::Renewed { term: LONG_TTL };
     let (replies, trips) = renew_all().await;
     assert_eq!(replies, vec![renewed; locks.len()]);
     assert!(trips <= 20, "{trips} round trips");
@@ -113,10 +112,13 @@ async fn a_thousand_locks_share_a_session_and_its_renewals() {
     assert_eq!(proxy.connections(), connections);
 }
 
+/// Nothing renews the first of a thousand locks before the last is acquired.
+const LONG_TTL: Duration = Duration::from_secs(600);
+
 fn enqueue_of(lock: &LockName) -> RequestKind {
     let mut bytes = [0; 16];
     bytes.iter_mut().zip(lock.as_bytes()).for_each(|(place, byte)| *place = *byte);
-    RequestKind::Enqueue { nonce: tenure_core::Nonce::from_bytes(bytes), term: GENEROUS }
+    RequestKind::Enqueue { nonce: tenure_core::Nonce::from_bytes(bytes), term: LONG_TTL }
 }
 
 #[tokio::test]
@@ -223,6 +225,7 @@ async fn a_release_follows_what_it_undoes() {
         drop(enqueued);
         ask(&store, &lock, release(byte)).await.unwrap();
         assert_eq!(client.list_children("/nightly").await.unwrap().len(), 1);
+        ask(&store, &lock, renew(9)).await.unwrap();
     }
 }
 
