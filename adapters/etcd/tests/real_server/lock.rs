@@ -156,7 +156,7 @@ async fn a_thousand_are_held_over_one_connection() {
     let acquiring: Vec<_> = (0..1_000)
         .map(|number| {
             let lock = Lock::builder(store.clone(), format!("lock-{number}"));
-            let lock = lock.term(Duration::from_secs(15)).build().unwrap();
+            let lock = lock.term(Duration::from_secs(60)).build().unwrap();
             tokio::spawn(async move { lock.acquire().await.unwrap() })
         })
         .collect();
@@ -164,8 +164,8 @@ async fn a_thousand_are_held_over_one_connection() {
     for acquiring in acquiring {
         guards.push(acquiring.await.unwrap());
     }
-    let taken: Vec<_> = guards.iter().map(tenure::Guard::held).collect();
-    while guards.iter().zip(&taken).any(|(guard, taken)| guard.held() == *taken) {
+    let taken: Vec<_> = guards.iter().map(|guard| guard.held().unwrap()).collect();
+    while guards.iter().zip(&taken).any(|(guard, taken)| guard.held() == Some(*taken)) {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(guards.iter().all(|guard| guard.held().is_some()));
