@@ -81,7 +81,10 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
 async fn a_turn_takes_six_requests_and_no_new_key() {
     let server = server();
     let tap = Tap::before(server.port()).await;
-    let next = Lock::new(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy").unwrap();
+    // Long enough for a busy server to confirm the watch first.
+    let pause = Duration::from_secs(3);
+    let next = Lock::builder(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy");
+    let next = next.poll_pause(pause, pause).build().unwrap();
     let first = Lock::new(store(&server).await, "deploy").unwrap();
     let mut places = Vec::new();
     for _ in 0..3 {
@@ -99,7 +102,7 @@ async fn a_turn_takes_six_requests_and_no_new_key() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     // Longer than the pause after which whoever hears of no watch looks again.
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    tokio::time::sleep(pause + Duration::from_millis(500)).await;
     assert!(held.release().await.confirmed);
     let guard = waits.await.unwrap();
     assert_eq!(tap.requests() - before, 6);
