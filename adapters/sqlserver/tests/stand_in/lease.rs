@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tenure_core::Failure;
+use tenure_core::{Failure, Reply};
 use tenure_servers::Proxy;
 use tenure_sqlserver::SqlServerStore;
 
@@ -14,6 +14,13 @@ async fn only_the_holder_keeps_and_frees() {
     let server = server().await;
     sql::lease::is_acquired_renewed_and_released(&leases(&server).await).await;
     sql::lease::obeys_only_the_holder(&leases(&server).await).await;
+
+    let (store, other, lock) = (leases(&server).await, leases(&server).await, name("a"));
+    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let busy = ask(&other, &lock, acquire(2)).await.unwrap();
+    assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(1))), "{busy:?}");
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 }
 
 #[tokio::test]
