@@ -1,6 +1,6 @@
 use core::{error, fmt, time::Duration};
 
-use crate::{Drift, micros::Micros};
+use crate::{Drift, Failure, micros::Micros};
 
 /// The configuration of a [`Lease`](crate::Lease). It is validated when built, and immutable.
 ///
@@ -28,6 +28,7 @@ pub struct LeaseConfig {
     drift: Drift,
     waiting: Waiting,
     assurance: Assurance,
+    retry_refusals: bool,
 }
 
 /// How a waiter waits for a lease that another client holds. This depends on the store.
@@ -60,6 +61,40 @@ pub enum Assurance {
     Session,
 }
 
+/// The builder's `assurance` and `retry_refusals` in one value. Formats such as postcard have no
+/// optional fields, so another field would make every recorded trace unreadable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename = "Assurance"))]
+enum Mode {
+    Term,
+    Session,
+    TermWithRetries,
+    SessionWithRetries,
+}
+
+impl Mode {
+    const fn new(assurance: Assurance, retry_refusals: bool) -> Self {
+        match (assurance, retry_refusals) {
+            (Assurance::Term, false) => Self::Term,
+            (Assurance::Session, false) => Self::Session,
+            (Assurance::Term, true) => Self::TermWithRetries,
+            (Assurance::Session, true) => Self::SessionWithRetries,
+        }
+    }
+
+    const fn assurance(self) -> Assurance {
+        match self {
+            Self::Term | Self::TermWithRetries => Assurance::Term,
+            Self::Session | Self::SessionWithRetries => Assurance::Session,
+        }
+    }
+
+    const fn retry_refusals(self) -> bool {
+        matches!(self, Self::TermWithRetries | Self::SessionWithRetries)
+    }
+}
+
 impl LeaseConfig {
     /// The shortest TTL, 1 ms. Stores that count in milliseconds cannot distinguish a shorter one
     /// from zero.
@@ -80,7 +115,7 @@ impl LeaseConfig {
             poll_floor: Duration::from_millis(20),
             poll_ceiling: Duration::from_secs(1),
             waiting: Waiting::Poll,
-            assurance: Assurance::Term,
+            mode: Mode::Term,
         }
     }
 
@@ -125,6 +160,22 @@ impl LeaseConfig {
     #[must_use]
     pub const fn assurance(&self) -> Assurance {
         self.assurance
+    }
+
+    /// Returns whether renewals and releases are retried after a permanent refusal.
+    #[must_use]
+    pub const fn retry_refusals(&self) -> bool {
+        self.retry_refusals
+    }
+
+    /// Returns the failure of a renewal or a release as the machine should treat it (L12).
+    pub(crate) const fn softened(&self, failure: Failure) -> Failure {
+        match failure {
+            Failure::Refused { retry_after, .. } if self.retry_refusals => {
+                Failure::Refused { permanent: false, retry_after }
+            }
+            Failure::Refused { .. } | Failure::NotSent | Failure::Unknown => failure,
+        }
     }
 
     /// Returns how long a grant with TTL `term` is valid, counted from when its request was sent
@@ -213,7 +264,8 @@ pub struct LeaseConfigBuilder {
     poll_floor: Duration,
     poll_ceiling: Duration,
     waiting: Waiting,
-    assurance: Assurance,
+    #[cfg_attr(feature = "serde", serde(rename = "assurance"))]
+    mode: Mode,
 }
 
 impl LeaseConfigBuilder {
@@ -287,7 +339,18 @@ impl LeaseConfigBuilder {
 
     /// Sets the kind of lock that this store grants. The default is [`Assurance::Term`].
     pub const fn assurance(mut self, assurance: Assurance) -> Self {
-        self.assurance = assurance;
+        self.mode = Mode::new(assurance, self.mode.retry_refusals());
+        self
+    }
+
+    /// Sets whether a renewal or a release is retried after a permanent refusal, like any other
+    /// failure (L12). The default is `false`, but a new driver should turn this on: a login or a
+    /// permission that worked for the grant is often only missing for a moment.
+    ///
+    /// A permanent refusal still ends the wait for a lock. If the release of a session lock is
+    /// refused, the machine still closes the session.
+    pub const fn retry_refusals(mut self, retry: bool) -> Self {
+        self.mode = Mode::new(self.mode.assurance(), retry);
         self
     }
 
@@ -316,7 +379,7 @@ impl LeaseConfigBuilder {
         if poll_floor < Duration::from_millis(1) || poll_floor > poll_ceiling {
             return Err(ConfigError::PollPause { floor: poll_floor, ceiling: poll_ceiling });
         }
-        if self.waiting == Waiting::Block && self.assurance == Assurance::Term {
+        if self.waiting == Waiting::Block && self.mode.assurance() == Assurance::Term {
             return Err(ConfigError::BlockingNeedsSession);
         }
         let config = self.unchecked();
@@ -343,7 +406,8 @@ impl LeaseConfigBuilder {
             poll_ceiling: Micros::of(self.poll_ceiling),
             drift: self.drift,
             waiting: self.waiting,
-            assurance: self.assurance,
+            assurance: self.mode.assurance(),
+            retry_refusals: self.mode.retry_refusals(),
         }
     }
 
@@ -388,7 +452,7 @@ impl From<LeaseConfig> for LeaseConfigBuilder {
             poll_floor: config.poll_floor.get(),
             poll_ceiling: config.poll_ceiling.get(),
             waiting: config.waiting,
-            assurance: config.assurance,
+            mode: Mode::new(config.assurance, config.retry_refusals),
         }
     }
 }

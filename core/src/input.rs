@@ -156,7 +156,8 @@ pub enum Failure {
     /// The store reported that it did not execute the request.
     Refused {
         /// Whether retrying is pointless, for example because the password is wrong or the key
-        /// holds a value of another type.
+        /// holds a value of another type. Renewals and releases are retried regardless with
+        /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals).
         permanent: bool,
         /// How long to wait before retrying, if the store reports it.
         retry_after: Option<Duration>,

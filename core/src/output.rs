@@ -43,8 +43,9 @@ pub enum Event {
         /// The current validity of the lease.
         basis: Basis,
     },
-    /// A renewal failed. The machine retries unless the store refused permanently. `Recovered`,
-    /// `Stopping` or the end of the lease follows.
+    /// A renewal failed. The machine retries, but after a permanent refusal only with
+    /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals). `Recovered`, `Stopping` or the
+    /// end of the lease follows.
     AtRisk,
     /// A renewal succeeded after `AtRisk`.
     Recovered {

@@ -343,6 +343,22 @@ fn a_release_is_retried_until_it_lapses_one_term_after_it_was_sent() {
 }
 
 #[test]
+fn a_refused_release_is_retried_but_a_refused_acquire_is_not() {
+    let mut machine = Machine::new(config().retry_refusals(true));
+    let nonce = machine.hold(0, 1);
+    let release = machine.at(100, Input::Release).request();
+    machine.fail(110, release.op, refused(true)).nothing();
+    let (at, said) = machine.run();
+    assert_eq!(said.request().kind, RequestKind::Release { nonce });
+    let said = machine.reply(at, said.request().op, Reply::Released);
+    said.events(&[Event::Released { confirmed: true }, Event::Closed]);
+
+    let asked = machine.acquire(at, Wait::Forever).request();
+    let denied = Event::Denied { reason: DenyReason::Failed(refused(true)) };
+    machine.fail(at, asked.op, refused(true)).events(&[denied, Event::Closed]);
+}
+
+#[test]
 fn a_session_never_lapses_and_is_closed_instead() {
     let release = |machine: &mut Machine| {
         let asked = machine.acquire(0, Wait::Once).request();
@@ -351,10 +367,13 @@ fn a_session_never_lapses_and_is_closed_instead() {
         machine.reply(0, asked.op, reply);
         machine.at(100, Input::Release).request()
     };
-    let session = || Machine::new(config().assurance(tenure_core::Assurance::Session));
+    let sessions = config().assurance(tenure_core::Assurance::Session);
+    let session = || Machine::new(sessions);
 
-    for failure in [Failure::Unknown, refused(true)] {
-        let mut machine = session();
+    for (failure, retry) in
+        [(Failure::Unknown, false), (refused(true), false), (refused(true), true)]
+    {
+        let mut machine = Machine::new(sessions.retry_refusals(retry));
         let released = release(&mut machine);
         let undo = machine.fail(110, released.op, failure).request();
         assert_eq!(undo.kind, RequestKind::Disconnect { nonce: released.nonce() });

@@ -209,6 +209,44 @@ fn a_permanent_refusal_leaves_the_lease_to_its_deadline() {
 }
 
 #[test]
+fn a_refused_renewal_is_retried_with_growing_pauses_until_the_grace_period() {
+    let mut machine = Machine::new(config().retry_refusals(true));
+    machine.hold(0, 1);
+    let (mut now, mut said) = machine.run();
+    let mut pauses = Vec::new();
+    while let [renewal] = said.requests[..] {
+        assert!(matches!(renewal.kind, RequestKind::Renew { .. }), "{renewal:?}");
+        machine.fail(now, renewal.op, refused(true));
+        let failed_at = now;
+        (now, said) = machine.run();
+        pauses.push(now - failed_at);
+    }
+    assert_eq!((now, &*said.events), (10_000, &[Event::Stopping { until: ms(12_000) }][..]));
+    assert!(pauses.len() > 6 && pauses[0] < pauses[2] && pauses[1] < pauses[4], "{pauses:?}");
+}
+
+#[test]
+fn a_lease_or_a_session_recovers_from_a_refusal_but_not_from_gone() {
+    for (is_session, reply) in [false, true]
+        .into_iter()
+        .flat_map(|it| [(it, Reply::Renewed { term: span(TERM) }), (it, Reply::Gone)])
+    {
+        let config = if is_session { session() } else { config() };
+        let mut machine = Machine::new(config.retry_refusals(true));
+        if is_session {
+            hold_session(&mut machine);
+        } else {
+            machine.hold(0, 1);
+        }
+        let renewal = machine.tick(4_000).request();
+        machine.fail(4_001, renewal.op, refused(true)).events(&[Event::AtRisk]);
+        let (at, said) = machine.run();
+        machine.reply(at, said.request().op, reply);
+        assert_eq!(machine.held(at), reply != Reply::Gone);
+    }
+}
+
+#[test]
 fn a_failed_renewal_never_releases() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);

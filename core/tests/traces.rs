@@ -61,6 +61,20 @@ fn a_stored_trace_replays() {
 }
 
 #[test]
+fn retry_refusals_is_recorded_without_another_field() {
+    use tenure_core::Assurance::{Session, Term};
+    for (last_byte, assurance, retry) in
+        [(0, Term, false), (1, Session, false), (2, Term, true), (3, Session, true)]
+    {
+        let config = config().retry_refusals(retry).assurance(assurance).build().unwrap();
+        let bytes = postcard::to_stdvec(&config).unwrap();
+        assert_eq!(bytes.last(), Some(&last_byte));
+        let read: LeaseConfig = postcard::from_bytes(&bytes).unwrap();
+        assert_eq!((read.assurance(), read.retry_refusals()), (assurance, retry));
+    }
+}
+
+#[test]
 fn strangers_bytes_make_no_invalid_value() {
     let bytes = postcard::to_stdvec(&0_u64).unwrap();
     assert!(postcard::from_bytes::<Token>(&bytes).is_err());

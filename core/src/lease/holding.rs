@@ -222,7 +222,7 @@ impl Lease {
         }
         let pause = retry_pause(config, jitter, holding.failures);
         holding.failures = holding.failures.saturating_add(1);
-        self.establish = match failure {
+        self.establish = match config.softened(failure) {
             Failure::Refused { permanent: true, .. } => Slot::Idle,
             Failure::Refused { permanent: false, retry_after } => Slot::At(
                 self.now.alarm_after(pause.max(retry_after.map_or(Micros::ZERO, Micros::of))),

@@ -349,6 +349,8 @@ impl Lease {
     fn release_failed(&mut self, failure: Failure) {
         let session = self.is_session_store();
         let (config, jitter) = (&self.config, &mut self.jitter);
+        // Closing a session frees its lock sooner than a retry would.
+        let failure = if session { failure } else { config.softened(failure) };
         self.debts.failed(failure, session, self.now, |tries| retry_pause(config, jitter, tries));
     }
 

@@ -441,7 +441,8 @@ impl<const N: usize> Quorum<N> {
     fn release_failed(&mut self, index: usize, failure: Failure) {
         let (now, config) = (self.now, *self.lease.config());
         if let Some(node) = self.nodes.get_mut(index) {
-            node.debts.failed(failure, false, now, |tries| config.retry_pause(tries));
+            node.debts
+                .failed(config.softened(failure), false, now, |tries| config.retry_pause(tries));
         }
     }
 
