@@ -474,6 +474,8 @@ impl ClientPlan {
             .attempt_timeout(Duration::from_micros(term / random.between(8, 16)))
             .poll_pause(Duration::from_micros(floor), Duration::from_micros(ceiling))
             .waiting(waiting)
+            // Two clients in three. This draws no number, so a seed keeps its other choices.
+            .retry_refusals(!(floor / MILLIS).is_multiple_of(3))
             .assurance(if kind.is_session() { Assurance::Session } else { Assurance::Term });
         let built = bounds::build(builder, term, grace, deductions);
         Self {

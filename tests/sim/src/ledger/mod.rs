@@ -441,7 +441,7 @@ impl Ledger {
             if failure == Failure::Unknown {
                 self.falls_silent(sent.ask.nonce());
             }
-            self.pace.failed(sent.ask, now, failure);
+            self.pace.failed(sent.ask, now, failure, before.held.is_some());
             if self.stage == Stage::Waiting && before.held.is_none() && sent.ask.takes() {
                 if failure != Failure::Unknown {
                     self.patience.answer();
@@ -492,7 +492,7 @@ impl Ledger {
         if class == Class::Establishes && goes_on && mine && !self.gave_back {
             self.falls_silent(nonce);
             if let Ask::Store(_) = sent.ask {
-                self.pace.failed(sent.ask, now, Failure::Unknown);
+                self.pace.failed(sent.ask, now, Failure::Unknown, false);
             }
         }
     }

@@ -25,6 +25,7 @@ pub(super) struct Pace {
     term: Micros,
     poll: (Micros, Micros),
     by_place: bool,
+    retry_refusals: bool,
     establish: Option<Rest>,
     claim: Option<Rest>,
     /// A hint has come that no question has answered yet.
@@ -40,6 +41,7 @@ impl Pace {
             term: plan.config.term().as_micros() as Micros,
             poll: plan.poll,
             by_place: kind == Kind::Queue,
+            retry_refusals: plan.config.retry_refusals(),
             establish: None,
             claim: None,
             hinted: false,
@@ -95,9 +97,9 @@ impl Pace {
         });
     }
 
-    /// A request brought nothing.
-    pub(super) fn failed(&mut self, ask: Ask, now: Micros, failure: Failure) {
-        let (until, at_most) = pause_after(failure, self.term);
+    /// A request brought nothing. `holding` says that the machine holds the lease.
+    pub(super) fn failed(&mut self, ask: Ask, now: Micros, failure: Failure, holding: bool) {
+        let (until, at_most) = pause_after(failure, self.term, holding && self.retry_refusals);
         let rest = Rest {
             nonce: ask.nonce(),
             from: now,
@@ -187,13 +189,14 @@ impl Pace {
     }
 }
 
-/// The shortest and the longest pause after a request that brought nothing.
-pub(super) fn pause_after(failure: Failure, term: Micros) -> (Micros, Micros) {
+/// The shortest and the longest pause after a request that brought nothing. With `retried`, even a
+/// permanent refusal must be followed by another request (L12).
+pub(super) fn pause_after(failure: Failure, term: Micros, retried: bool) -> (Micros, Micros) {
     let term = term.min(PAUSING);
     // Half of the first retry's, and the longest of all.
     let (shortest, longest) = (term / 128, term / 12);
     match failure {
-        Failure::Refused { permanent: true, .. } => (Micros::MAX, Micros::MAX),
+        Failure::Refused { permanent: true, .. } if !retried => (Micros::MAX, Micros::MAX),
         Failure::Refused { retry_after: Some(after), .. } => {
             let after = after.as_micros() as Micros;
             (shortest.max(after), longest.max(after))

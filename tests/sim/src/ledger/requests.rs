@@ -192,7 +192,7 @@ impl Ledger {
         if Class::of(sent.ask).is_undoing() {
             self.undoing.failed(sent.site, sent.op, sent.ask, Failure::Unknown, self.now);
         } else if awaited && matches!(sent.ask, Ask::Store(_)) {
-            self.pace.failed(sent.ask, self.now, Failure::Unknown);
+            self.pace.failed(sent.ask, self.now, Failure::Unknown, false);
         }
     }
 

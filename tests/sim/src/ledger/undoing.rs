@@ -11,6 +11,7 @@ pub(super) struct Undoing {
     lapse: Micros,
     attempt: Micros,
     session: bool,
+    retry_refusals: bool,
     quorum: bool,
     majority: usize,
     sites: usize,
@@ -64,6 +65,7 @@ impl Undoing {
             lapse: plan.deductions.lapse(term),
             attempt: plan.config.attempt_timeout().as_micros() as Micros,
             session: kind.is_session(),
+            retry_refusals: plan.config.retry_refusals() && !kind.is_session(),
             quorum: kind.is_quorum(),
             majority: kind.majority(),
             sites: kind.sites(),
@@ -183,7 +185,7 @@ impl Undoing {
         if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == ask.nonce()) {
             asked.copies[site] -= u32::from(failure == Failure::NotSent && asked.copies[site] > 0);
         }
-        let (shortest, longest) = pause_after(failure, self.term);
+        let (shortest, longest) = pause_after(failure, self.term, self.retry_refusals);
         let for_good = matches!(failure, Failure::Refused { permanent: true, .. });
         let session = self.session;
         let Some(owed) = self.of(site, ask.nonce()) else { return };
