@@ -67,7 +67,8 @@ export class Driver implements Caller {
     this.lock = lock;
     this.#protocol = protocol;
     this.#listener = listener;
-    this.#machine = protocol.createMachine({ term, grace, margin: UNCOUNTED, waiting, quantum }, instances++ % 2 ** 32);
+    const config = { term, grace, margin: UNCOUNTED, waiting, quantum, retryRefusals: true };
+    this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
     if (!globalThis.document) return;
     if (!listening) listenToPage();
     pageDrivers.add(this);

@@ -1,4 +1,4 @@
-import { StoreError, printable } from "./errors.js";
+import { StoreError, isPermanent, printable } from "./errors.js";
 import type { ErrorContext, LeaseOptions } from "./options.js";
 
 /** After this many failures in a row, a wait without an `onError` hook is reported. */
@@ -7,8 +7,10 @@ const FAILURES_TO_WARN = 3;
 /** Makes the failures of one manager or election visible. */
 export class ErrorReporter {
   #failures = 0;
+  #refusalReported = false;
 
   succeeded(): void {
+    this.#refusalReported = false;
     this.#failures = 0;
   }
 
@@ -22,6 +24,10 @@ export class ErrorReporter {
       } catch (mistake) {
         console.error("tenure: onError threw", mistake);
       }
+    } else if (context.request === "renew" && isPermanent(error)) {
+      if (this.#refusalReported) return;
+      this.#refusalReported = true;
+      console.warn(`tenure: the store refused to renew "${printable(context.lock)}": ${error.message}`);
     } else if (retrying && ++this.#failures === FAILURES_TO_WARN) {
       console.warn(`tenure: still trying to reach the store for "${printable(context.lock)}": ${error.message}`);
     }

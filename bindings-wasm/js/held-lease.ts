@@ -69,7 +69,7 @@ export class HeldLease implements AsyncDisposable {
 
   /**
    * Releases the lease. Resolves to `false` if the lease was lost, also if only the store knew that, or if the store did
-   * not confirm the release. The lease is then left to expire.
+   * not confirm the release. The release is then retried in the background, which does not keep the process alive.
    */
   release(): Promise<boolean> {
     if (this.#state === "held") {

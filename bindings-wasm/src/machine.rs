@@ -134,5 +134,6 @@ fn read_config(config: &JsValue) -> Converted<LeaseConfig> {
     set(&mut builder, LeaseConfigBuilder::attempt_timeout, config.attempt_timeout);
     set(&mut builder, LeaseConfigBuilder::waiting, config.waiting);
     set(&mut builder, LeaseConfigBuilder::assurance, config.assurance);
+    set(&mut builder, LeaseConfigBuilder::retry_refusals, config.retry_refusals);
     builder.build().map_err(|error| host::range_error(&error.to_string()))
 }

@@ -156,7 +156,7 @@ js_enum! {
     /// An event for the application.
     Event: ToJs {
         Acquired { token: Token, basis: Basis },
-        /// A renewal failed. It is retried unless the store refused it permanently.
+        /// A renewal failed. It is retried, but after a permanent refusal only with `retryRefusals`.
         AtRisk,
         Recovered { basis: Basis },
         /// The lease is about to end and cannot recover. Stop the protected work before `until`.
@@ -226,5 +226,8 @@ js_struct! {
         /// Whether the store's leases have a TTL (`term`) or last as long as a session. Default:
         /// `term`.
         assurance: Option<Assurance>,
+        /// Whether renewals and releases are retried after a permanent refusal. Default: `false`, but
+        /// `LockManager` turns it on, and so should other drivers.
+        retry_refusals: Option<bool>,
     }
 }

@@ -33,11 +33,13 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
             holder.announce(&*leadership);
             // It keeps the command's streams, which the next command needs.
             let ending = holder.hold(&*leadership, command, Leftovers::Stop, || ()).await;
-            holder.release(leadership.resign()).await;
-            match (ending?, holder.dismissed()) {
-                (Ending::Lost, None) => {}
-                (Ending::Lost, Some(signal)) => return Ok(exit::heard(signal)),
-                (ending, _) => return Ok(holder.code_after(ending)),
+            let lost = matches!(ending, Ok(Ending::Lost));
+            let code = ending.map(|ending| holder.code_after(ending));
+            let signal = holder.release(leadership.remaining(), || leadership.resign()).await;
+            match signal.or(holder.dismissed()) {
+                _ if !lost => return code,
+                Some(signal) => return Ok(exit::heard(signal)),
+                None => {}
             }
         }
     })

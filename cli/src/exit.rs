@@ -51,6 +51,11 @@ pub(crate) fn overheard() -> u8 {
     interrupted(Pid::from_raw(0))
 }
 
+/// Returns whether this process is about to end by an INT.
+pub(crate) fn is_interrupted() -> bool {
+    INTERRUPTED.get().is_some()
+}
+
 fn interrupted(whom: Pid) -> u8 {
     let _first = INTERRUPTED.set(whom);
     by_signal(libc::SIGINT)

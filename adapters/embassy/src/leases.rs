@@ -13,13 +13,14 @@ pub struct Leases<'a, const N: usize> {
 impl<'a, const N: usize> Leases<'a, N> {
     /// Creates one lock for each name (its key in Redis), all with the same configuration. The
     /// configuration's waiting mode and assurance are overridden: waiters poll, and leases have a
-    /// TTL.
+    /// TTL. Renewals and releases are retried after a refusal.
     ///
     /// # Errors
     ///
     /// [`ConfigError`] if [`LeaseConfigBuilder::build`] rejects the configuration.
     pub fn new(config: LeaseConfigBuilder, names: [&'a str; N]) -> Result<Self, ConfigError> {
-        let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).build()?;
+        let config = config.waiting(Waiting::Poll).assurance(Assurance::Term);
+        let config = config.retry_refusals(true).build()?;
         let mut instance = 0;
         let slots = names.map(|name| {
             instance += 1;

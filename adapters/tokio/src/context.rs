@@ -56,6 +56,7 @@ pub(crate) struct Options {
     pub(crate) at_most: Option<Duration>,
     pub(crate) on_contended: Option<Arc<dyn Fn(Contended) + Send + Sync>>,
     pub(crate) on_failure: Option<Arc<OnFailure>>,
+    pub(crate) on_release_failure: Option<Arc<OnFailure>>,
     pub(crate) identity: Option<Identity>,
 }
 
@@ -124,6 +125,12 @@ impl LockContext {
     pub(crate) fn notify_contended(&self, contended: Contended) {
         if let Some(Options { on_contended: Some(callback), .. }) = self.options.as_deref() {
             callback(contended);
+        }
+    }
+
+    pub(crate) fn notify_release_failure(&self, error: &StoreError) {
+        if let Some(Options { on_release_failure: Some(callback), .. }) = self.options.as_deref() {
+            callback(error);
         }
     }
 

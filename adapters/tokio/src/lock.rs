@@ -44,7 +44,7 @@ impl Lock {
             background: store.uses_background_thread(),
             store: shared(store),
             name: name.as_ref().to_vec(),
-            config: LeaseConfig::builder(),
+            config: LeaseConfig::builder().retry_refusals(true),
             required: Requirements::default(),
             grace_is_set: false,
             options: None,
@@ -291,6 +291,16 @@ impl LockBuilder {
     #[doc(alias = "on_error")]
     pub fn on_failure(mut self, callback: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
         self.options.get_or_insert_default().on_failure = Some(Arc::new(callback));
+        self
+    }
+
+    /// Like [`on_failure`](Self::on_failure), for each failed request to release a lease that was
+    /// granted. The release is retried in the background for one TTL.
+    pub fn on_release_failure(
+        mut self,
+        callback: impl Fn(&StoreError) + Send + Sync + 'static,
+    ) -> Self {
+        self.options.get_or_insert_default().on_release_failure = Some(Arc::new(callback));
         self
     }
 

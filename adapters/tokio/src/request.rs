@@ -82,6 +82,14 @@ impl Request {
         )
     }
 
+    pub(crate) const fn releases(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(RequestKind::Release { .. })
+                | Self::Node { kind: NodeRequest::Release { .. }, .. }
+        )
+    }
+
     /// For a request that may grant a lease or a queue entry without blocking in the store, returns
     /// the timeout that it has when the caller's own timeout does not cut it short.
     pub(crate) fn full_timeout(&self, attempt_timeout: Duration) -> Option<Duration> {

@@ -17,8 +17,7 @@ pub enum Status {
         /// The lease's validity: a deadline, or a session.
         basis: Basis,
     },
-    /// The lease is held, but a renewal failed. The renewal is retried unless the store refused it
-    /// permanently.
+    /// The lease is held, but a renewal failed. It is retried until the grace period begins.
     AtRisk,
     /// The lease is held until the deadline, which will not move again. Stop the protected work.
     Stopping {

@@ -158,6 +158,11 @@ pub(crate) struct Lease {
     #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
     pub(crate) grace: Option<Duration>,
 
+    /// Keep trying this long to release the lock if the store fails, unless the lease ends first
+    #[arg(long, value_name = "DUR", default_value = "60s", value_parser = duration::parse,
+          allow_hyphen_values = true)]
+    pub(crate) release_timeout: Duration,
+
     /// A text that `tenure status` and `tenure list` show beside this holder
     #[arg(long, value_name = "TEXT")]
     pub(crate) label: Option<String>,

@@ -1,6 +1,6 @@
 //! The life of a run: connecting, waiting, holding and releasing.
 
-use std::{ffi::OsString, sync::Arc, time::Duration};
+use std::{ffi::OsString, time::Duration};
 
 use tenure::{
     AcquireError, Clock as _, Instant, Lock, LockBuilder, LossReason, MultiLock, ReadToken,
@@ -13,6 +13,7 @@ use super::{
     grant::Grant,
     invocation::Invocation,
     keeper::{Briefing, Keeper},
+    release::Releases,
     report::Report,
     request::{Access, Request},
     signals::Signals,
@@ -44,6 +45,7 @@ pub(crate) struct Holder<'a> {
     contended: watch::Receiver<usize>,
     /// The last failure of a request.
     trouble: watch::Receiver<Failure>,
+    releases: Releases,
     signals: Signals,
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
@@ -102,13 +104,15 @@ impl<'a> Holder<'a> {
 
         let (refused, contended) = watch::channel(0);
         let (failed, trouble) = watch::channel(Failure::unavailable("the store did not answer"));
-        let (refused, failed) = (Arc::new(refused), Arc::new(failed));
+        let (not_released, failure) = watch::channel(trouble.borrow().clone());
         let targets = request.locks.iter().cloned().enumerate().map(|(index, lock)| {
-            let (refused, failed) = (Arc::clone(&refused), Arc::clone(&failed));
+            let (refused, failed) = (refused.clone(), failed.clone());
+            let not_released = not_released.clone();
             Target::new(lock, request, &address, &store, |builder: LockBuilder| {
                 builder
                     .on_contended(move |_| refused.send_modify(|last| *last = index))
                     .on_failure(move |error| drop(failed.send_replace(error.into())))
+                    .on_release_failure(move |error| drop(not_released.send_replace(error.into())))
             })
         });
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
@@ -124,6 +128,7 @@ impl<'a> Holder<'a> {
             wait,
             contended,
             trouble,
+            releases: Releases { timeout: request.lease.release_timeout, failure },
             signals,
             report,
             owes: false,
@@ -260,15 +265,20 @@ impl<'a> Holder<'a> {
         Ok(briefing)
     }
 
-    /// Awaits a release for one attempt. If the store does not answer, the lease expires by itself.
-    pub(crate) async fn release(&self, release: impl Future<Output = Released>) {
-        let config = self.lock().config();
-        let released = timeout(config.attempt_timeout(), release).await;
-        if released.as_ref().is_ok_and(|released| released.found_gone) {
-            return self.report.released_gone();
-        }
-        let ttl = config.worst_case().map(|_| config.term());
-        self.report.released(released.is_ok_and(|released| released.confirmed), ttl);
+    /// Starts the release of a lease that has `remaining` time left, and waits for it. Returns the
+    /// signal that ended the wait, if any.
+    pub(crate) async fn release<F: Future<Output = Released>>(
+        &mut self,
+        remaining: Option<Duration>,
+        start: impl FnOnce() -> F,
+    ) -> Option<i32> {
+        let config = self.targets[0].lock.config();
+        // One attempt is enough for a session lock, which ends with this process, and for a caller
+        // who has asked it to end.
+        let retry =
+            config.worst_case().is_some() && self.dismissed().is_none() && !exit::is_interrupted();
+        let remaining = remaining.filter(|_| retry).unwrap_or_default();
+        self.releases.wait(start, remaining, config, &mut self.signals, self.report).await
     }
 
     /// Waits until a failed wait has left the store's queue, where it would block others for a TTL.

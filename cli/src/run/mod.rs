@@ -7,6 +7,7 @@ mod grant;
 mod holder;
 mod invocation;
 mod keeper;
+mod release;
 mod report;
 mod request;
 mod schedule;
@@ -54,7 +55,8 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
         };
         holder.announce(&guard);
         let code = run_if_due(holder, &guard, command, leftovers, due).await;
-        holder.release(guard.release()).await;
+        // The command's result matters more than a signal that only ended the release.
+        holder.release(guard.remaining(), || guard.release()).await;
         code
     })
     .await

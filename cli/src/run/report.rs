@@ -219,10 +219,34 @@ impl Report {
         self.warning("lost", fields, || format!("the lease of {} was lost: {text}", self.any_lock));
     }
 
+    /// Reports a failed release that will be retried for the time `left`.
+    pub(super) fn releasing(&self, left: Duration, error: &Failure) {
+        let mut fields = cause(Some(error));
+        fields["remaining_ms"] = millis(left).into();
+        self.warning("releasing", fields, || {
+            format!(
+                "the release of {} failed: {}; retrying for up to {}",
+                self.any_lock,
+                error.text,
+                spoken(left)
+            )
+        });
+    }
+
+    /// `late` says that a failure of this release has been reported.
+    pub(super) fn released(&self, late: bool) {
+        let fields = json!({ "confirmed": true });
+        if late {
+            self.warning("released", fields, || "the store has confirmed the release".to_owned());
+        } else {
+            self.event("released", fields);
+        }
+    }
+
     /// `ttl` is `None` for a lock that lasts as long as its session.
-    pub(super) fn released(&self, confirmed: bool, ttl: Option<Duration>) {
-        if confirmed || self.progress().lost {
-            return self.event("released", json!({ "confirmed": confirmed }));
+    pub(super) fn not_released(&self, ttl: Option<Duration>) {
+        if self.progress().lost {
+            return self.event("released", json!({ "confirmed": false }));
         }
         let until = ttl.map_or_else(
             || "until the store notices that the connection has closed".to_owned(),
@@ -239,7 +263,7 @@ impl Report {
     /// Reports a release that found the lease gone, unless a loss has been reported already.
     pub(super) fn released_gone(&self) {
         if self.progress().lost {
-            return self.released(false, None);
+            return self.not_released(None);
         }
         let text = format!(
             "the lease of {} was lost while the command ran: the store no longer had it at the \

@@ -57,6 +57,9 @@ pub(super) async fn supervise(
     let mut status = guard.status();
     let mut limits = plan.limits(basis);
     let mut standing = Standing::Held;
+    let mut failures = trouble.clone();
+    // The kinds of failure that have been reported since the last good renewal.
+    let mut causes = Vec::new();
     let (mut interrupted, mut done) = (false, false);
     // Then losing the lease while the leftovers are stopped does not change the outcome.
     let mut exited_by_itself = false;
@@ -102,7 +105,8 @@ pub(super) async fn supervise(
                     }
                     if standing == Standing::Held {
                         standing = Standing::AtRisk;
-                        let error = trouble.borrow().clone();
+                        let error = failures.borrow_and_update().clone();
+                        causes = vec![error.kind];
                         report.at_risk(guard.remaining(), &error);
                     }
                 }
@@ -130,6 +134,14 @@ pub(super) async fn supervise(
                 }
                 Status::Released | _ => {}
             },
+            // A broken connection may be followed by a refused login, which is what needs repair.
+            Ok(()) = failures.changed(), if standing == Standing::AtRisk => {
+                let error = failures.borrow_and_update().clone();
+                if !causes.contains(&error.kind) {
+                    causes.push(error.kind);
+                    report.at_risk(guard.remaining(), &error);
+                }
+            }
             signal = signals.next() => keeper.order(Order::Signal(signal)),
             () = plan.overdue(limits) => {
                 keeper.kill();

@@ -242,6 +242,15 @@ impl LockBuilder {
         Self(self.0.on_failure(callback))
     }
 
+    /// Like [`on_failure`](Self::on_failure), for
+    /// [failed releases](crate::LockBuilder::on_release_failure).
+    pub fn on_release_failure(
+        self,
+        callback: impl Fn(&StoreError) + Send + Sync + 'static,
+    ) -> Self {
+        Self(self.0.on_release_failure(callback))
+    }
+
     /// Sets the [clock that times leases](crate::LockBuilder::clock).
     pub fn clock(self, clock: impl Clock) -> Self {
         Self(self.0.clock(clock))

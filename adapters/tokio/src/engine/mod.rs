@@ -390,14 +390,32 @@ impl Engine {
 
     fn note_failure(&mut self, request: &Request, error: StoreError) {
         let active = self.phase == Phase::Active;
-        // A failed renewal is logged with the event `AtRisk`, and an overload fails every waiter.
-        let has_event = self.token.is_some() && !matches!(request, Request::Proclaim { .. });
-        let warn = active && self.last_error().is_none() && !has_event && !is_overload(&error);
+        let releasing = !active && self.token.is_some() && request.releases();
+        let warn = self.is_news(request, &error);
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
         telemetry::request_failed(&self.context.name, request.name(), error, warn);
         if active && request.acquires_or_renews() {
             self.context.notify_failure(error);
+        } else if releasing {
+            self.context.notify_release_failure(error);
         }
+    }
+
+    /// Returns whether a failure should be logged as a warning.
+    fn is_news(&self, request: &Request, error: &StoreError) -> bool {
+        let last = self.last_error().map(StoreError::kind);
+        if self.phase != Phase::Active {
+            // A loss has been logged with its cause.
+            let lost = matches!(self.publisher.status(), Status::Lost { .. });
+            return self.token.is_some() && !lost && last != Some(error.kind());
+        }
+        if self.token.is_some() && !matches!(request, Request::Proclaim { .. }) {
+            // The first failed renewal is logged with the event `AtRisk`.
+            let at_risk = self.publisher.status() == Status::AtRisk;
+            return at_risk && last.is_some_and(|last| last != error.kind());
+        }
+        // An overload fails every waiter.
+        last.is_none() && !is_overload(error)
     }
 
     fn note_contention(&mut self, request: &Request, contended: Option<Contended>) {

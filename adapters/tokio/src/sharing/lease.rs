@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{LeaseConfig, Wait, Waiting};
+use tenure_core::{LeaseConfig, LeaseConfigBuilder, Wait, Waiting};
 use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
@@ -60,14 +60,7 @@ pub(super) fn reconfigured(
     profile: Profile,
     waiting: Waiting,
 ) -> Result<LeaseConfig, LockError> {
-    let (floor, ceiling) = config.poll_pause();
-    LeaseConfig::builder()
-        .term(config.term())
-        .grace(config.grace())
-        .drift(config.drift())
-        .attempt_timeout(config.attempt_timeout())
-        .poll_pause(floor, ceiling)
-        .assurance(config.assurance())
+    LeaseConfigBuilder::from(*config)
         .quantum(profile.quantum)
         .waiting(waiting)
         .build()

@@ -1,0 +1,63 @@
+//! The wait for a release, which outlasts a short outage of the store.
+
+use std::{pin::pin, time::Duration};
+
+use tenure::{LeaseConfig, Released};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
+
+use super::{report::Report, signals::Signals, waiting};
+use crate::exit::Failure;
+
+/// For this long, a release is neither reported as late nor interrupted by a signal.
+const FIRST_ATTEMPT: Duration = Duration::from_secs(1);
+
+/// What a run needs to wait for its releases.
+pub(super) struct Releases {
+    /// The value of `--release-timeout`.
+    pub(super) timeout: Duration,
+    /// The last failure of a release.
+    pub(super) failure: watch::Receiver<Failure>,
+}
+
+impl Releases {
+    /// Starts a release and waits for it, for at most the `remaining` time of the lease but for at
+    /// least one attempt. Returns the signal that ended the wait, if any.
+    pub(super) async fn wait<F: Future<Output = Released>>(
+        &mut self,
+        start: impl FnOnce() -> F,
+        remaining: Duration,
+        config: &LeaseConfig,
+        signals: &mut Signals,
+        report: &Report,
+    ) -> Option<i32> {
+        let (started, limit) =
+            (Instant::now(), self.timeout.min(remaining.max(config.attempt_timeout())));
+        let left = || limit.saturating_sub(started.elapsed());
+        self.failure.mark_unchanged();
+        let mut release = pin!(start());
+        let mut released = timeout(FIRST_ATTEMPT.min(limit), &mut release).await.ok();
+        let (mut signal, mut reported) = (None, false);
+        while released.is_none() && signal.is_none() {
+            tokio::select! {
+                biased;
+                outcome = &mut release => released = Some(outcome),
+                () = sleep(left()) => break,
+                Ok(()) = self.failure.changed(), if !reported && limit > config.attempt_timeout() => {
+                    reported = true;
+                    let error = self.failure.borrow().clone();
+                    report.releasing(left(), &error);
+                }
+                number = waiting::fatal(signals) => signal = Some(number),
+            }
+        }
+        match released {
+            Some(released) if released.found_gone => report.released_gone(),
+            Some(released) if released.confirmed => report.released(reported),
+            _ => report.not_released(config.worst_case().map(|_| config.term())),
+        }
+        signal
+    }
+}
