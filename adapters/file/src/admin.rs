@@ -39,7 +39,7 @@ impl Admin for FileStore {
     fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
         let (inner, lock) = (Arc::clone(&self.inner), lock.clone());
         Box::pin(self.workers.run(move || {
-            let holders = status::read(&inner.open_folder()?, &FileName::of(&lock))?;
+            let holders = inner.holders(&lock)?;
             Ok(lock_status(lock, holders))
         }))
     }
@@ -47,7 +47,10 @@ impl Admin for FileStore {
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
         let inner = Arc::clone(&self.inner);
         let (prefix, after) = (prefix.to_vec(), cursor.unwrap_or_default().to_vec());
-        Box::pin(self.workers.run(move || Ok(page(&inner.open_folder()?, &prefix, &after, PAGE)?)))
+        Box::pin(self.workers.run(move || match inner.open_to_read()? {
+            Some(folder) => Ok(page(&folder, &prefix, &after, PAGE)?),
+            None => Ok(Page::new(Vec::new(), None)),
+        }))
     }
 
     fn break_lock<'a>(&'a self, _: &'a LockName, _: Token) -> AdminFuture<'a, BreakOutcome> {

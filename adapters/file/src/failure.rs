@@ -1,7 +1,11 @@
 use std::{error::Error, fmt, io, path::Path};
 
 use rustix::io::Errno;
-use tenure_store::{ErrorKind, FenceError, StoreError};
+use tenure_store::{ConnectError, ErrorKind, FenceError, StoreError};
+
+/// Ends each message about a folder that another user has or may use.
+pub(crate) const SEVERAL_USERS: &str = "for one lock between several Unix users, use an SQLite \
+    database that all of them can write (sqlite:///PATH), or a server such as Redis";
 
 /// Why the file system kept a lock from being given. Nothing is held when it is told.
 #[derive(Debug)]
@@ -151,6 +155,19 @@ impl From<Failure> for StoreError {
             Some(errno) => error.with_kind(kind).with_code(errno.raw_os_error()),
             None => error.with_kind(kind),
         }
+    }
+}
+
+/// For a failure to open the store's folder.
+impl From<Failure> for ConnectError {
+    fn from(mut failure: Failure) -> Self {
+        if failure.kind == ErrorKind::UnsafeSettings {
+            return Self::Unsafe(failure.text);
+        }
+        if failure.errno == Some(Errno::ACCESS) {
+            failure.text = format!("{}; {SEVERAL_USERS}", failure.text);
+        }
+        Self::Unreachable(failure.into())
     }
 }
 

@@ -11,7 +11,7 @@ use rustix::{
 };
 
 use crate::{
-    failure::{Doing, Failure, attempt},
+    failure::{Doing, Failure, SEVERAL_USERS, attempt},
     medium::Medium,
 };
 
@@ -48,32 +48,51 @@ impl Folder {
     pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let fd = attempt(Doing::Open, path, || rustix::fs::open(path, flags, Mode::empty()))?;
-        Ok(Self { path: path.to_owned(), fd: fd.into() })
+        Ok(Self::from_open(path, fd.into()))
     }
 
-    /// What makes it unfit to hold locks, and what to do about it: whoever can write to the folder
-    /// can take any lock away.
+    /// Like [`open`](Self::open), but fails if the folder is [unfit](Self::unfit).
+    pub(crate) fn open_fit(path: &Path) -> Result<Self, Failure> {
+        let folder = Self::open(path)?;
+        folder.unfit()?.map_or(Ok(folder), |why| Err(Failure::unsafe_folder(why)))
+    }
+
+    pub(crate) fn from_open(path: &Path, fd: File) -> Self {
+        Self { path: path.to_owned(), fd }
+    }
+
+    /// Returns why the folder is unfit to hold this user's locks, and what to do about it. Any user
+    /// who can write to the folder can take its locks away.
     pub(crate) fn unfit(&self) -> Result<Option<String>, Failure> {
+        let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstat(&self.fd))?;
+        let (owner, user) = (stat.st_uid, geteuid().as_raw());
+        if owner == user {
+            return self.writable_by_others();
+        }
+        Ok(Some(format!(
+            "{} belongs to user {owner}, who could take any lock in it away; run as that user \
+             (sudo -u '#{owner}'), or use a folder that belongs to this user ({user}), which has \
+             separate locks; {SEVERAL_USERS}",
+            self.path.display()
+        )))
+    }
+
+    /// Like [`unfit`](Self::unfit), for any owner.
+    pub(crate) fn writable_by_others(&self) -> Result<Option<String>, Failure> {
         let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstat(&self.fd))?;
         let path = self.path.display();
         let (user, mode) = (geteuid().as_raw(), Mode::from_raw_mode(stat.st_mode));
-        Ok(if stat.st_uid != user {
-            Some(format!(
-                "{path} belongs to user {}, who could take any lock in it away; \
-                 use a folder that belongs to this user ({user})",
-                stat.st_uid
-            ))
-        } else if mode.intersects(Mode::WGRP | Mode::WOTH) {
+        Ok(mode.intersects(Mode::WGRP | Mode::WOTH).then(|| {
             // Never `chmod`: other programs may depend on a folder such as /run/lock.
             let advice = if mode.contains(Mode::SVTX) {
                 format!("use a folder of your own inside it, such as {path}/tenure-{user}")
             } else {
                 "use a folder that only this user can write to".to_owned()
             };
-            Some(format!("others may write to {path} and take any lock in it away; {advice}"))
-        } else {
-            None
-        })
+            format!(
+                "others may write to {path} and take any lock in it away; {advice}; {SEVERAL_USERS}"
+            )
+        }))
     }
 
     pub(crate) fn medium(&self) -> Result<Medium, Failure> {

@@ -63,7 +63,8 @@ impl Inner {
         let Inspection::Held { token: Some(token), .. } = self.inspect(lock)? else {
             return Ok(None);
         };
-        let (folder, name) = (self.open_folder()?, FileName::of(lock).leader());
+        let Some(folder) = self.open_to_read()? else { return Ok(None) };
+        let name = FileName::of(lock).leader();
         let Some(mut file) = folder.open_existing(&name, OFlags::RDONLY)? else { return Ok(None) };
         let path = folder.path_of(&name);
         let mut bytes = Vec::new();

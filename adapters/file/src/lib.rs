@@ -16,6 +16,7 @@ mod lock_file;
 mod medium;
 mod monitor;
 mod prune;
+mod read_only;
 mod readers;
 mod record;
 mod seen;

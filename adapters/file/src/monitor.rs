@@ -51,11 +51,9 @@ impl Monitor {
     /// Writes the counters of lost locks again if they were deleted too. Best effort.
     pub(crate) fn restore_counters(&self, lost: &[(LockName, Token)]) {
         thread::sleep(SETTLE);
-        let Ok(folder) = Folder::open(&self.folder) else { return };
-        if matches!(folder.unfit(), Ok(None)) {
-            for (lock, token) in lost {
-                let _best_effort = counter::restore(&folder, lock, *token);
-            }
+        let Ok(folder) = Folder::open_fit(&self.folder) else { return };
+        for (lock, token) in lost {
+            let _best_effort = counter::restore(&folder, lock, *token);
         }
     }
 

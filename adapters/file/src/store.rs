@@ -24,10 +24,10 @@ use crate::{
     lock_file::{LastGrant, LockFile},
     medium::Medium,
     monitor::Monitor,
-    readers,
+    read_only, readers,
     record::{Holder, Record},
     seen::SeenTokens,
-    status,
+    status::{self, Holders},
     workers::Workers,
 };
 
@@ -70,7 +70,7 @@ impl FileStore {
 
     /// Returns a builder with the defaults of [`open`](Self::open).
     pub const fn builder() -> FileStoreBuilder {
-        FileStoreBuilder { allow_network: false }
+        FileStoreBuilder { allow_network: false, read_only: false }
     }
 
     /// Returns the folder's absolute path.
@@ -96,6 +96,7 @@ impl FileStore {
 #[must_use = "does nothing until `open`"]
 pub struct FileStoreBuilder {
     allow_network: bool,
+    read_only: bool,
 }
 
 impl FileStoreBuilder {
@@ -103,6 +104,15 @@ impl FileStoreBuilder {
     /// work between all clients and to survive a restart of the server. The default is `false`.
     pub const fn allow_network(mut self, allow: bool) -> Self {
         self.allow_network = allow;
+        self
+    }
+
+    /// Opens the store only to ask who holds its locks. It then writes nothing, refuses to grant a
+    /// lock, and treats a missing folder as empty. The default is `false`.
+    ///
+    /// Root may ask about any user's folder, and follows only its own symbolic links to it.
+    pub const fn read_only(mut self, read_only: bool) -> Self {
+        self.read_only = read_only;
         self
     }
 
@@ -115,20 +125,28 @@ impl FileStoreBuilder {
         let given = folder.as_ref();
         let path = absolute(given)
             .map_err(|_| ConnectError::Invalid("the file store needs a folder's path".into()))?;
-        let unreachable = |failure: Failure| ConnectError::Unreachable(failure.into());
-        Folder::create(&path).map_err(unreachable)?;
-        let folder = Folder::open(&path).map_err(unreachable)?;
-        if let Some(why) = folder.unfit().map_err(unreachable)? {
-            return Err(ConnectError::Unsafe(why));
-        }
-        let guarantees = self.guarantees(&path, folder.medium().map_err(unreachable)?)?;
+        let folder = if self.read_only {
+            read_only::open(&path)?
+        } else {
+            Folder::create(&path)?;
+            Some(Folder::open_fit(&path)?)
+        };
+        let existing = path.ancestors().find(|path| path.exists()).unwrap_or(&path);
+        let medium = match folder {
+            Some(folder) => folder.medium()?,
+            None => attempt(Doing::Look, existing, || Medium::of_folder(existing))?,
+        };
+        let guarantees = self.guarantees(&path, medium)?;
         let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        let resolved = attempt(Doing::Look, &path, || path.canonicalize()).map_err(unreachable)?;
+        let mut resolved = attempt(Doing::Look, existing, || existing.canonicalize())?;
+        resolved.extend(path.iter().skip(existing.iter().count()));
         let scope = format!("folder {} on {host}", resolved.display());
         let holdings = Arc::default();
         let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
         let seen = SeenTokens::default();
-        let inner = Inner { folder: path, host, scope, guarantees, holdings, monitor, seen };
+        let read_only = self.read_only;
+        let inner =
+            Inner { folder: path, read_only, host, scope, guarantees, holdings, monitor, seen };
         Ok(FileStore { inner: Arc::new(inner), workers: Arc::default(), mode: Mode::Exclusive })
     }
 
@@ -308,6 +326,7 @@ impl FileStore {
 /// The store without its futures. Everything here may block.
 pub(crate) struct Inner {
     pub(crate) folder: PathBuf,
+    read_only: bool,
     host: String,
     scope: String,
     guarantees: Guarantees,
@@ -396,7 +415,14 @@ impl Inner {
     }
 
     pub(crate) fn inspect(&self, lock: &LockName) -> Result<Inspection, Failure> {
-        Ok(status::read(&self.open_folder()?, &FileName::of(lock))?.into())
+        Ok(self.holders(lock)?.into())
+    }
+
+    pub(crate) fn holders(&self, lock: &LockName) -> Result<Holders, Failure> {
+        match self.open_to_read()? {
+            Some(folder) => status::read(&folder, &FileName::of(lock)),
+            None => Ok(Holders::Readers(Vec::new())),
+        }
     }
 
     fn take(&self, lock: &LockName, mode: Mode) -> Result<Taken, Failure> {
@@ -473,11 +499,16 @@ impl Inner {
     }
 
     pub(crate) fn open_folder(&self) -> Result<Folder, Failure> {
-        let folder = Folder::open(&self.folder)?;
-        match folder.unfit()? {
-            Some(why) => Err(Failure::unsafe_folder(why)),
-            None => Ok(folder),
+        if self.read_only {
+            let path = self.folder.display();
+            return Err(Failure::needs_repair(format!("the store in {path} was opened read-only")));
         }
+        Folder::open_fit(&self.folder)
+    }
+
+    /// Returns `None` if the store is read-only and its folder does not exist.
+    pub(crate) fn open_to_read(&self) -> Result<Option<Folder>, Failure> {
+        if self.read_only { read_only::open(&self.folder) } else { self.open_folder().map(Some) }
     }
 }
 

@@ -207,6 +207,25 @@ fn a_folder_of_somebody_else_is_refused() {
 }
 
 #[test]
+fn a_read_only_store_creates_nothing_and_sees_a_folder_that_appears_later() {
+    use futures_lite::future::block_on;
+    use tenure_store::{Inspection, LockName, Store as _};
+
+    let fixture = Fixture::new();
+    let (folder, name) = (fixture.path("later/locks"), LockName::new("nightly").unwrap());
+    let store = FileStore::builder().read_only(true).open(&folder).unwrap();
+    assert_eq!(block_on(store.inspect(&name)).unwrap(), Inspection::Free);
+    assert!(!fixture.path("later").exists());
+
+    assert_eq!(FileStore::open(&folder).unwrap().scope(), store.scope());
+    let file = fs::File::create(folder.join("nightly.lock")).unwrap();
+    file.lock().unwrap();
+    assert!(matches!(block_on(store.inspect(&name)), Ok(Inspection::Held { .. })));
+    let error = block_on(store.pruner().unwrap().prune()).unwrap_err();
+    assert!(error.to_string().contains("read-only"), "{error}");
+}
+
+#[test]
 fn a_file_in_place_of_the_folder_is_refused() {
     let fixture = Fixture::new();
     let file = fixture.path("file");

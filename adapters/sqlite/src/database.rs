@@ -2,7 +2,7 @@ use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
 use tenure_dialects::record::{Document, Trouble, sqlite};
-use tenure_store::StoreError;
+use tenure_store::{ErrorKind, StoreError};
 use tenure_support::record::{Backend, Key, Listed, Stored, Version, Write};
 use tokio::{sync::Semaphore, task::spawn_blocking};
 
@@ -20,6 +20,8 @@ const BUSY_PAUSE: Duration = Duration::from_millis(2);
 #[derive(Debug)]
 pub(crate) struct Database {
     pub(crate) path: PathBuf,
+    /// Whether a read treats a missing file or table as empty.
+    pub(crate) may_be_missing: bool,
     /// One request at a time, so that the others wait in order and can be cancelled.
     turn: Arc<Semaphore>,
 }
@@ -34,7 +36,7 @@ struct RecordRow {
 
 impl Database {
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self { path, turn: Arc::new(Semaphore::new(1)) }
+        Self { path, may_be_missing: false, turn: Arc::new(Semaphore::new(1)) }
     }
 
     /// Creates the file and the table, unless they exist.
@@ -48,6 +50,21 @@ impl Database {
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
         self.run_with(OpenFlags::empty(), work).await
+    }
+
+    async fn query<T: Default + Send + 'static>(
+        &self,
+        work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        if self.may_be_missing && matches!(self.path.try_exists(), Ok(false)) {
+            return Ok(T::default());
+        }
+        match self.run(work).await {
+            Err(error) if self.may_be_missing && error.kind() == ErrorKind::NotInitialised => {
+                Ok(T::default())
+            }
+            rows => rows,
+        }
     }
 
     async fn run_with<T: Send + 'static>(
@@ -82,7 +99,7 @@ impl Database {
 impl Backend for Database {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         let id = key.id().to_string();
-        let row = self.run(move |connection| {
+        let row = self.query(move |connection| {
             let uptime = uptime();
             connection.query_row(sqlite::READ, [id], |row| record_row(row, uptime)).optional()
         });
@@ -107,7 +124,7 @@ impl Backend for Database {
 
     async fn list(&self, _: &[u8], cursor: Option<&str>) -> Result<Listed, StoreError> {
         let after = cursor.unwrap_or_default().to_owned();
-        let rows = self.run(move |connection| {
+        let rows = self.query(move |connection| {
             let (uptime, mut statement) = (uptime(), connection.prepare(sqlite::LIST)?);
             statement.query_map([after], |row| record_row(row, uptime))?.collect()
         });

@@ -1,5 +1,5 @@
 use std::{
-    path::{self, Path},
+    path::{self, Path, PathBuf},
     sync::Arc,
 };
 
@@ -20,10 +20,17 @@ impl SqliteStore {
     ///
     /// [`ConnectError::Invalid`] if the URL is malformed, and the errors of [`open`](Self::open).
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let path = StoreAddress::parse(url)?.sqlite_file().ok_or_else(|| {
-            ConnectError::Invalid("an SQLite address names a file: write sqlite:///PATH".into())
-        })?;
-        Self::open(path).await
+        Self::open(file_of(url)?).await
+    }
+
+    /// Like [`connect`](Self::connect), but creates neither the file nor the table. While they are
+    /// missing, every lock is free and none can be acquired.
+    ///
+    /// # Errors
+    ///
+    /// As for [`connect`](Self::connect).
+    pub async fn connect_existing(url: &str) -> Result<Self, ConnectError> {
+        Self::open_with(&file_of(url)?, false).await
     }
 
     /// Opens the database at `path`, and creates the file and Tenure's table if they do not exist.
@@ -35,14 +42,28 @@ impl SqliteStore {
     /// a network file system; [`ConnectError::Unreachable`] if the file cannot be opened or is not a
     /// database.
     pub async fn open(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
+        Self::open_with(path.as_ref(), true).await
+    }
+
+    async fn open_with(path: &Path, create: bool) -> Result<Self, ConnectError> {
         let path = path::absolute(path)
             .map_err(|error| ConnectError::Invalid(format!("invalid database path: {error}")))?;
-        let database = Database::new(path);
+        let mut database = Database::new(path);
         let guarantees = self_check(&database)?;
-        database.create().await.map_err(ConnectError::Unreachable)?;
+        if create {
+            database.create().await.map_err(ConnectError::Unreachable)?;
+        } else {
+            database.may_be_missing = true;
+        }
         let scope = format!("database {database}");
         Ok(Self(Arc::new(RecordStore::new(database, guarantees, scope))))
     }
+}
+
+fn file_of(url: &str) -> Result<PathBuf, ConnectError> {
+    StoreAddress::parse(url)?.sqlite_file().ok_or_else(|| {
+        ConnectError::Invalid("an SQLite address names a file: write sqlite:///PATH".into())
+    })
 }
 
 tenure_support::delegate_record_store!(SqliteStore);

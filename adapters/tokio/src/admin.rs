@@ -4,9 +4,31 @@
 //! never base a locking decision on it. A holder is named only if it opted in with
 //! `LockBuilder::identify`, as `tenure run` does.
 
+use std::sync::Arc;
+
 use tenure_core::Token;
 pub use tenure_store::BreakOutcome;
-use tenure_store::{Admin, LockName, LockStatus, Store, StoreError};
+use tenure_store::{Admin, ConnectError, LockName, LockStatus, Store, StoreError};
+
+use crate::{client::Client, registry};
+
+/// Like [`connect`](crate::connect), for a client that only calls this module's functions or observes
+/// an election.
+///
+/// It does not create a file store or an SQLite database: a missing one has no holders. Root may ask
+/// about the file store of any user.
+///
+/// # Errors
+///
+/// As for [`connect`](crate::connect).
+pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
+    let address = Arc::<str>::from(address.as_ref());
+    Client::open(Box::new(move || {
+        let address = Arc::clone(&address);
+        Box::pin(async move { registry::open_existing(&address).await })
+    }))
+    .await
+}
 
 /// Returns the holders of the lock `name`.
 ///

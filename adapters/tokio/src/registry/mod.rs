@@ -21,6 +21,14 @@ pub(crate) async fn open(address: &str) -> Result<Arc<dyn Store>, ConnectError> 
     Ok(store)
 }
 
+/// Like [`open`], but creates no folder, file or table on this machine.
+pub(crate) async fn open_existing(address: &str) -> Result<Arc<dyn Store>, ConnectError> {
+    match providers::open_existing(&StoreAddress::parse(address)?).await? {
+        Some(store) => Ok(store),
+        None => open(address).await,
+    }
+}
+
 pub(crate) async fn init(address: &str) -> Result<(), ConnectError> {
     let address = StoreAddress::parse(address)?;
     let client = client(address.scheme())?;

@@ -1,5 +1,9 @@
 //! The table of stores. A new store is one entry.
 
+use std::sync::Arc;
+
+use tenure_store::{ConnectError, Store, StoreAddress};
+
 use super::provider::{Provider, client};
 
 pub(super) static PROVIDERS: &[Provider] = &[
@@ -158,23 +162,37 @@ pub(super) static PROVIDERS: &[Provider] = &[
     },
 ];
 
+/// Opens a store of this machine without creating it. Returns `None` for any other store.
+pub(super) async fn open_existing(
+    address: &StoreAddress,
+) -> Result<Option<Arc<dyn Store>>, ConnectError> {
+    match address.scheme() {
+        #[cfg(all(feature = "file", unix))]
+        "file" => {
+            let builder = tenure_file::FileStore::builder().read_only(true);
+            Ok(Some(Arc::new(builder.open(address.folder().unwrap_or_default())?)))
+        }
+        #[cfg(feature = "sqlite")]
+        "sqlite" => Ok(Some(Arc::new(
+            tenure_sqlite::SqliteStore::connect_existing(address.expose()).await?,
+        ))),
+        _ => Ok(None),
+    }
+}
+
 #[cfg(all(feature = "file", not(unix)))]
-async fn open_folder(
-    _: &str,
-) -> Result<std::sync::Arc<dyn tenure_store::Store>, tenure_store::ConnectError> {
-    Err(tenure_store::ConnectError::Invalid("the file store needs a Unix system".into()))
+async fn open_folder(_: &str) -> Result<Arc<dyn Store>, ConnectError> {
+    Err(ConnectError::Invalid("the file store needs a Unix system".into()))
 }
 
 #[cfg(all(feature = "file", unix))]
-async fn open_folder(url: &str) -> Result<tenure_file::FileStore, tenure_store::ConnectError> {
-    tenure_file::FileStore::open(
-        tenure_store::StoreAddress::parse(url)?.folder().unwrap_or_default(),
-    )
+async fn open_folder(url: &str) -> Result<tenure_file::FileStore, ConnectError> {
+    tenure_file::FileStore::open(StoreAddress::parse(url)?.folder().unwrap_or_default())
 }
 
 /// `memory://NAME` is the same store throughout the process, as any other address is.
 #[cfg(feature = "memory")]
-async fn open_memory(url: &str) -> Result<tenure_memory::MemoryStore, tenure_store::ConnectError> {
+async fn open_memory(url: &str) -> Result<tenure_memory::MemoryStore, ConnectError> {
     use std::{
         collections::BTreeMap,
         sync::{Mutex, PoisonError},
