@@ -28,6 +28,7 @@ pub(crate) async fn main(command: StoreCommand) -> Result<u8, Failure> {
 /// Creates what the store needs, and shows the scope that the address resolves to.
 async fn init(store: StoreOperand) -> Result<u8, Failure> {
     let address = Address::of(store.into())?;
+    address.check_creation()?;
     tenure::init(address.expose()).await?;
     // The outcome stands even if this fails: an administrator's login may be unfit for locking.
     let cause = match timeout(CONNECT_TIMEOUT, address.open()).await {
@@ -58,6 +59,7 @@ async fn prune(all_clients_upgraded: bool, store: StoreOperand) -> Result<u8, Fa
         ));
     }
     let address = Address::of(store.into())?;
+    address.check_creation()?;
     let count = tenure::prune(address.expose(), AllClientsUpgraded).await?;
     print(format!("removed {count} free lock{}\n", if count == 1 { "" } else { "s" }).as_bytes())
 }

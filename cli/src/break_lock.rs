@@ -24,7 +24,7 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
     let token = store::token(args.token)?;
     let is_store_named = args.store.store.is_some() || args.store.store_file.is_some();
     let address = Address::of(args.store)?;
-    let store = address.open().await?;
+    let store = address.open_existing().await?;
     store::ignored_options(&*store).for_each(say);
 
     let holders = status::with_permits(&store, &name).await?;

@@ -25,7 +25,10 @@ const CLOCK_WATCH: Duration = Duration::from_millis(250);
 /// Says what a lock in a store is worth.
 pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     let address = Address::of(args.store.into())?;
-    let store = address.open().await?;
+    address.check_creation()?;
+    // Opening an existing folder creates nothing, and shows whether this user can lock there.
+    let is_there = address.is_folder() && address.missing_path().is_none();
+    let store = if is_there { address.open().await? } else { address.open_existing().await? };
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();

@@ -26,6 +26,7 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
             let leadership = match holder.wait(election.campaign(value.as_bytes())).await {
                 Outcome::Granted(leadership) => leadership,
                 Outcome::Denied(error) => return Err(error.into()),
+                Outcome::Failed(failure) => return Err(failure),
                 Outcome::Hopeless => return Ok(exit::BUSY),
                 Outcome::Interrupted(code) => return Ok(code),
             };

@@ -14,7 +14,7 @@ use crate::{
 pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
     let args::Leader { store, watch, json, name } = args;
     let lock_name = store::lock_name(&name)?;
-    let store = Address::of(store)?.open().await?;
+    let store = Address::of(store)?.open_existing().await?;
     store::ignored_options(&*store).for_each(say);
     let lock = Lock::new(store, lock_name.as_bytes()).map_err(Failure::usage)?;
     let election = Election::new(lock).map_err(Failure::usage)?;

@@ -29,7 +29,7 @@ pub(crate) async fn main(args: args::List) -> Result<u8, Failure> {
     let prefix = args.prefix.unwrap_or_default();
     secrets::check_name(&prefix)?;
     let address = Address::of(args.store)?;
-    let store = address.open().await?;
+    let store = address.open_existing().await?;
     store::ignored_options(&*store).for_each(say);
 
     let mut listing = admin::list(&*store, prefix.as_bytes());

@@ -10,14 +10,17 @@ mod elect;
 mod exit;
 mod fence;
 mod holders;
+mod home;
 mod init;
 mod leader;
+mod limits;
 mod list;
 mod manual;
 mod notes;
 mod output;
 mod run;
 mod secrets;
+mod seen;
 mod state;
 mod status;
 mod store;
@@ -38,6 +41,7 @@ fn main() -> ExitCode {
     // Whoever starts us may ignore it, and then the system would not tell how the command ended.
     // SAFETY: the default action runs no code of ours.
     let _as_ever = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
+    limits::prepare();
     // SAFETY: no thread has been started yet.
     let code = match unsafe { init::serve() } {
         Ok(Some(code)) => code,

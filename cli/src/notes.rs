@@ -19,7 +19,7 @@ pub(crate) const RUN: &[Section] = &[
         "\
 tenure run backup ./backup.sh
 tenure run -n -E 0 sync -c 'rsync -a src/ dst/ && touch done'
-tenure run --once-per 1d --at-most 2h nightly -- ./backup.sh
+tenure run --once-per 1d --at-most 2h --wait 3h nightly -- ./backup.sh
 tenure run --shared orders -- ./report
 tenure run --limit 4 exports -- ./export
 tenure run --also account-7 account-3 -- ./transfer",
@@ -90,6 +90,14 @@ Session locks have no TTL: those of a file store, postgres+advisory,
 mysql+getlock and sqlserver+applock. If tenure is suspended, the command
 keeps running and the lock stays held, except that MySQL frees it after
 30 s.",
+    ),
+    (
+        "If the release fails",
+        "\
+tenure says so, and retries until the lease would end, for at most
+--release-timeout. HUP, INT, QUIT or TERM ends this, and after an INT or
+TERM during the command there is only one attempt. The exit code is the
+command's in every case.",
     ),
     (
         "Signals",

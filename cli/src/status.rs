@@ -16,7 +16,7 @@ use crate::{
 pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let name = store::lock_name(&args.name)?;
     let address = Address::of(args.store)?;
-    let store = address.open().await?;
+    let store = address.open_existing().await?;
     store::ignored_options(&*store).for_each(say);
     let holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
     if args.json {

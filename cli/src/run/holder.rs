@@ -25,7 +25,7 @@ use super::{
 use crate::{
     exit::{self, Failure},
     secrets,
-    state::SeenToken,
+    seen::SeenToken,
     store::{self, Address},
     variables,
 };
@@ -56,6 +56,8 @@ pub(crate) struct Holder<'a> {
 pub(crate) enum Outcome<G> {
     Granted(G),
     Denied(AcquireError),
+    /// This process could not run the command even with the lock.
+    Failed(Failure),
     /// The caller's own process tree holds the lock. That has been reported.
     Hopeless,
     /// By a signal, with the exit code for it.
@@ -174,7 +176,7 @@ impl<'a> Holder<'a> {
             () = waiting::narrate(targets, &mut self.contended, place, report), if patient => {
                 Outcome::Hopeless
             }
-            never = waiting::complain(&mut self.trouble, report) => match never {},
+            failure = waiting::complain(&mut self.trouble, report) => Outcome::Failed(failure),
         };
         self.granted_at = SystemClock::default().now();
         self.owes = !matches!(outcome, Outcome::Granted(_));

@@ -17,7 +17,7 @@ use nix::{
     sys::prctl,
     unistd::{Pid, getpgrp, write},
 };
-use tokio::{io::AsyncReadExt, net::UnixStream, task::spawn_blocking};
+use tokio::{io::AsyncReadExt, net::UnixStream};
 
 use super::{
     descendants,
@@ -112,23 +112,21 @@ impl Keeper {
         let _gone = self.watchdog.kill();
     }
 
-    /// After the last note: waits until the watchdog and all that it had started are gone.
-    pub(super) async fn finish(self, done: bool) -> io::Result<End> {
+    /// After the last note: blocks until the watchdog and all that it had started are gone. Tenure's
+    /// thread renews the lease meanwhile, and the process limit may not allow another thread.
+    pub(super) fn finish(self, done: bool) -> io::Result<End> {
         let Self { mut watchdog, spared, terminal, control } = self;
         drop(control);
-        spawn_blocking(move || {
-            if done && let Some(code) = watchdog.wait()?.code() {
-                return Ok(End::Exited(u8::try_from(code).unwrap_or(u8::MAX)));
-            }
-            watchdog.kill()?;
-            watchdog.wait()?;
-            descendants::kill_all(&spared)?;
-            if let Some(terminal) = terminal {
-                let _background = terminal.reclaim();
-            }
-            Ok(End::WatchdogDied)
-        })
-        .await?
+        if done && let Some(code) = watchdog.wait()?.code() {
+            return Ok(End::Exited(u8::try_from(code).unwrap_or(u8::MAX)));
+        }
+        watchdog.kill()?;
+        watchdog.wait()?;
+        descendants::kill_all(&spared)?;
+        if let Some(terminal) = terminal {
+            let _background = terminal.reclaim();
+        }
+        Ok(End::WatchdogDied)
     }
 }
 

@@ -50,6 +50,7 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
                 return Ok(args.conflict_exit_code);
             }
             Outcome::Denied(error) => return Err(error.into()),
+            Outcome::Failed(failure) => return Err(failure),
             Outcome::Hopeless => return Ok(args.conflict_exit_code),
             Outcome::Interrupted(code) => return Ok(code),
         };

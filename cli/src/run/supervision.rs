@@ -151,7 +151,7 @@ pub(super) async fn supervise(
             }
         }
     }
-    let end = keeper.finish(done).await.map_err(Failure::system)?;
+    let end = keeper.finish(done).map_err(Failure::system)?;
     match (standing, end) {
         (Standing::TimedOut, _) => Ok(Ending::TimedOut),
         (Standing::Ending, _) if !exited_by_itself => Ok(Ending::Lost),

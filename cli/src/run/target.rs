@@ -12,7 +12,7 @@ use crate::{
     duration::{millis, typed},
     exit::Failure,
     holders::Holders,
-    state::SeenToken,
+    seen::SeenToken,
     store::{self, Address},
 };
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     future::pending,
     io::{IsTerminal, stderr},
     pin::pin,
@@ -31,6 +30,7 @@ use super::{
 use crate::{
     duration::typed,
     exit::Failure,
+    limits,
     output::{visible, write_error},
     store::{self, Address},
 };
@@ -58,6 +58,7 @@ pub(super) async fn connect(
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
     while store::may_be_starting(&error) {
+        limits::reached().map_or(Ok(()), Err)?;
         let mut failure = Failure::from(error);
         if !left().is_zero() && reported.insert(failure.text.clone()) {
             report.no_answer(&failure);
@@ -154,17 +155,18 @@ fn in_background() -> bool {
     tcgetpgrp(stderr()).is_ok_and(|group| group != getpgrp())
 }
 
-/// Reports each distinct failure of the store once.
-pub(super) async fn complain(
-    trouble: &mut watch::Receiver<Failure>,
-    report: &Report,
-) -> Infallible {
+/// Reports each distinct failure of the store once. Returns only if this process has reached a resource
+/// limit.
+pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Report) -> Failure {
     let mut reported = BTreeSet::new();
     while trouble.changed().await.is_ok() {
         let failure = trouble.borrow_and_update().clone();
         if reported.insert(failure.text.clone()) {
             if stderr().is_terminal() {
                 erase_line();
+            }
+            if let Some(limit) = limits::reached() {
+                return limit;
             }
             report.no_answer(&failure);
         }

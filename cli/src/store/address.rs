@@ -6,9 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use tenure::{ConnectError, Store, StoreAddress};
+use nix::unistd::{AccessFlags, access};
+use tenure::{Client, ConnectError, Store, StoreAddress};
 
-use crate::{args::StoreArgs, exit::Failure, secrets, state};
+use crate::{args::StoreArgs, exit::Failure, home, secrets, state};
 
 /// The variable that names the store. It may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
@@ -93,9 +94,47 @@ impl Address {
 
     /// Like [`open`](Self::open), for a caller that may retry.
     pub(crate) async fn connect(&self) -> Result<Arc<dyn Store>, ConnectError> {
+        self.check_creation()?;
+        self.connected(tenure::connect(self.expose())).await
+    }
+
+    /// Like [`open`](Self::open), for a question. It creates nothing on this machine.
+    pub(crate) async fn open_existing(&self) -> Result<Arc<dyn Store>, Failure> {
+        let is_denied = |path: PathBuf| {
+            home::nearest_existing(&path)
+                .is_some_and(|above| access(above, AccessFlags::W_OK).is_err())
+        };
+        // A store that this user can neither see nor create is not reported as empty.
+        if self.missing_path().is_some_and(is_denied) {
+            return self.open().await;
+        }
+        Ok(self.connected(tenure::admin::connect(self.expose())).await?)
+    }
+
+    /// Fails if root would create the store in another user's home.
+    pub(crate) fn check_creation(&self) -> Result<(), ConnectError> {
+        let Some(path) = self.missing_path() else { return Ok(()) };
+        let Some(owner) = home::foreign_owner(&path) else { return Ok(()) };
+        Err(ConnectError::Unsafe(format!(
+            "root does not create {} in the home of user {owner}, who could not use it: run as that \
+             user (sudo -u '#{owner}'), use root's own home (sudo -H), or name another store with \
+             --store",
+            path.display()
+        )))
+    }
+
+    /// Returns the folder or file of a store on this machine, if it does not exist.
+    pub(crate) fn missing_path(&self) -> Option<PathBuf> {
+        let path = self.folder.clone().or_else(|| self.clean.sqlite_file())?;
+        path::absolute(path).ok().filter(|path| !path.exists())
+    }
+
+    async fn connected(
+        &self,
+        connect: impl Future<Output = Result<Client, ConnectError>>,
+    ) -> Result<Arc<dyn Store>, ConnectError> {
         tracing::debug!("connecting to {self}");
-        let store = tenure::connect(self.expose()).await;
-        let store = store.inspect_err(|error| tracing::debug!(%error, "cannot connect"))?;
+        let store = connect.await.inspect_err(|error| tracing::debug!(%error, "cannot connect"))?;
         tracing::debug!(scope = store.scope(), "connected");
         Ok(Arc::new(store))
     }

@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock, Weak, mpsc},
     task::{Context, Poll, ready},
     thread,
+    time::Duration,
 };
 
 use tenure_store::{ErrorKind, StoreError};
@@ -109,7 +110,10 @@ fn start() -> io::Result<Handle> {
     // The runtime is built on the new thread: dropping it in an async caller would panic.
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);
-        match Builder::new_current_thread().enable_all().thread_name("tenure-blocking").build() {
+        let mut builder = Builder::new_current_thread();
+        // Idle threads stay: once a job has used up the process limit, a renewal could start no other.
+        builder.enable_all().thread_name("tenure-blocking").thread_keep_alive(Duration::MAX);
+        match builder.build() {
             Ok(runtime) => {
                 drop(sender.send(Ok(runtime.handle().clone())));
                 runtime.block_on(pending())

@@ -15,6 +15,7 @@ mod support;
 mod addresses;
 mod application_data;
 mod etcd;
+mod host;
 mod kubernetes;
 mod long;
 mod operators;
