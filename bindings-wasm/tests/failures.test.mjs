@@ -187,3 +187,28 @@ test("a store that wraps another can pass on a copy of the call", limit, async (
   });
   assert.equal(await new LockManager(store).request("nightly", { ifAvailable: true }, Boolean), true);
 });
+
+test("a refused renewal is reported once, and it and a refused release are retried", limit, async () => {
+  const store = memory();
+  const locks = new LockManager(store, { ttl: 9_000 });
+  const lease = await locks.acquire("job");
+  // Refuses the next two requests, and resolves at the third.
+  const refuseTwice = () =>
+    new Promise((resolve) => {
+      let left = 2;
+      store.fault = () => {
+        if (left-- > 0) throw new StoreError({ kind: "refused", permanent: true }, "wrong password");
+        resolve();
+      };
+    });
+  const lines = await printed("warn", () => Promise.race([refuseTwice(), lease.lost()]));
+  assert.deepEqual(lines, ['tenure: the store refused to renew "job": wrong password']);
+
+  const retried = refuseTwice();
+  assert.equal(await lease.release(), false);
+  // The retries do not keep the process alive.
+  const alive = setTimeout(ignore, limit.timeout);
+  await retried;
+  clearTimeout(alive);
+  assert.equal(await locks.request("job", { ifAvailable: true }, (next) => next !== null), true);
+});

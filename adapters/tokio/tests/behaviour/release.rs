@@ -52,6 +52,30 @@ async fn a_guard_dropped_while_the_store_is_away_releases_when_it_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_renewal_and_a_refused_release_are_retried() {
+    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let (sender, failures) = std::sync::mpsc::channel();
+    let report = move |error: &tenure::StoreError| sender.send(error.to_string()).unwrap();
+    let lock = store.builder(&clock).on_release_failure(report).build().unwrap();
+    let ttl = lock.config().term();
+    let guard = lock.acquire().await.unwrap();
+    store.set_mood(Mood::Refusing("wrong password"));
+    sleep(ttl / 2).await;
+    assert_eq!(guard.status().borrow(), Status::AtRisk);
+    store.set_mood(Mood::Well);
+    sleep(ttl).await;
+    assert!(guard.check().is_ok() && failures.try_recv().is_err());
+
+    store.set_mood(Mood::Refusing("wrong password"));
+    drop(guard);
+    sleep(ttl / 8).await;
+    assert!(failures.try_recv().unwrap().contains("wrong password"));
+    store.set_mood(Mood::Well);
+    sleep(ttl / 8).await;
+    assert!(store.is_free());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_dropped_release_goes_on_in_the_background() {
     let (store, clock) = (TestStore::new(), VirtualClock::new());
     let guard = store.lock(&clock).acquire().await.unwrap();

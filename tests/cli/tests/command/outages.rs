@@ -1,5 +1,8 @@
-//! A store that is not up yet, or that goes away before the release.
+//! A store that is not up yet, or that fails for a while during a run.
 
+use std::{io::Write as _, process::Stdio};
+
+use nix::sys::signal::Signal;
 use tenure_servers::{postgres, url};
 
 use crate::{
@@ -42,10 +45,86 @@ fn wait_does_not_cover_a_refusal() {
 fn a_release_or_a_record_that_is_not_confirmed_is_reported() {
     let (server, home) = (Server::start(&[]), Home::new());
     let script = format!("redis-cli -p {} acl setuser default -@scripting", server.port());
-    let line =
-        format!("tenure run -q --store {} --ttl 1h --once-per 1d n -c '{script}'", server.url());
+    let options = "-q --ttl 1h --release-timeout 2s --once-per 1d";
+    let line = format!("tenure run --store {} {options} n -c '{script}'", server.url());
     let mut run = Running::of(&mut home.shell(&line));
     run.tells("the command succeeded, but may run again in this period");
     run.tells(r#"did not confirm the release of "n": either it stays locked for up to 1 h"#);
     assert_eq!(run.code(), 0);
+}
+
+/// Starts a run whose command exits with 3 when it reads a line.
+fn job(home: &Home, store: &str, options: &[&str]) -> Running {
+    let arguments =
+        [options, &["--json", "--store", store, "n", "sh", "-c", "echo held; read x; exit 3"]];
+    let mut run = Running::of(home.tenure(arguments.concat()).stdin(Stdio::piped()));
+    assert_eq!(run.line(), "held");
+    run
+}
+
+fn end(run: &mut Running) {
+    run.child.stdin.take().unwrap().write_all(b"\n").unwrap();
+}
+
+#[test]
+fn a_holder_names_each_cause_and_outlasts_a_refusal() {
+    let (mut server, home) = (Server::start(&["--appendonly", "yes"]), Home::new());
+    let mut run = job(&home, &server.url(), &["run", "--ttl", "30s"]);
+    server.ask("save");
+    server.kill();
+    assert!(run.tells("at_risk").contains(r#""kind":"unreachable""#));
+    run.signal(Signal::SIGSTOP);
+    server.restart().unwrap();
+    server.ask("acl setuser default -@scripting");
+    run.signal(Signal::SIGCONT);
+    run.tells(r#""kind":"permission""#);
+    server.ask("acl setuser default +@all");
+    run.tells("recovered");
+    end(&mut run);
+    assert_eq!(run.code(), 3);
+}
+
+#[test]
+fn a_release_outlasts_a_restart() {
+    let (mut server, home) = (postgres::start(&[]).unwrap(), Home::new());
+    let store = url("postgres", &[server.port()]);
+    assert!(home.output(["store", "init", &store]).status.success());
+    for command in ["run", "elect"] {
+        let mut run = job(&home, &store, &[command, "--ttl", "1h"]);
+        server.kill();
+        end(&mut run);
+        run.expect_event("releasing", "remaining_ms:n text:s kind:s");
+        server.restart().unwrap();
+        assert!(run.tells(r#""event":"released""#).contains(r#""confirmed":true"#));
+        assert_eq!(run.code(), 3);
+        assert!(home.output(["status", "--store", &store, "n"]).status.success());
+    }
+}
+
+#[test]
+fn a_signal_or_the_end_of_the_lease_ends_a_release_and_keeps_the_exit_code() {
+    for (ttl, signal) in
+        [("1h", Some(Signal::SIGTERM)), ("1h", Some(Signal::SIGHUP)), ("12s", None)]
+    {
+        let (mut server, home) = (Server::start(&[]), Home::new());
+        let mut run = job(&home, &server.url(), &["run", "--ttl", ttl, "--release-timeout", "1h"]);
+        server.kill();
+        end(&mut run);
+        if let Some(signal) = signal {
+            run.tells("releasing");
+            run.signal(signal);
+        }
+        assert!(run.tells(r#""event":"released""#).contains(r#""confirmed":false"#));
+        assert_eq!(run.code(), 3);
+    }
+}
+
+#[test]
+fn a_run_that_was_told_to_end_gives_its_release_one_attempt() {
+    let (mut server, home) = (Server::start(&[]), Home::new());
+    let mut run = job(&home, &server.url(), &["run", "--ttl", "1h", "--release-timeout", "1h"]);
+    server.kill();
+    run.signal(Signal::SIGTERM);
+    assert!(!run.rest_told().concat().contains("releasing"));
+    assert_eq!(run.code(), 143);
 }

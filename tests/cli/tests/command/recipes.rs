@@ -44,6 +44,19 @@ fn the_crontab_runs_the_job_once_on_three_machines() {
 }
 
 #[test]
+fn the_crontab_waits_out_a_failover_at_the_scheduled_minute() {
+    let mut server = Server::start(&[]);
+    let crontab = recipe("crontab", &server);
+    let command = crontab.split_whitespace().skip(6).collect::<Vec<_>>().join(" ");
+    let home = machine("backup.sh", "echo ran");
+    server.kill();
+    let mut run = Running::of(home.shell(&command).env("TENURE_STORE", server.url()));
+    run.tells("still waiting");
+    server.restart().unwrap();
+    assert_eq!((run.line(), run.code()), ("ran".to_owned(), 0));
+}
+
+#[test]
 fn the_systemd_unit_hands_over_when_it_is_stopped() {
     let server = Server::start(&[]);
     let unit = recipe("ini", &server);
