@@ -34,12 +34,18 @@ const MAX_CONNECTIONS: usize = 4;
 /// the close has an unknown outcome.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 
-type Connection = SendRequest<Full<Bytes>>;
+type Sender = SendRequest<Full<Bytes>>;
+
+struct Connection {
+    sender: Sender,
+    /// What it was opened with, which includes any client certificate.
+    tls: Option<Arc<ClientConfig>>,
+}
 
 /// A pool of HTTP/1.1 connections to one server. It displays as the server's host and port.
 pub struct HttpClient {
     host: Authority,
-    tls: Option<TlsConnector>,
+    tls: Option<Arc<ClientConfig>>,
     /// The name to verify, if it is not the host's.
     server_name: Option<String>,
     ca_option: &'static str,
@@ -64,7 +70,7 @@ impl HttpClient {
         let config = tls.map(tls::Settings::client_config).transpose()?;
         Ok(Self {
             host,
-            tls: config.map(|config| Arc::new(config).into()),
+            tls: config.map(Arc::new),
             server_name: None,
             ca_option: "the environment variable SSL_CERT_FILE",
             reuses_after_failed_write: true,
@@ -78,7 +84,7 @@ impl HttpClient {
     /// `server_name`, or else for the host.
     #[must_use]
     pub fn with_tls_config(self, config: ClientConfig, server_name: Option<String>) -> Self {
-        Self { tls: Some(Arc::new(config).into()), server_name, ..self }
+        Self { tls: Some(Arc::new(config)), server_name, ..self }
     }
 
     /// Closes a connection after an error response to a request with a body. A server that has not
@@ -123,6 +129,20 @@ impl HttpClient {
     /// [`NotSent`](Failure::NotSent) if there was no connection, else
     /// [`Unknown`](Failure::Unknown). A response with an error status is no error here.
     pub async fn send(&self, request: Request<Bytes>) -> Result<Response, StoreError> {
+        self.send_with_tls(request, self.tls.as_ref()).await
+    }
+
+    /// Like [`send`](Self::send), with `tls` in place of the pool's configuration. Idle connections
+    /// that were opened with another one are closed, since their certificate may have expired.
+    ///
+    /// # Errors
+    ///
+    /// As for [`send`](Self::send).
+    pub async fn send_with_tls(
+        &self,
+        request: Request<Bytes>,
+        tls: Option<&Arc<ClientConfig>>,
+    ) -> Result<Response, StoreError> {
         let _permit = self.permits.acquire().await.map_err(StoreError::not_sent)?;
         let length = request.body().len();
         let mut request = request.map(Full::new);
@@ -137,11 +157,13 @@ impl HttpClient {
         let host = HeaderValue::from_str(self.host.as_str()).map_err(StoreError::not_sent)?;
         request.headers_mut().insert(header::HOST, host);
         loop {
-            let (mut connection, is_new) = match self.take_idle().await {
+            let (mut connection, is_new) = match self.take_idle(tls).await {
                 Some(connection) => (connection, false),
-                None => (timeouts::connection(self, timeouts::DEFAULT, self.open()).await?, true),
+                None => {
+                    (timeouts::connection(self, timeouts::DEFAULT, self.open(tls)).await?, true)
+                }
             };
-            let mut error = match connection.try_send_request(request).await {
+            let mut error = match connection.sender.try_send_request(request).await {
                 Ok(response) => {
                     return self.finish(connection, length > 0, Response::read(response).await);
                 }
@@ -174,36 +196,38 @@ impl HttpClient {
         // After a failover the old server refuses requests, and its name leads to another one.
         let is_healthy = response.status != 403 && response.status < 500;
         let may_close = had_body && response.status >= 300 && !self.reuses_after_failed_write;
-        if is_healthy && !may_close && !connection.is_closed() {
+        if is_healthy && !may_close && !connection.sender.is_closed() {
             locked(&self.idle).push((connection, SystemClock::default().now()));
         }
         Ok(response)
     }
 
-    async fn take_idle(&self) -> Option<Connection> {
+    async fn take_idle(&self, tls: Option<&Arc<ClientConfig>>) -> Option<Connection> {
         loop {
             let (mut connection, last_used) = locked(&self.idle).pop()?;
             let is_recent = SystemClock::default().now().saturating_since(last_used) < IDLE_TIMEOUT;
-            if is_recent && connection.ready().await.is_ok() {
+            let is_current = connection.tls.as_ref().map(Arc::as_ptr) == tls.map(Arc::as_ptr);
+            if is_recent && is_current && connection.sender.ready().await.is_ok() {
                 return Some(connection);
             }
         }
     }
 
-    async fn open(&self) -> Result<Connection, StoreError> {
+    async fn open(&self, tls: Option<&Arc<ClientConfig>>) -> Result<Connection, StoreError> {
         let opened: Result<_, Box<dyn Error + Send + Sync>> = async {
             let host = self.host.host().trim_matches(['[', ']']);
-            let default_port = if self.tls.is_some() { 443 } else { 80 };
+            let default_port = if tls.is_some() { 443 } else { 80 };
             let port = self.host.port_u16().unwrap_or(default_port);
             let stream = TcpStream::connect((host, port)).await?;
             stream.set_nodelay(true)?;
-            let Some(tls) = &self.tls else { return Ok(handshake(stream).await?) };
+            let Some(tls) = tls else { return Ok(handshake(stream).await?) };
             let name =
                 ServerName::try_from(self.server_name.as_deref().unwrap_or(host).to_owned())?;
-            Ok(handshake(tls.connect(name, stream).await?).await?)
+            Ok(handshake(TlsConnector::from(Arc::clone(tls)).connect(name, stream).await?).await?)
         }
         .await;
-        opened.map_err(|error| self.failure(Failure::NotSent, &*error))
+        let sender = opened.map_err(|error| self.failure(Failure::NotSent, &*error))?;
+        Ok(Connection { sender, tls: tls.cloned() })
     }
 
     fn failure(&self, failure: Failure, error: &(dyn Error + 'static)) -> StoreError {
@@ -223,7 +247,7 @@ impl HttpClient {
 }
 
 /// Starts HTTP on `stream`, with a task that serves it until either side closes it.
-async fn handshake<S>(stream: S) -> hyper::Result<Connection>
+async fn handshake<S>(stream: S) -> hyper::Result<Sender>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {

@@ -2,9 +2,11 @@
 //! may have reached the server.
 
 mod client;
+mod credentials;
 mod response;
 mod status;
 
 pub use client::{BACKGROUND_TIMEOUT, HttpClient};
+pub use credentials::{Credentials, Validity};
 pub use response::{MAX_BODY, MAX_HEAD, Response};
 pub use status::Statuses;
