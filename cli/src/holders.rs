@@ -244,8 +244,21 @@ impl Holder {
         }
         if let Some(remaining) = self.grant.remaining {
             let comma = if self.grant.info.is_some() { "," } else { "" };
-            let _infallible =
-                write!(text, "{comma} for at most {} more unless renewed", spoken(remaining));
+            let left = spoken(remaining);
+            let _infallible = match remaining.checked_add(self.grant.lingers) {
+                Some(longest) if longest == remaining => {
+                    write!(text, "{comma} for at most {left} more unless renewed")
+                }
+                Some(longest) => write!(
+                    text,
+                    "; unless renewed, a waiter gets it within {left}, and --no-wait within {}",
+                    spoken(longest)
+                ),
+                None => write!(
+                    text,
+                    "; unless renewed, a waiter gets it within {left}, but --no-wait never does"
+                ),
+            };
         }
         text
     }

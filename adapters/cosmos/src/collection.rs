@@ -1,13 +1,14 @@
 use std::{
     fmt::{self, Display},
     sync::Arc,
+    time::Duration,
 };
 
 use tenure_azure::{
     Identity, service_error,
     storage::{self, Asked},
 };
-use tenure_dialects::record::{Answer, Exchange, Operation, Service, Trouble};
+use tenure_dialects::record::{AGE_SLACK, Answer, Exchange, Operation, Service, Trouble};
 use tenure_store::{ConnectError, StoreAddress, StoreError};
 use tenure_support::{
     http::Response,
@@ -96,6 +97,10 @@ impl Collection {
 }
 
 impl Backend for Collection {
+    fn age_lag(&self) -> Duration {
+        AGE_SLACK
+    }
+
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         let (answer, response) = self.send(key, Operation::Read, None).await?;
         match answer {

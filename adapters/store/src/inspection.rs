@@ -40,13 +40,17 @@ pub struct Grant {
     pub holder: Option<String>,
     /// What the holder recorded with [`Admin::record_holder`](crate::Admin::record_holder).
     pub info: Option<HolderInfo>,
+    /// How much longer than `remaining` a dead holder can keep out a client that does not wait, and
+    /// be shown as the holder. It is zero unless waiters measure the TTL, and [`Duration::MAX`] if
+    /// only a waiter can take over.
+    pub lingers: Duration,
 }
 
 impl Grant {
     /// Creates a grant whose holder is unknown.
     #[must_use]
     pub const fn new(token: Option<Token>, remaining: Option<Duration>) -> Self {
-        Self { token, remaining, holder: None, info: None }
+        Self { token, remaining, holder: None, info: None, lingers: Duration::ZERO }
     }
 }
 
@@ -72,7 +76,7 @@ impl LockStatus {
         let (shared, grants) = match inspection {
             Inspection::Free => (false, Vec::new()),
             Inspection::Held { token, remaining, holder } => {
-                (false, vec![Grant { token, remaining, holder, info: None }])
+                (false, vec![Grant { holder, ..Grant::new(token, remaining) }])
             }
             Inspection::Shared { readers } => (true, readers),
         };

@@ -5,8 +5,9 @@ use core::{ops::Range, time::Duration};
 use super::Service;
 use crate::{http::header, json::Json};
 
-/// More than the clocks of a service's machines differ by: one of them wrote the record, and another answers.
-pub(super) const SLACK: Duration = Duration::from_secs(60);
+/// What is subtracted from a record's age, because one machine of a service stamped the record and
+/// another one's clock gives the present time.
+pub const AGE_SLACK: Duration = Duration::from_secs(60);
 
 /// For how long at least, in whole seconds. Zero if the service does not say.
 pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
@@ -19,7 +20,7 @@ pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
         let age = seconds(header(headers, "date")?)?.checked_sub(written)?;
         Some(Duration::from_secs(age.try_into().ok()?))
     };
-    age().unwrap_or_default().saturating_sub(SLACK)
+    age().unwrap_or_default().saturating_sub(AGE_SLACK)
 }
 
 /// Returns the minimum age of a record that a service wrote at `written` and returned at `now`: the
@@ -28,7 +29,7 @@ pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
 #[must_use]
 pub fn age_between(written: &str, now: &str) -> Duration {
     let age = || u64::try_from(seconds(now)?.checked_sub(seconds(written)?)?).ok();
-    Duration::from_secs(age().unwrap_or(0)).saturating_sub(SLACK)
+    Duration::from_secs(age().unwrap_or(0)).saturating_sub(AGE_SLACK)
 }
 
 /// The seconds from 1970 to `Sun, 20 Dec 2026 08:00:00 GMT`, or to `2026-12-20T08:00:00.1234567Z`.

@@ -60,7 +60,7 @@ mod table;
 mod trouble;
 
 pub use crate::http::Version;
-pub use age::age_between;
+pub use age::{AGE_SLACK, age_between};
 pub use conversation::{Answer, Conversation, Operation, Step, start};
 pub use document::Document;
 pub use exchange::Exchange;

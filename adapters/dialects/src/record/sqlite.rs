@@ -6,7 +6,7 @@
 
 use core::time::Duration;
 
-use super::age::SLACK;
+use super::age::AGE_SLACK;
 
 /// The database's time of day, in milliseconds since 1970.
 macro_rules! now {
@@ -101,7 +101,7 @@ pub fn age(elapsed: i64, uptimes: Option<[i64; 2]>) -> Duration {
     let elapsed = millis(elapsed).unwrap_or_default();
     match uptimes.and_then(|[written, now]| millis(now.checked_sub(written)?)) {
         Some(running) => running.min(elapsed).saturating_sub(RESOLUTION),
-        None => elapsed.saturating_sub(SLACK),
+        None => elapsed.saturating_sub(AGE_SLACK),
     }
 }
 

@@ -19,7 +19,11 @@ impl<B: Backend> RecordStore<B> {
             Err(error) if error.kind() == ErrorKind::Permission => None,
             read => read?,
         };
-        let (nonce, mut status) = (lease.nonce, LockStatus::new(lock, lease.into()));
+        let (nonce, lingers) = (lease.nonce, lease.lingers);
+        let mut status = LockStatus::new(lock, lease.into());
+        for grant in &mut status.grants {
+            grant.lingers = lingers;
+        }
         if let Some((holder, description)) = stored.and_then(|stored| stored.value)
             && holder.nonce == nonce
         {

@@ -71,6 +71,12 @@ pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
         false
     }
 
+    /// Returns how old a record can be while [`Stored::with_age`] still gets zero, or
+    /// [`Duration::MAX`] if the age is never known.
+    fn age_lag(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Returns the store's profile. Override it to limit the TTL; waiters must still poll.
     fn profile(&self) -> Profile {
         Profile::new(Waiting::Poll, Duration::from_millis(1))
@@ -105,6 +111,20 @@ impl<'a> Key<'a> {
             Self::Holder(name) => Id::of_holder(name),
             Self::Probe => Id::of_probe(),
         }
+    }
+}
+
+/// Says what the record is for, such as `the lock "nightly"`, because its id may be a hash.
+impl fmt::Display for Key<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (role, name) = match *self {
+            Self::Lock(name) => ("the lock", name),
+            Self::Fence(resource) => ("the fence", resource),
+            Self::Leader(name) => ("the leader's value of", name),
+            Self::Holder(name) => ("the holder's description of", name),
+            Self::Probe => return f.write_str("the self-check"),
+        };
+        write!(f, "{role} {:?}", String::from_utf8_lossy(name))
     }
 }
 

@@ -10,11 +10,13 @@ mod delegate;
 mod leaders;
 mod probe;
 mod store;
+mod throttling;
 
 pub use backend::{Backend, Key, Listed, Stored, Write};
 pub use probe::probe;
 pub use store::RecordStore;
 pub use tenure_dialects::record::{Holder, Record, Version, leader::Value};
+pub use throttling::retry_throttled;
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,5 @@
-use std::time::Duration;
-
-use tenure_core::Failure;
 use tenure_dialects::record::{
-    Answer, Operation, Step,
+    Operation, Step,
     probe::{self, Flaw},
 };
 use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
@@ -10,13 +7,8 @@ use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
 use super::{
     backend::{Backend, Key},
     store::send,
+    throttling::retry_throttled,
 };
-
-/// How often a throttled request is repeated. Some services allow one write a second to a record.
-const RETRIES: usize = 3;
-
-/// The longest pause before a retry.
-const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// Checks on a scratch record that the service enforces the conditions of writes.
 ///
@@ -28,10 +20,11 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 /// [`ConnectError::Unsafe`] if the service ignores a condition or refuses a true one, and [`ConnectError::Unreachable`]
 /// if a request fails.
 pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectError> {
+    let attempt = |operation| backend.background(send(backend, Key::Probe, operation));
     let (mut probe, mut step) = probe::start();
     loop {
         step = match step {
-            Step::Send(operation) => match send_patiently(backend, operation).await {
+            Step::Send(operation) => match retry_throttled(|| attempt(operation)).await {
                 Ok(answer) => probe.next(answer),
                 Err(error)
                     if error.kind() == ErrorKind::Permission && operation != Operation::Read =>
@@ -68,23 +61,4 @@ pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectErr
             }
         };
     }
-}
-
-/// Repeats only a request that certainly was not executed.
-async fn send_patiently(backend: &impl Backend, op: Operation) -> Result<Answer, StoreError> {
-    let attempt = || backend.background(send(backend, Key::Probe, op));
-    for _ in 0..RETRIES {
-        let outcome = attempt().await;
-        let Err((ErrorKind::Overloaded, Failure::Refused { permanent: false, retry_after })) =
-            outcome.as_ref().map_err(|error| (error.kind(), error.failure()))
-        else {
-            return outcome;
-        };
-        let pause = retry_after.unwrap_or(MAX_PAUSE / 2);
-        if pause > MAX_PAUSE {
-            return outcome;
-        }
-        tokio::time::sleep(pause).await;
-    }
-    attempt().await
 }

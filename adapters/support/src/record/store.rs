@@ -14,6 +14,7 @@ use tokio::{sync::Mutex, time::timeout};
 use super::{
     backend::{Backend, Key, Stored, Write},
     cache::RecordCache,
+    throttling::retry_throttled,
 };
 use crate::attempts::Attempts;
 
@@ -38,6 +39,8 @@ pub(super) struct Lease {
     pub(super) nonce: Nonce,
     /// An upper bound.
     pub(super) remaining: Duration,
+    /// As [`Grant::lingers`](tenure_store::Grant::lingers).
+    pub(super) lingers: Duration,
     pub(super) holder: Option<String>,
     pub(super) is_foreign: bool,
 }
@@ -77,12 +80,18 @@ impl<B: Backend> RecordStore<B> {
         stored: Stored,
     ) -> Result<Option<Lease>, StoreError> {
         let remaining = self.seen(lock, &stored).remaining(now());
+        let lingers = if stored.age.is_zero() { self.backend.age_lag() } else { Duration::ZERO };
         let Stored { record, holder, is_foreign, .. } = stored;
         match (record.holder.zip(remaining), record.token) {
             (None, _) => Ok(None),
-            (Some((grant, remaining)), Some(token)) => {
-                Ok(Some(Lease { token, nonce: grant.nonce, remaining, holder, is_foreign }))
-            }
+            (Some((grant, remaining)), Some(token)) => Ok(Some(Lease {
+                token,
+                nonce: grant.nonce,
+                remaining,
+                lingers,
+                holder,
+                is_foreign,
+            })),
             (Some(_), None) => Err(self.error(Trouble::NoRecord)),
         }
     }
@@ -222,8 +231,8 @@ impl<B: Backend> Fences for RecordStore<B> {
             loop {
                 step = match step {
                     Step::Send(operation) => {
-                        let request = self.send(Key::Fence(resource), operation);
-                        check.next(self.backend.background(request).await?)
+                        let request = || self.send(Key::Fence(resource), operation);
+                        check.next(retry_throttled(|| self.backend.background(request())).await?)
                     }
                     Step::Done(verdict) => return Ok(verdict.map_err(|it| self.error(it))??),
                 };
