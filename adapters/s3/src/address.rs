@@ -1,5 +1,5 @@
 use http::Uri;
-use reqsign_aws_v4::{SharedConfig, StaticCredentialProvider};
+use reqsign_aws_v4::{Credential, SharedConfig};
 use reqsign_core::Context;
 use tenure_store::{ConnectError, StoreAddress, StoreUrl, TlsFiles};
 use tenure_support::tls;
@@ -20,12 +20,15 @@ pub(crate) struct Address {
     pub(crate) tls: Option<tls::Settings>,
     pub(crate) profile: Option<String>,
     /// `None` selects the AWS credential chain.
-    pub(crate) credentials: Option<StaticCredentialProvider>,
+    pub(crate) credentials: Option<Credential>,
+    pub(crate) has_password_file: bool,
 }
 
 impl Address {
     /// Parses `url`. A missing region or endpoint comes from the AWS variables and profile.
     pub(crate) async fn resolve(url: &str, context: &Context) -> Result<Self, ConnectError> {
+        let has_password_file =
+            StoreAddress::parse(url).is_ok_and(|url| url.expose().contains("password_file="));
         let url = StoreAddress::resolve("s3", url)?;
         let mut url = StoreUrl::parse(url.expose()).map_err(|it| it.for_store("S3", EXPECTED))?;
         let (bucket, prefix) = location(&url)?;
@@ -35,9 +38,13 @@ impl Address {
                 .map(|name| url.options().take(name));
         url.options().refuse_rest(OPTIONS)?;
         let credentials = match (url.user(), url.password(), session_token) {
-            (Some(id), Some(secret), token) if !secret.expose().is_empty() => {
-                let key = StaticCredentialProvider::new(id, secret.expose());
-                Some(token.iter().fold(key, |key, token| key.with_session_token(token)))
+            (Some(id), Some(secret), session_token) if !secret.expose().is_empty() => {
+                Some(Credential {
+                    access_key_id: id.into(),
+                    secret_access_key: secret.expose().into(),
+                    session_token,
+                    expires_in: None,
+                })
             }
             (None, None, None) => None,
             _ => return Err(invalid("credentials need both a key ID and a secret key")),
@@ -66,12 +73,27 @@ impl Address {
         let suffix = if region.starts_with("cn-") { ".cn" } else { "" };
         let endpoint = endpoint.unwrap_or_else(|| format!("s3.{region}.amazonaws.com{suffix}"));
         let (host, is_secure) = host_of(&endpoint)?;
+        if bucket.ends_with("--x-s3") && host.contains(".amazonaws.com") {
+            return Err(invalid(
+                "directory buckets (S3 Express) are not supported: use a general purpose bucket",
+            ));
+        }
         if !is_secure {
             files.refuse_without_tls("use an https:// endpoint")?;
         }
         let tls = is_secure.then(|| tls::Settings::from_files(&files)).transpose()?;
         let host = if path_style { host } else { format!("{bucket}.{host}") };
-        Ok(Self { bucket, prefix, region, host, path_style, tls, profile, credentials })
+        Ok(Self {
+            bucket,
+            prefix,
+            region,
+            host,
+            path_style,
+            tls,
+            profile,
+            credentials,
+            has_password_file,
+        })
     }
 }
 
@@ -157,6 +179,7 @@ mod tests {
             ("s3://b?region=x.example/", "region may contain"),
             ("s3://b?endpoint=https://h/b", "without a path"),
             ("s3://b?endpoint=http://h&cacert=ca.pem", "needs TLS"),
+            ("s3://b--usw2-az1--x-s3?region=us-west-2", "directory buckets"),
             ("s3://b?colour=hunter2", "`colour` is not supported"),
         ] {
             let text = resolve(url, &[]).await.err().unwrap().to_string();

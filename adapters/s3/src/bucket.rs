@@ -1,7 +1,7 @@
 use std::{
     fmt,
     sync::{
-        Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -9,17 +9,23 @@ use std::{
 use bytes::Bytes;
 use http::{Method, Request, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use reqsign_aws_v4::{Credential, DefaultCredentialProviderBuilder, RequestSigner};
-use reqsign_core::{Context, Signer, hash::hex_sha256};
+use reqsign_aws_v4::RequestSigner;
+use reqsign_core::{Context, SignRequest as _, hash::hex_sha256};
 use tenure_core::Failure;
 use tenure_dialects::record::{Version, s3};
 use tenure_store::{ConnectError, ErrorKind, StoreError};
 use tenure_support::{
-    http::{HttpClient, Response, Statuses},
-    locked, server_text,
+    http::{Credentials, HttpClient, Response, Statuses},
+    record::Key,
+    server_text,
 };
 
-use crate::{address::Address, context::context, xml::element};
+use crate::{
+    address::Address,
+    context::context,
+    credentials::{self, AccessKey},
+    xml::element,
+};
 
 /// What a signature requires to be escaped in a query.
 pub(crate) const RESERVED: &AsciiSet =
@@ -34,11 +40,19 @@ pub(crate) struct Bucket {
     pub(crate) client: HttpClient,
     statuses: Statuses,
     context: Context,
-    signer: Mutex<Signer<Credential>>,
-    /// Whether credentials come from the chain and have worked, so that newer ones may replace them.
-    can_refresh: AtomicBool,
+    signer: RequestSigner,
+    credentials: Credentials<AccessKey>,
     /// Whether `If-Match` is sent without quotes, which Ceph RGW requires.
     pub(crate) bare_etags: AtomicBool,
+}
+
+/// An object of a [`Bucket`].
+#[derive(Clone, Copy)]
+pub(crate) struct Object<'a> {
+    /// Relative to the prefix.
+    pub(crate) key: &'a str,
+    /// The record that it keeps, if any. Errors name it, because the key may be a hash.
+    pub(crate) record: Option<Key<'a>>,
 }
 
 impl Bucket {
@@ -46,46 +60,37 @@ impl Bucket {
     pub(crate) async fn new(url: &str) -> Result<Self, ConnectError> {
         let context = context();
         let address = Address::resolve(url, &context).await?;
-        let v4 = RequestSigner::new("s3", &address.region);
-        let signer = if let Some(credentials) = address.credentials.clone() {
-            Signer::new(context.clone(), credentials, v4)
-        } else {
-            let chain = DefaultCredentialProviderBuilder::new();
-            // As with the AWS CLI, a profile that is asked for takes precedence over the variables.
-            let chain =
-                address.profile.iter().fold(chain, |it, name| it.with_profile(name).no_env());
-            Signer::new(context.clone(), chain.build(), v4)
-        };
         let client = HttpClient::new(&address.host, address.tls.as_ref())?;
-        let bucket = Self {
-            address,
+        let credentials = credentials::find(url, &address, &context).await;
+        Ok(Self {
             client: client.with_ca_option("cacert=FILE").closing_after_failed_writes(),
             statuses: Statuses::default(),
             context,
-            signer: signer.clone().into(),
-            can_refresh: false.into(),
+            signer: RequestSigner::new("s3", &address.region),
+            credentials: credentials.map_err(ConnectError::Unreachable)?,
             bare_etags: false.into(),
-        };
-        let found = signer.credential_for(None).await;
-        found.map_err(|error| ConnectError::Unreachable(bucket.no_credentials(&error)))?;
-        Ok(bucket)
+            address,
+        })
     }
 
-    /// Reads the object `key`, which is relative to the prefix, unless it does not exist.
-    pub(crate) async fn get(&self, key: &str) -> Result<Option<(Response, Version)>, StoreError> {
-        let response = self.send(Method::GET, &self.path(key), None, Bytes::new()).await?;
+    /// Reads `object`, unless it does not exist.
+    pub(crate) async fn get(
+        &self,
+        object: Object<'_>,
+    ) -> Result<Option<(Response, Version)>, StoreError> {
+        let response = self.send(Method::GET, &self.path(object.key), None, Bytes::new()).await?;
         match (response.status, response.header("etag").and_then(Version::read)) {
             (200, Some(version)) => Ok(Some((response, version))),
             (404, _) if element(&response.body, "Code") == "NoSuchKey" => Ok(None),
-            _ => Err(self.error(&response, true)),
+            _ => Err(self.error(&response, true, Some(object))),
         }
     }
 
-    /// Replaces the version `expected` of the object `key`, or creates the object. Returns the new
+    /// Replaces the version `expected` of `object`, or creates it. Returns the new
     /// version, or `None` after a conflict.
     pub(crate) async fn put(
         &self,
-        key: &str,
+        object: Object<'_>,
         expected: Option<Version>,
         body: Bytes,
     ) -> Result<Option<Version>, StoreError> {
@@ -94,11 +99,12 @@ impl Bucket {
         let condition =
             condition.map(|etag| ("if-match", if is_bare { etag.trim_matches('"') } else { etag }));
         let condition = condition.unwrap_or(("if-none-match", "*"));
-        let response = self.send(Method::PUT, &self.path(key), Some(condition), body).await?;
+        let response =
+            self.send(Method::PUT, &self.path(object.key), Some(condition), body).await?;
         match (response.status, response.header("etag").and_then(Version::read)) {
             (200, Some(version)) => Ok(Some(version)),
             (status, _) if s3::is_conflict(status, &element(&response.body, "Code")) => Ok(None),
-            _ => Err(self.error(&response, false)),
+            _ => Err(self.error(&response, false, Some(object))),
         }
     }
 
@@ -107,7 +113,7 @@ impl Bucket {
         utf8_percent_encode(&key, RESERVED_IN_KEY).to_string()
     }
 
-    /// Signs a request and sends it once. `target` is the path and query within the bucket.
+    /// Signs a request and sends it, so that it is executed at most once. `target` is the path and query within the bucket.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -126,61 +132,79 @@ impl Bucket {
         let request = Request::builder().method(method).uri(format!("https://{host}{target}"));
         let request = request.header("x-amz-content-sha256", hash.map_err(StoreError::not_sent)?);
         let request = header.into_iter().fold(request, |it, (name, text)| it.header(name, text));
-        let (mut head, ()) = request.body(()).map_err(StoreError::not_sent)?.into_parts();
-        let signer = locked(&self.signer).clone();
-        signer.sign(&mut head, None).await.map_err(|error| self.no_credentials(&error))?;
-        head.uri = Uri::try_from(target).map_err(StoreError::not_sent)?;
-        let token = head.headers.get("x-amz-security-token").cloned();
+        let request = request.body(body).map_err(StoreError::not_sent)?;
+        let send = |key| self.sign_and_send(request.clone(), &target, key);
+        self.credentials.send(send, is_rejection).await
+    }
 
+    async fn sign_and_send(
+        &self,
+        request: Request<Bytes>,
+        target: &str,
+        key: Arc<AccessKey>,
+    ) -> Result<Response, StoreError> {
+        let (mut head, body) = request.into_parts();
+        let signed = self.signer.sign_request(&self.context, &mut head, Some(&key.0), None).await;
+        signed.map_err(|error| {
+            let cause = server_text(&error.to_string(), []);
+            StoreError::refused(format!("{self}: cannot sign with these credentials: {cause}"))
+                .with_kind(ErrorKind::Authentication)
+        })?;
+        head.uri = Uri::try_from(target).map_err(StoreError::not_sent)?;
         let mut response = self.client.send(Request::from_parts(head, body)).await?;
-        if response.status < 300 {
-            self.can_refresh.store(self.address.credentials.is_none(), Ordering::Relaxed);
-        } else if let Some(token) = token.as_ref().and_then(|token| token.to_str().ok()) {
+        let token = key.0.session_token.as_deref().filter(|token| !token.is_empty());
+        if let Some(token) = token.filter(|_| response.status >= 300) {
             // Some errors quote the request.
             response.body = String::from_utf8_lossy(&response.body).replace(token, "***").into();
         }
         Ok(response)
     }
 
-    /// Returns the error for an unexpected `response`.
-    pub(crate) fn error(&self, response: &Response, is_read: bool) -> StoreError {
+    /// Returns the error for an unexpected `response` about `object`, or else about the bucket.
+    pub(crate) fn error(
+        &self,
+        response: &Response,
+        is_read: bool,
+        object: Option<Object<'_>>,
+    ) -> StoreError {
         let status = response.status;
         let code = server_text(&element(&response.body, "Code"), []);
-        let (kind, advice) = explain(status, &code);
+        let (kind, advice) = explain(response);
+        let denied = object.filter(|_| status == 403 && kind.is_none()).map(|object| {
+            let verb = if is_read { "read" } else { "write" };
+            let record = object.record.map(|record| format!(" ({record})")).unwrap_or_default();
+            format!("cannot {verb} the object {}{}{record}: ", self.address.prefix, object.key)
+        });
         let region = response.header("x-amz-bucket-region").filter(|it| *it != self.address.region);
         let region = region.map(|region| format!(", bucket region {region}")).unwrap_or_default();
         let said = format!("HTTP {status} {code}{region}: {}", element(&response.body, "Message"));
         let said = server_text(said.trim_end_matches([':', ' ']), []);
-        let mut error =
-            self.statuses.error(response, is_read, format!("{self}: {advice} ({said})"));
-        if kind == Some(ErrorKind::Authentication) && self.can_refresh.load(Ordering::Relaxed) {
-            // This empties the signer's cache, so the next request asks the chain again.
-            let mut signer = locked(&self.signer);
-            *signer = signer.clone().with_context(self.context.clone());
-            error = error.with_failure(RETRY);
-        } else if matches!(&*code, "RequestTimeTooSkewed" | "RequestTimeout") {
+        let text = format!("{self}: {}{advice} ({said})", denied.unwrap_or_default());
+        let mut error = self.statuses.error(response, is_read, text);
+        let can_change = self.address.credentials.is_none() || self.address.has_password_file;
+        let may_have_expired = can_change && self.credentials.has_worked();
+        if (kind == Some(ErrorKind::Authentication) && may_have_expired)
+            || matches!(&*code, "RequestTimeTooSkewed" | "RequestTimeout")
+        {
             error = error.with_failure(RETRY);
         }
         let kind = kind.unwrap_or_else(|| error.kind());
         if code.is_empty() { error } else { error.with_code(code) }.with_kind(kind)
     }
+}
 
-    fn no_credentials(&self, error: &reqsign_core::Error) -> StoreError {
-        let text = format!(
-            "{self}: no usable AWS credentials were found: set AWS_ACCESS_KEY_ID and \
-             AWS_SECRET_ACCESS_KEY, name a profile, or attach a role ({})",
-            server_text(&error.to_string(), [])
-        );
-        let may_pass = error.is_retryable() || self.can_refresh.load(Ordering::Relaxed);
-        let error = if may_pass { StoreError::not_sent(text) } else { StoreError::refused(text) };
-        error.with_kind(ErrorKind::Authentication)
-    }
+/// Returns whether the request was not executed, and might be with other credentials.
+fn is_rejection(response: &Response) -> bool {
+    response.status == 403
+        || (response.status < 500 && explain(response).0 == Some(ErrorKind::Authentication))
 }
 
 /// Returns the kind of an error, where the status alone does not give it, and the advice.
-fn explain(status: u16, code: &str) -> (Option<ErrorKind>, &'static str) {
+fn explain(response: &Response) -> (Option<ErrorKind>, &'static str) {
     use ErrorKind::{Authentication, InvalidAddress, Overloaded, UnsafeSettings};
-    match (status, code) {
+    let code = element(&response.body, "Code");
+    let names_object_lock = || element(&response.body, "Message").contains("Object Lock");
+    match (response.status, &*code) {
         (_, "ExpiredToken" | "TokenRefreshRequired") => {
             (Some(Authentication), "the credentials have expired: renew them")
         }
@@ -198,6 +222,10 @@ fn explain(status: u16, code: &str) -> (Option<ErrorKind>, &'static str) {
         (_, "NoSuchBucket") => {
             (None, "the bucket does not exist: create it with `tenure store init`")
         }
+        (400, code) if code == "MissingContentMD5" || names_object_lock() => (
+            None,
+            "Object Lock would retain every renewal: use a bucket without a default retention",
+        ),
         (403, _) => (None, "access was denied: allow s3:GetObject, s3:PutObject and s3:ListBucket"),
         (429, _) | (_, "SlowDown" | "SlowDownRead" | "SlowDownWrite") => {
             (Some(Overloaded), "the request was throttled: use a longer TTL, or fewer waiters")

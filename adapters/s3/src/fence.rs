@@ -1,9 +1,19 @@
-use tenure_core::Token;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
+use tenure_core::{Failure, Token};
 use tenure_dialects::record::{fence::verdict, s3::LOCK_SUFFIX};
 use tenure_store::{ErrorKind, FenceError, StoreError};
-use tenure_support::{http::MAX_BODY, record::Backend as _};
+use tenure_support::{
+    http::MAX_BODY,
+    record::{Backend as _, Version, retry_throttled},
+};
 
-use crate::{address::is_plain_key, store::S3Store};
+use crate::{
+    address::is_plain_key,
+    bucket::{Bucket, Object},
+    store::S3Store,
+};
 
 /// The start of a fenced object's first line, which ends with the highest token it has seen.
 ///
@@ -18,7 +28,7 @@ impl S3Store {
     ///
     /// The stored object is the line `tenure-token: TOKEN` followed by the data, and at most 4 MiB.
     /// A new holder calls this before its first read, even with no change to make. From then on,
-    /// older holders are refused.
+    /// older holders are refused. A throttled request is retried up to three times.
     ///
     /// # Errors
     ///
@@ -37,8 +47,10 @@ impl S3Store {
                  or an empty, . or .. segment",
             ));
         }
+        let object = Object { key, record: None };
         loop {
-            let (response, version) = bucket.background(bucket.get(key)).await?.unzip();
+            let read = retry_throttled(|| bucket.background(bucket.get(object)));
+            let (response, version) = read.await?.unzip();
             let mut data = Vec::new();
             if let Some(response) = response {
                 let (highest, stored) = split(&response.body).ok_or_else(|| {
@@ -52,10 +64,42 @@ impl S3Store {
             if body.len() > MAX_BODY {
                 return Err(invalid("a fenced object is limited to 4 MiB: store a pointer in it"));
             }
-            if bucket.background(bucket.put(key, version, body.into())).await?.is_some() {
+            // Even if nothing has changed: only a conditional write proves that the read was current.
+            if replace(bucket, object, version, body.into()).await? {
                 return Ok(());
             }
         }
+    }
+}
+
+/// Writes `body` on condition of `version`, and returns `false` after a conflict.
+///
+/// A 503 `SlowDown` does not prove that nothing was written. Repeating the write is safe because of
+/// its condition, but unless that succeeds, the outcome stays unknown.
+async fn replace(
+    bucket: &Bucket,
+    object: Object<'_>,
+    version: Option<Version>,
+    body: Bytes,
+) -> Result<bool, StoreError> {
+    let is_uncertain = AtomicBool::new(false);
+    let attempt = || async {
+        bucket.background(bucket.put(object, version, body.clone())).await.map_err(|error| {
+            if (error.kind(), error.failure()) != (ErrorKind::Overloaded, Failure::Unknown) {
+                return error;
+            }
+            is_uncertain.store(true, Ordering::Relaxed);
+            error.with_failure(Failure::Refused { permanent: false, retry_after: None })
+        })
+    };
+    match (retry_throttled(attempt).await, is_uncertain.into_inner()) {
+        (Ok(None), true) => Err(StoreError::unknown(format!(
+            "{bucket}: the object {} changed after a throttled write, which may have been executed",
+            object.key
+        ))
+        .with_kind(ErrorKind::Overloaded)),
+        (Err(error), true) => Err(error.with_failure(Failure::Unknown)),
+        (written, _) => Ok(written?.is_some()),
     }
 }
 

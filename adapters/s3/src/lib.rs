@@ -3,6 +3,7 @@
 mod address;
 mod bucket;
 mod context;
+mod credentials;
 mod fence;
 mod records;
 mod store;

@@ -1,12 +1,12 @@
 //! Records as objects of a bucket.
 
-use std::sync::atomic::Ordering;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
 use http::Method;
 use percent_encoding::utf8_percent_encode;
 use tenure_dialects::record::{
-    Document, age_between,
+    AGE_SLACK, Document, age_between,
     s3::{LOCK_SUFFIX, ObjectKey},
 };
 use tenure_store::StoreError;
@@ -16,7 +16,7 @@ use tenure_support::{
 };
 
 use crate::{
-    bucket::{Bucket, RESERVED},
+    bucket::{Bucket, Object, RESERVED},
     xml::{element, elements},
 };
 
@@ -25,8 +25,9 @@ const PAGE: usize = 100;
 
 impl Backend for Bucket {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
-        let key = ObjectKey(key.id()).to_string();
-        let Some((response, version)) = self.get(&key).await? else { return Ok(None) };
+        let (key, record) = (ObjectKey(key.id()).to_string(), Some(key));
+        let object = Object { key: &key, record };
+        let Some((response, version)) = self.get(object).await? else { return Ok(None) };
         stored(&response, version).map(Some).ok_or_else(|| {
             StoreError::refused(format!(
                 "{self}: the object {key} is not a valid Tenure record: use a prefix that nothing \
@@ -37,7 +38,8 @@ impl Backend for Bucket {
 
     async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
         let key = ObjectKey(write.key.id()).to_string();
-        self.put(&key, write.expected, write.document().to_string().into()).await
+        let object = Object { key: &key, record: Some(write.key) };
+        self.put(object, write.expected, write.document().to_string().into()).await
     }
 
     async fn list(&self, prefix: &[u8], cursor: Option<&str>) -> Result<Listed, StoreError> {
@@ -50,7 +52,7 @@ impl Backend for Bucket {
         );
         let page = self.background(self.send(Method::GET, &query, None, Bytes::new())).await?;
         if page.status != 200 {
-            return Err(self.error(&page, true));
+            return Err(self.error(&page, true, None));
         }
         let mut listed = Listed::default();
         listed.next =
@@ -60,7 +62,8 @@ impl Backend for Bucket {
             // Only the object itself tells the name behind a hash.
             let may_match = |id: &&str| id.starts_with('~') || id.as_bytes().starts_with(prefix);
             if let Some(id) = key.strip_suffix(LOCK_SUFFIX).filter(may_match)
-                && let Some((response, version)) = self.background(self.get(key)).await?
+                && let Some((response, version)) =
+                    self.background(self.get(Object { key, record: None })).await?
                 && let Some(stored) = stored(&response, version)
             {
                 listed.push_document(id, &response.body, stored);
@@ -74,6 +77,10 @@ impl Backend for Bucket {
         requests: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         self.client.background_with_timeout(requests).await
+    }
+
+    fn age_lag(&self) -> Duration {
+        AGE_SLACK
     }
 
     fn switch_version_form(&self) -> bool {

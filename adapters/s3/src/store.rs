@@ -65,7 +65,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let response = created.map_err(ConnectError::Unreachable)?;
     // After 409, another client has just created it.
     if !matches!(response.status, 200 | 409) {
-        return Err(ConnectError::Unreachable(bucket.error(&response, false)));
+        return Err(ConnectError::Unreachable(bucket.error(&response, false, None)));
     }
     probe(&bucket).await.map(drop)
 }

@@ -1,7 +1,19 @@
 //! The credential chain. It reads the environment, so this program has only one test.
+#![expect(clippy::unwrap_used, reason = "these are tests")]
 
-use std::{env, ffi::OsStr, fs};
+use std::{
+    env,
+    ffi::OsStr,
+    fs,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
+use reqsign_core::time::Timestamp;
 use tenure_asking::*;
 use tenure_core::{Failure, Reply};
 use tenure_s3::{S3Store, init};
@@ -10,10 +22,14 @@ use tenure_servers::{
     s3::{self, KEY_ID, SECRET},
 };
 use tenure_store::ErrorKind;
+use tokio::time::sleep;
+
+const PAUSE: Duration = Duration::from_millis(100);
 
 #[test]
 fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     let (home, minio) = (tempfile::tempdir().unwrap(), s3::start_minio().unwrap());
+    let (home, port) = (home.path(), minio.port());
     let set = |name: &str, value: &dyn AsRef<OsStr>| {
         // SAFETY: no other thread of this program uses the environment.
         unsafe { env::set_var(name, value) }
@@ -22,52 +38,142 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
         // SAFETY: as above.
         unsafe { env::remove_var(name) }
     }
-    let (config, key) = (home.path().join("config"), home.path().join("key.json"));
-    set("HOME", &home.path());
-    set("AWS_CONFIG_FILE", &config);
+    set("HOME", &home);
+    set("AWS_CONFIG_FILE", &home.join("config"));
+    set("AWS_SHARED_CREDENTIALS_FILE", &home.join("credentials"));
     set("AWS_EC2_METADATA_DISABLED", &"true");
+    set("AWS_ENDPOINT_URL", &format!("http://127.0.0.1:{port}"));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let proxy = runtime.block_on(Proxy::before(minio.port())).unwrap();
-    let endpoint = format!("http://127.0.0.1:{}", proxy.port());
-    set("AWS_ENDPOINT_URL", &endpoint);
+    runtime.block_on(init(&s3::url(port, "test"))).unwrap();
 
     let error = runtime.block_on(S3Store::connect("s3://test")).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Authentication);
     assert!(error.to_string().contains("AWS_ACCESS_KEY_ID"), "{error}");
 
-    // A profile that runs a program, whose key has expired and is then replaced.
-    let write_key = |secret: &str| {
-        let json =
-            format!(r#"{{"Version":1,"AccessKeyId":"{KEY_ID}","SecretAccessKey":"{secret}"}}"#);
-        fs::write(&key, json).unwrap();
-    };
-    fs::write(&config, format!("[profile app]\ncredential_process = cat {}\n", key.display()))
-        .unwrap();
-    write_key(SECRET);
-    runtime.block_on(async {
-        init("s3://test?profile=app").await.unwrap();
-        let (store, lock) = (S3Store::connect("s3://test?profile=app").await.unwrap(), name("n"));
-        ask(&store, &lock, acquire(1)).await.unwrap();
-        write_key("not-valid-yet");
-        proxy.respond("PUT", 1, "400 Bad Request", "<Error><Code>ExpiredToken</Code></Error>");
-        for code in ["ExpiredToken", "SignatureDoesNotMatch"] {
-            let error = ask(&store, &lock, renew(1)).await.unwrap_err();
-            assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some(code)));
-            assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
-        }
-        write_key(SECRET);
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    });
-
-    // A container's credential endpoint, played by the proxy.
+    // A container's credential endpoint, played by a proxy.
+    let container = runtime.block_on(Proxy::before(port)).unwrap();
     let json = format!(
         r#"{{"AccessKeyId":"{KEY_ID}","SecretAccessKey":"{SECRET}","Token":"","Expiration":"2999-01-01T00:00:00Z"}}"#
     );
-    proxy.respond("GET /role ", 1, "200 OK", &json);
-    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", &format!("{endpoint}/role"));
+    container.respond("GET /role ", usize::MAX, "200 OK", &json);
+    let role = format!("http://127.0.0.1:{}/role", container.port());
+    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", &role);
     runtime.block_on(S3Store::connect("s3://test")).unwrap();
+
+    let profile = |name: &str| {
+        format!("[profile {name}]\ncredential_process = sh {}\n", home.join(name).display())
+    };
+    fs::write(home.join("config"), profile("failing") + &profile("slow")).unwrap();
+    runtime.block_on(a_failing_source_is_not_replaced(home, port, &container));
+    runtime.block_on(a_slow_refresh_delays_no_request(home, port));
+    runtime.block_on(a_denial_loads_the_credentials_file_again(home, port));
 
     set("AWS_ACCESS_KEY_ID", &KEY_ID);
     set("AWS_SECRET_ACCESS_KEY", &SECRET);
+    let asked = container.connections();
     runtime.block_on(S3Store::connect("s3://test")).unwrap();
+    assert_eq!(container.connections(), asked);
+}
+
+/// Returns a shell command that prints a key as a `credential_process` does.
+fn print_key(id: &str, seconds: u64) -> String {
+    let expiry = (Timestamp::now() + Duration::from_secs(seconds)).format_rfc3339_zulu();
+    format!(
+        r#"echo '{{"Version":1,"AccessKeyId":"{id}","SecretAccessKey":"{SECRET}","Expiration":"{expiry}"}}'"#
+    )
+}
+
+/// Connects through a proxy, and acquires the lock that is named after the profile.
+async fn holder(port: u16, profile: &str) -> (Proxy, S3Store) {
+    let proxy = Proxy::before(port).await.unwrap();
+    let url = format!("s3://test?profile={profile}&endpoint=http://127.0.0.1:{}", proxy.port());
+    let store = S3Store::connect(&url).await.unwrap();
+    ask(&store, &name(profile), acquire(1)).await.unwrap();
+    (proxy, store)
+}
+
+/// Rejects the requests that are signed with [`KEY_ID`]. The flag is set by any other request.
+fn reject_the_key(proxy: &Proxy, status: u16, code: &'static str) -> Arc<AtomicBool> {
+    let saw_another = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&saw_another);
+    proxy.intercept(move |request| {
+        let request = String::from_utf8_lossy(request);
+        let is_old = request.split_once("Credential=")?.1.starts_with(KEY_ID);
+        flag.fetch_or(!is_old, Ordering::Relaxed);
+        let body = format!("<Error><Code>{code}</Code></Error>");
+        is_old.then(|| format!("HTTP/1.1 {status} No\r\nconnection: close\r\n\r\n{body}").into())
+    });
+    saw_another
+}
+
+async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Proxy) {
+    let (script, lock) = (home.join("failing"), name("failing"));
+    fs::write(&script, print_key(KEY_ID, 3_600)).unwrap();
+    let (proxy, store) = holder(port, "failing").await;
+    let asked = container.connections();
+    fs::write(&script, "echo >> $0.runs; exit 1").unwrap();
+    reject_the_key(&proxy, 400, "ExpiredToken");
+    // After a second run, the first one has had all its effects.
+    soon(async {
+        while fs::read(home.join("failing.runs")).unwrap_or_default().len() < 2 {
+            let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::Authentication);
+            assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
+            sleep(PAUSE).await;
+        }
+    })
+    .await;
+    assert_eq!(container.connections(), asked);
+    proxy.intercept(|_| None);
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+}
+
+async fn a_slow_refresh_delays_no_request(home: &Path, port: u16) {
+    let (script, lock) = (home.join("slow"), name("slow"));
+    fs::write(&script, print_key(KEY_ID, 30)).unwrap();
+    let (_proxy, store) = holder(port, "slow").await;
+    let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
+    fs::write(&script, format!("{wait}; {}", print_key("next", 3_600))).unwrap();
+    let busy = home.join("slow.busy");
+    soon(async {
+        while !busy.exists() {
+            ask(&store, &lock, renew(1)).await.unwrap();
+            sleep(PAUSE).await;
+        }
+        ask(&store, &lock, renew(1)).await.unwrap();
+    })
+    .await;
+
+    // No request is waiting for the new key, which the server does not know.
+    fs::remove_file(busy).unwrap();
+    let error = soon(async {
+        loop {
+            match ask(&store, &lock, renew(1)).await {
+                Ok(_) => sleep(PAUSE).await,
+                Err(error) => break error,
+            }
+        }
+    });
+    assert_eq!(error.await.code(), Some("InvalidAccessKeyId"));
+}
+
+async fn a_denial_loads_the_credentials_file_again(home: &Path, port: u16) {
+    let write = |id: &str| {
+        let keys = format!("[file]\naws_access_key_id = {id}\naws_secret_access_key = {SECRET}\n");
+        fs::write(home.join("credentials"), keys).unwrap();
+    };
+    write(KEY_ID);
+    let ((proxy, store), lock) = (holder(port, "file").await, name("file"));
+    let saw_another = reject_the_key(&proxy, 403, "AccessDenied");
+    // A waiter must not wait for a right that the same key will never have.
+    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    assert_eq!(failure, Failure::Refused { permanent: true, retry_after: None });
+    write("next");
+    soon(async {
+        while !saw_another.load(Ordering::Relaxed) {
+            ask(&store, &lock, renew(1)).await.unwrap_err();
+            sleep(PAUSE).await;
+        }
+    })
+    .await;
 }

@@ -13,7 +13,7 @@ use tenure_asking::*;
 use tenure_core::{Failure, Reply, RequestKind};
 use tenure_s3::{S3Store, init};
 use tenure_servers::{Proxy, Server, s3};
-use tenure_store::{ConnectError, ErrorKind, Store as _};
+use tenure_store::{ConnectError, ErrorKind, FenceError, Store as _};
 
 /// A bucket of one test's own.
 struct Bucket {
@@ -313,4 +313,92 @@ async fn an_object_of_another_program_is_not_replaced() {
     proxy.respond("GET", 1, "200 OK\r\netag: 1", r#"{"ID":"terraform"}"#);
     let error = ask(&store, &name("state"), acquire(1)).await.unwrap_err();
     assert!(error.to_string().contains("state.lock is not a valid Tenure record"), "{error}");
+}
+
+#[tokio::test]
+async fn a_rotated_password_file_is_read_again() {
+    let (mut minio, lock) = (s3::start_minio().unwrap(), name("nightly"));
+    let file = minio.folder().join("password");
+    std::fs::write(&file, s3::SECRET).unwrap();
+    let url = s3::url(minio.port(), "test").replace(&format!(":{}", s3::SECRET), "");
+    let url = format!("{url}&password_file={}", file.display());
+    init(&url).await.unwrap();
+    let store = S3Store::connect(&url).await.unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+
+    s3::rotate_secret(&mut minio, "an0ther-s3cr3t").unwrap();
+    let rejected = soon(async {
+        loop {
+            // The first request may meet a connection to the old process.
+            let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+            if error.kind() == ErrorKind::Authentication {
+                break error.failure();
+            }
+        }
+    });
+    assert_eq!(rejected.await, Failure::Refused { permanent: false, retry_after: None });
+    std::fs::write(&file, "an0ther-s3cr3t").unwrap();
+    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+}
+
+#[tokio::test]
+async fn a_denial_names_the_object_and_its_lock() {
+    let bucket = Bucket::new().await;
+    let narrow = s3::documented_policy(&bucket.name).unwrap().replace("app/*", "app/tenure*");
+    let url = s3::url_with_policy(bucket.server.port(), &bucket.name, &narrow).unwrap();
+    let store = S3Store::connect(&url).await.unwrap();
+    let slot = ask(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err();
+    let done = store.fences().unwrap().install(b"job~done", token(1)).await.unwrap_err();
+    let state = store.change("state", token(1), |_| {}).await.unwrap_err();
+    assert_eq!([slot.kind(), done.kind(), state.kind()], [ErrorKind::Permission; 3]);
+    let slot_hash = "902ede952d98fb7b54e6f53ee616df87eb129958d28f4df5dcaf2c79f3dc1912";
+    let done_hash = "fac2b442b645d70b837b84554e6d658c379c50c4f6952db78dd28a4a5678d324";
+    for (text, object) in [
+        (slot.to_string(), format!(r#"app/~{slot_hash}.lock (the lock "job~slot~0")"#)),
+        (done.to_string(), format!(r#"app/~{done_hash}~fence (the fence "job~done")"#)),
+        (state.to_string(), "app/state".into()),
+    ] {
+        assert!(text.contains(&format!("the object {object}")), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn throttled_fence_writes_are_retried_within_a_bound() {
+    let bucket = Bucket::new().await;
+    let (proxy, store) = bucket.proxied().await;
+    let (too_many, slow_down) = ("429 No\r\nretry-after: 0", error_body("SlowDown"));
+    let append = async || store.change("state", token(1), |data| data.push(b'x')).await;
+    proxy.respond("PUT", 2, too_many, "");
+    append().await.unwrap();
+    proxy.respond("PUT", 1, "503 Slow Down", &slow_down);
+    append().await.unwrap();
+    proxy.respond("PUT", 2, too_many, "");
+    store.fences().unwrap().install(b"orders", token(1)).await.unwrap();
+    proxy.respond("PUT", usize::MAX, too_many, "");
+    assert_eq!(soon(append()).await.unwrap_err().kind(), ErrorKind::Overloaded);
+
+    // A conflict after a 503 may be with that very write, so the change is not made again.
+    let count = AtomicUsize::new(0);
+    proxy.intercept(move |request| {
+        let status = request.starts_with(b"PUT").then(|| count.fetch_add(1, Ordering::Relaxed))?;
+        let status = ["503 Slow Down", "412 No"].get(status)?;
+        Some(format!("HTTP/1.1 {status}\r\nconnection: close\r\n\r\n{slow_down}").into())
+    });
+    let Err(FenceError::Store(error)) = append().await else { panic!() };
+    assert_eq!(error.failure(), Failure::Unknown);
+    store.change("state", token(1), |data| assert_eq!(data, b"xx")).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_bucket_with_object_lock_is_explained() {
+    let bucket = Bucket::new().await;
+    let (proxy, url) = bucket.proxy().await;
+    let amazon = "<Error><Code>InvalidRequest</Code><Message>A checksum is required with Object \
+                  Lock parameters</Message></Error>";
+    for body in [amazon, &error_body("MissingContentMD5")] {
+        proxy.respond("PUT", 1, "400 Bad Request", body);
+        let text = S3Store::connect(&url).await.unwrap_err().to_string();
+        assert!(text.contains("use a bucket without a default retention"), "{text}");
+    }
 }
