@@ -35,6 +35,26 @@ const others = {
     assert.equal(await (await BUCKET.get("orders")).text(), `tenure-token: ${newer}\nxxx`);
   },
 
+  async "throttled fence writes to R2 are retried, a few times"({ BUCKET }) {
+    let refusals = 1;
+    const throttled = {
+      get: (key) => BUCKET.get(key),
+      head: (key) => BUCKET.head(key),
+      put: async (key, ...rest) => {
+        if (!key.endsWith(".lock") && refusals-- > 0) throw new Error("put: too many writes to this object. (10058)");
+        return BUCKET.put(key, ...rest);
+      },
+    };
+    const fence = new R2Fence(throttled, "throttled");
+    await fence.change(older, (data) => `${new TextDecoder().decode(data)}x`);
+    assert.equal(await (await BUCKET.get("throttled")).text(), `tenure-token: ${older}\nx`);
+    refusals = 1;
+    await r2(throttled).raiseFence("throttled", older, new AbortController().signal);
+    refusals = 10;
+    await assert.rejects(fence.install(newer), /10058/);
+    assert.equal(refusals, 6);
+  },
+
   async "records have the layout of the SQLite and S3 stores"(env) {
     for (const connect of Object.values(stores)) await new LockManager(connect(env)).request("layout", () => {});
     const row = await env.DB.prepare("SELECT writes, token, nonce FROM tenure_records WHERE id = 'layout'").first();

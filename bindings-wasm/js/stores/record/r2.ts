@@ -24,6 +24,12 @@ const MARK = "tenure-token: ";
 /** The largest fenced object that the Rust library reads, in bytes. */
 const MAX_OBJECT = 4 << 20;
 
+/** How often a throttled write to a fence is repeated. */
+const RETRIES = 3;
+
+/** R2 takes one write to an object in this time, in ms. */
+const WRITE_INTERVAL = 1_000;
+
 /** Returns a store in an R2 bucket. */
 export function r2(bucket: R2Binding, { prefix = "" }: R2Options = {}): Store {
   checkBinding(bucket);
@@ -37,7 +43,9 @@ export function r2(bucket: R2Binding, { prefix = "" }: R2Options = {}): Store {
       const elapsed = Date.now() - object.uploaded.getTime();
       return { version: object.httpEtag, document: new TextDecoder().decode(await object.arrayBuffer()), elapsed };
     },
-    write: ({ key, document, version }) => put(bucket, folder + key, document!, version),
+    // The state machine retries a lock's requests itself.
+    write: ({ key, document, version }) =>
+      (key.endsWith("~fence") ? putWithRetries : put)(bucket, folder + key, document!, version),
   });
 }
 
@@ -78,7 +86,8 @@ export class R2Fence {
       const body = new Uint8Array(line.length + data.length);
       body.set(line);
       body.set(data, line.length);
-      if (await put(this.#bucket, this.#key, body, object?.httpEtag)) return data;
+      // Even if nothing has changed: only a conditional write proves that the read was current.
+      if (await putWithRetries(this.#bucket, this.#key, body, object?.httpEtag)) return data;
     }
   }
 }
@@ -99,6 +108,20 @@ async function put(
 ): Promise<string | undefined> {
   const onlyIf = new Headers(version === undefined ? { "If-None-Match": "*" } : { "If-Match": version });
   return (await bucket.put(key, body, { onlyIf }))?.httpEtag;
+}
+
+/** Like `put`, and repeats a write that R2 has refused with error 10058, for coming too soon after another. */
+async function putWithRetries(...request: Parameters<typeof put>): Promise<string | undefined> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await put(...request);
+    } catch (error) {
+      if (retries === RETRIES || !/\(10058\)/.test(String(error))) throw error;
+    }
+    await new Promise((resolve) => {
+      setTimeout(resolve, WRITE_INTERVAL);
+    });
+  }
 }
 
 /** Workers KV has `get` and `put` too, but ignores conditions. */
