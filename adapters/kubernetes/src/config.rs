@@ -3,11 +3,10 @@
 use std::{env, path::PathBuf};
 
 use kube_client::{
-    Config, Error,
-    client::AuthError,
+    Config,
     config::{Kubeconfig, KubeconfigError},
 };
-use tenure_store::{ConnectError, ErrorKind, StoreAddress, StoreError, StoreUrl};
+use tenure_store::{ConnectError, StoreAddress, StoreUrl};
 use tenure_support::server_text;
 
 use crate::name::is_label;
@@ -21,6 +20,8 @@ pub(crate) struct Source {
     pub(crate) namespace: Option<String>,
     kubeconfig: Option<PathBuf>,
     context: Option<String>,
+    /// Whether the pod's service account was chosen.
+    is_pod: bool,
 }
 
 impl Source {
@@ -44,18 +45,20 @@ impl Source {
         };
         let [kubeconfig, context] = ["kubeconfig", "context"].map(|name| url.options().take(name));
         url.options().refuse_rest("kubeconfig, context")?;
-        Ok(Self { namespace, kubeconfig: kubeconfig.map(Into::into), context })
+        Ok(Self { namespace, kubeconfig: kubeconfig.map(Into::into), context, is_pod: false })
     }
 
     /// Reads the kubeconfig, or the pod's settings if there is none. A kubeconfig that is broken is
-    /// an error, because the pod may be in another cluster.
-    pub(crate) fn load(&self) -> Result<Config, ConnectError> {
+    /// an error, because the pod may be in another cluster. Later calls keep to the first one's
+    /// context or service account.
+    pub(crate) fn load(&mut self) -> Result<Config, ConnectError> {
         let has_default = env::var_os("KUBECONFIG").is_some_and(|paths| !paths.is_empty())
             || env::home_dir().is_some_and(|home| home.join(".kube/config").exists());
         let kubeconfig = match &self.kubeconfig {
             Some(path) => Kubeconfig::read_from(path),
-            None if has_default || self.context.is_some() => Kubeconfig::read(),
+            None if !self.is_pod && (has_default || self.context.is_some()) => Kubeconfig::read(),
             None => {
+                self.is_pod = true;
                 return Config::incluster().map_err(|error| {
                     ConnectError::Invalid(format!(
                         "there is no kubeconfig, and this is not a pod with a service account \
@@ -66,6 +69,7 @@ impl Source {
         };
         let config = kubeconfig.and_then(|mut kubeconfig| {
             kubeconfig.current_context = self.context.clone().or(kubeconfig.current_context);
+            self.context.clone_from(&kubeconfig.current_context);
             Config::try_from(kubeconfig)
         });
         config.map_err(|error| {
@@ -75,23 +79,4 @@ impl Source {
             ConnectError::Invalid(format!("cannot use the kubeconfig: {}", server_text(&cause, [])))
         })
     }
-}
-
-/// Converts an error of loading credentials. A plugin's standard output may hold a secret, and is
-/// never quoted.
-pub(crate) fn login_error(error: &(dyn std::error::Error + 'static)) -> StoreError {
-    let auth = if let Some(Error::Auth(auth)) = error.downcast_ref() {
-        Some(auth)
-    } else {
-        error.downcast_ref()
-    };
-    let cause = match auth {
-        Some(AuthError::AuthExecRun { status, out, .. }) => {
-            format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr))
-        }
-        Some(AuthError::AuthExecParse(_)) => "the plugin's output is malformed".into(),
-        _ => error.to_string(),
-    };
-    StoreError::refused(format!("cannot get Kubernetes credentials: {}", server_text(&cause, [])))
-        .with_kind(ErrorKind::Authentication)
 }

@@ -3,8 +3,10 @@
 mod api;
 mod config;
 mod lease;
+mod login;
 mod name;
 mod namespace;
+mod plugin;
 mod store;
 mod version;
 

@@ -1,11 +1,17 @@
 //! Records as the Leases of one namespace.
 
-use std::{collections::HashMap, env, fmt, fs, sync::Mutex, time::SystemTime};
+use std::{
+    collections::HashMap,
+    env, fmt, fs,
+    sync::Mutex,
+    time::{Duration, SystemTime},
+};
 
 use http::Method;
 use k8s_openapi::jiff::Timestamp;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
+use tenure_dialects::record::AGE_SLACK;
 use tenure_store::StoreError;
 use tenure_support::{
     http::Response,
@@ -13,7 +19,11 @@ use tenure_support::{
     record::{Backend, Key, Listed, Stored, Version, Write},
 };
 
-use crate::{api::Api, lease, name::lease_name};
+use crate::{
+    api::{Answer, Api},
+    lease,
+    name::lease_name,
+};
 
 /// The Leases in one page of a listing.
 const PAGE: usize = 100;
@@ -48,25 +58,26 @@ impl Namespace {
         response.header("date").filter(|_| self.trusts_stamps).unwrap_or_default()
     }
 
-    async fn get(&self, name: &str) -> Result<Option<(Response, Value)>, StoreError> {
+    async fn get(&self, key: Key<'_>) -> Result<Option<Answer>, StoreError> {
+        let name = &lease_name(key);
         let answer = self.api.send(Method::GET, &format!("{}/{name}", self.path), None).await?;
-        match answer.0.status {
+        match answer.response.status {
             200 => {
-                self.remember(name, answer.1.clone());
+                self.remember(name, answer.body.clone());
                 Ok(Some(answer))
             }
-            404 if answer.1["details"]["kind"] == "leases" => Ok(None),
-            _ => Err(self.api.error(&answer, true)),
+            404 if answer.body["details"]["kind"] == "leases" => Ok(None),
+            _ => Err(self.api.error(&answer, true, Some(key))),
         }
     }
 
-    /// Returns the Lease `name` if it may still have this version.
-    async fn at(&self, name: &str, version: Version) -> Result<Option<Value>, StoreError> {
+    /// Returns the Lease of `key` if it may still have this version.
+    async fn at(&self, key: Key<'_>, version: Version) -> Result<Option<Value>, StoreError> {
         let matches = |lease: &Value| lease::version(lease) == Some(version);
-        let known = locked(&self.seen).get(name).cloned().filter(matches);
+        let known = locked(&self.seen).get(&lease_name(key)).cloned().filter(matches);
         match known {
             Some(lease) => Ok(Some(lease)),
-            None => Ok(self.get(name).await?.map(|(_, lease)| lease).filter(matches)),
+            None => Ok(self.get(key).await?.map(|answer| answer.body).filter(matches)),
         }
     }
 
@@ -82,7 +93,9 @@ impl Namespace {
 impl Backend for Namespace {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         let name = lease_name(key);
-        let Some((response, lease)) = self.get(&name).await? else { return Ok(None) };
+        let Some(Answer { response, body: lease, .. }) = self.get(key).await? else {
+            return Ok(None);
+        };
         let stored = lease::decode(key, &lease, self.date(&response));
         let malformed = || StoreError::refused(format!("{self}: the Lease {name} is malformed"));
         stored.map(Some).ok_or_else(malformed)
@@ -91,7 +104,7 @@ impl Backend for Namespace {
     async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
         let name = lease_name(write.key);
         let (method, path, current) = match write.expected {
-            Some(version) => match self.at(&name, version).await? {
+            Some(version) => match self.at(write.key, version).await? {
                 Some(lease) => (Method::PUT, format!("{}/{name}", self.path), Some(lease)),
                 None => return Ok(None),
             },
@@ -105,18 +118,18 @@ impl Backend for Namespace {
             ))
         })?;
         let answer = self.api.send(method, &path, Some(&lease)).await?;
-        match (answer.0.status, lease::version(&answer.1)) {
+        match (answer.response.status, lease::version(&answer.body)) {
             (200 | 201, Some(version)) => {
                 // The probe repeats its write to see the server reject it. With the new version
                 // remembered, `at` would reject it here, and the server would never be asked.
                 if write.key != Key::Probe || write.expected.is_none() {
-                    self.remember(&name, answer.1);
+                    self.remember(&name, answer.body);
                 }
                 Ok(Some(version))
             }
             (409, _) => Ok(None),
-            (404, _) if answer.1["details"]["kind"] == "leases" => Ok(None),
-            _ => Err(self.api.error(&answer, false)),
+            (404, _) if answer.body["details"]["kind"] == "leases" => Ok(None),
+            _ => Err(self.api.error(&answer, false, Some(write.key))),
         }
     }
 
@@ -124,13 +137,13 @@ impl Backend for Namespace {
         let cursor = utf8_percent_encode(cursor.unwrap_or_default(), NON_ALPHANUMERIC);
         let path = format!("{}?limit={PAGE}&continue={cursor}", self.path);
         let answer = self.background(self.api.send(Method::GET, &path, None)).await?;
-        let (response, page) = &answer;
+        let Answer { response, body: page, .. } = &answer;
         let mut listed = Listed::default();
         let next = page["metadata"]["continue"].as_str().filter(|next| !next.is_empty());
         listed.next = next.map(Into::into);
         // With 410, the cursor's snapshot is gone, and the response has one for current data.
         if response.status != 200 && (response.status != 410 || next.is_none()) {
-            return Err(self.api.error(&answer, true));
+            return Err(self.api.error(&answer, true, None));
         }
         let date = self.date(response);
         let leases = page["items"].as_array().into_iter().flatten();
@@ -147,6 +160,10 @@ impl Backend for Namespace {
         requests: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         self.api.client.background_with_timeout(requests).await
+    }
+
+    fn age_lag(&self) -> Duration {
+        if self.trusts_stamps { AGE_SLACK } else { Duration::MAX }
     }
 }
 

@@ -59,8 +59,8 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let create = namespace.api.send(Method::POST, "/api/v1/namespaces", Some(&body));
     let answer = namespace.background(create).await.map_err(ConnectError::Unreachable)?;
     // After 409, another client has just created it.
-    if !matches!(answer.0.status, 201 | 409) {
-        return Err(ConnectError::Unreachable(namespace.api.error(&answer, false)));
+    if !matches!(answer.response.status, 201 | 409) {
+        return Err(ConnectError::Unreachable(namespace.api.error(&answer, false, None)));
     }
     probe(&namespace).await.map(drop)
 }

@@ -13,7 +13,7 @@ const STAMPS_RENEWALS: (u32, u32) = (1, 25);
 /// Checks that the server is known to stamp each renewal, so that the stamp gives a Lease's age.
 pub(crate) async fn check_stamps(api: &Api) -> Result<(), Finding> {
     let answer = api.client.background_with_timeout(api.send(Method::GET, "/version", None)).await;
-    let body = answer.ok().filter(|(response, _)| response.status == 200).map(|(_, body)| body);
+    let body = answer.ok().filter(|it| it.response.status == 200).map(|it| it.body);
     let cause = match body.as_ref().and_then(parse) {
         Some(version) if version >= STAMPS_RENEWALS => return Ok(()),
         Some((major, minor)) => format!("the API server has version {major}.{minor}"),

@@ -9,9 +9,10 @@ use std::{
         Arc, Mutex, Weak,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
+use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tenure_asking::*;
@@ -23,9 +24,13 @@ use tenure_servers::{
 };
 use tenure_store::{BreakOutcome, ConnectError, ErrorKind, Inspection, Store as _};
 use tenure_support::tls;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::{
+    net::{TcpListener, TcpStream},
+    time::sleep,
+};
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/locks/leases";
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// The shared cluster, and a kubeconfig of one test's own.
 struct Cluster {
@@ -58,6 +63,14 @@ impl Cluster {
 
     fn url_as(&self, token: &str) -> String {
         self.url(&k8s::cluster(self.port()), &format!("token: {token}"))
+    }
+
+    /// Returns an address whose credentials come from the shell script `plugin`.
+    fn url_with_plugin(&self) -> String {
+        let version = "apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never";
+        let args = format!("['{}']", self.file("plugin").display());
+        let user = format!("exec: {{{version}, command: sh, args: {args}}}");
+        self.url(&k8s::cluster(self.port()), &user)
     }
 
     async fn store(&self) -> KubernetesStore {
@@ -166,7 +179,7 @@ async fn the_servers_stamp_gives_the_age() {
     ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
     let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
     let first = stamp(cluster.lease("aged"));
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    sleep(Duration::from_millis(1_100)).await;
     ask(&cluster.store().await, &lock, renew(1)).await.unwrap();
     assert!(stamp(cluster.lease("aged")) > first);
 
@@ -193,7 +206,7 @@ async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
         let lease = format!("versioned-{number}");
         ask(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
         let (proxy, server) = cluster.proxy().await;
-        proxy.respond("GET /version", 1, status, version);
+        proxy.respond("GET /version", usize::MAX, status, version);
         let url = cluster.url(&server, &format!("token: {LOCKER}"));
         let store = KubernetesStore::connect(&url).await.unwrap();
 
@@ -202,6 +215,8 @@ async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
         let reply = ask(&store, &name(&lease), acquire(2)).await.unwrap();
         assert_eq!(reply == granted(2, 2), is_trusted, "{version}: {reply:?}");
         assert_eq!(store.guarantees().findings.is_empty(), is_trusted, "{version}");
+        let status = store.admin().unwrap().status(&name(&lease)).await.unwrap();
+        assert_eq!(status.grants[0].lingers == Duration::MAX, !is_trusted, "{version}");
     }
 }
 
@@ -298,12 +313,159 @@ async fn throttling_and_conflicts_cost_no_lease() {
 #[tokio::test]
 async fn a_denial_by_a_server_that_is_starting_is_temporary() {
     let cluster = Cluster::new();
-    let (proxy, store) = cluster.proxied().await;
-    for (denials, permanent) in [(2, false), (1, true)] {
-        proxy.respond("GET", denials, "403 Forbidden", "{}");
-        let failure = ask(&store, &name("starting"), acquire(1)).await.unwrap_err().failure();
-        assert_eq!(failure, Failure::Refused { permanent, retry_after: None });
+    let (proxy, server) = cluster.proxy().await;
+    let url = cluster.url(&server, &format!("token: {LOCKER}"));
+    for (denial, readiness, kind) in [
+        (403, 403, ErrorKind::Unreachable),
+        (403, 500, ErrorKind::Unreachable),
+        (401, 500, ErrorKind::Unreachable),
+        (401, 429, ErrorKind::Unreachable),
+        (403, 200, ErrorKind::Permission),
+        (401, 200, ErrorKind::Authentication),
+        (401, 401, ErrorKind::Authentication),
+    ] {
+        proxy.intercept(move |request| {
+            let is_rejected = denial == 401 && String::from_utf8_lossy(request).contains(LOCKER);
+            let asks_readiness = request.starts_with(b"GET /readyz") && !is_rejected;
+            let status = if asks_readiness { readiness } else { denial };
+            Some(format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n").into())
+        });
+        let refused = KubernetesStore::connect(&url).await;
+        let Err(ConnectError::Unreachable(error)) = refused else { panic!("{refused:?}") };
+        let failure =
+            Failure::Refused { permanent: kind != ErrorKind::Unreachable, retry_after: None };
+        assert_eq!((error.kind(), error.failure()), (kind, failure), "{denial} {readiness}");
     }
+}
+
+#[tokio::test]
+async fn a_denial_just_before_the_server_is_ready_is_not_reported() {
+    let cluster = Cluster::new();
+    let (proxy, store) = cluster.proxied().await;
+    proxy.respond("GET", 1, "403 Forbidden", "{}");
+    assert_eq!(ask(&store, &name("ready"), acquire(1)).await.unwrap(), granted(1, 1));
+}
+
+#[tokio::test]
+async fn a_denial_names_the_lease_and_its_lock() {
+    let cluster = Cluster::new();
+    let (proxy, store) = cluster.proxied().await;
+    let lease = r#"the Lease 902ede952d98fb7b54e6f53ee616df87eb129958d28f4df5dcaf2c79f3dc1912.lock-hash.tenure (the lock "job~slot~0")"#;
+    for method in ["GET /apis", "POST"] {
+        proxy.respond(method, usize::MAX, "403 Forbidden", "{}");
+        let text = ask(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err().to_string();
+        assert!(text.contains(lease), "{text}");
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "credentials expire by the wall clock")]
+fn in_seconds(seconds: u64) -> SystemTime {
+    SystemTime::now() + Duration::from_secs(seconds)
+}
+
+/// Returns a shell command that prints `status` as a credential plugin does.
+fn print_credential(mut status: Value, expiry: SystemTime) -> String {
+    status["expirationTimestamp"] = Timestamp::try_from(expiry).unwrap().to_string().into();
+    let version = "client.authentication.k8s.io/v1";
+    let output = json!({ "apiVersion": version, "kind": "ExecCredential", "status": status });
+    format!("printf %s '{output}'")
+}
+
+#[tokio::test]
+async fn a_slow_plugin_delays_no_request() {
+    let (cluster, lock) = (Cluster::new(), name("slow-plugin"));
+    let (script, busy) = (cluster.file("plugin"), cluster.file("plugin.busy"));
+    fs::write(&script, print_credential(json!({ "token": LOCKER }), in_seconds(30))).unwrap();
+    let store = KubernetesStore::connect(&cluster.url_with_plugin()).await.unwrap();
+    let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
+    let next = print_credential(json!({ "token": "unknown" }), in_seconds(3_600));
+    fs::write(&script, format!("{wait}; {next}")).unwrap();
+    soon(async {
+        ask(&store, &lock, acquire(1)).await.unwrap();
+        while !busy.exists() {
+            ask(&store, &lock, renew(1)).await.unwrap();
+            sleep(PAUSE).await;
+        }
+        ask(&store, &lock, renew(1)).await.unwrap();
+    })
+    .await;
+
+    // No request is waiting for the new token, which the server does not know.
+    fs::remove_file(busy).unwrap();
+    let error = soon(async {
+        loop {
+            match ask(&store, &lock, renew(1)).await {
+                Ok(_) => sleep(PAUSE).await,
+                Err(error) => break error,
+            }
+        }
+    });
+    assert_eq!(error.await.code(), Some("401"));
+}
+
+/// Replaces a client certificate by calling `install`, and renews until the first one has expired.
+async fn outlives_its_certificate(
+    cluster: &Cluster,
+    url: &str,
+    lock: &str,
+    install: impl Fn([String; 2], SystemTime),
+) {
+    let issue =
+        |expiry| install(k8s::client_certificate(&cluster.servers[1], expiry).unwrap(), expiry);
+    let (lock, expiry) = (name(lock), in_seconds(15));
+    issue(expiry);
+    let store = KubernetesStore::connect(url).await.unwrap();
+    issue(in_seconds(3_600));
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    // The renewals keep a connection with the old certificate open.
+    while in_seconds(0) < expiry + Duration::from_secs(1) {
+        let _ = ask(&store, &lock, renew(1)).await;
+        sleep(PAUSE).await;
+    }
+    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+}
+
+#[tokio::test]
+async fn a_plugins_certificate_is_renewed() {
+    let cluster = Cluster::new();
+    let install = |[certificate, key]: [String; 2], expiry| {
+        let status = json!({ "clientCertificateData": certificate, "clientKeyData": key });
+        fs::write(cluster.file("plugin"), print_credential(status, expiry)).unwrap();
+    };
+    outlives_its_certificate(&cluster, &cluster.url_with_plugin(), "issued", install).await;
+}
+
+#[tokio::test]
+async fn certificate_files_are_read_again() {
+    let cluster = Cluster::new();
+    let user = "client-certificate: client.crt, client-key: client.key";
+    let install = |[certificate, key]: [String; 2], _| {
+        fs::write(cluster.file("client.crt"), certificate).unwrap();
+        fs::write(cluster.file("client.key"), key).unwrap();
+    };
+    let url = cluster.url(&k8s::cluster(cluster.port()), user);
+    outlives_its_certificate(&cluster, &url, "mounted", install).await;
+}
+
+#[tokio::test]
+async fn a_denial_reads_the_token_file_of_the_same_context_again() {
+    let (cluster, lock) = (Cluster::new(), name("token-file"));
+    let (proxy, server) = cluster.proxy().await;
+    fs::write(cluster.file("token"), LOCKER).unwrap();
+    let store = KubernetesStore::connect(&cluster.url(&server, "tokenFile: token")).await.unwrap();
+    ask(&store, &lock, acquire(1)).await.unwrap();
+    proxy.intercept(|request| {
+        let request = String::from_utf8_lossy(request);
+        let denied = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n";
+        (request.contains("/leases") && request.contains(LOCKER)).then(|| denied.into())
+    });
+    let config = fs::read_to_string(cluster.file("config")).unwrap();
+    let switched = config.replace("current-context: test", "current-context: other");
+    fs::write(cluster.file("next"), ADMIN).unwrap();
+    fs::write(cluster.file("config"), switched.replace("File: token", "File: next")).unwrap();
+    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]

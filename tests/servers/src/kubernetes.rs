@@ -6,10 +6,11 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     thread::sleep,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::NamedTempFile;
 
 use crate::{Place, Server, chosen, curl::curl, etcd, server::Recipe};
@@ -118,6 +119,26 @@ pub fn url(port: u16, folder: &Path) -> String {
     format!("kubernetes://{NAMESPACE}?kubeconfig={}", path.display())
 }
 
+/// Returns a client certificate and its key, as PEM, with which the user of [`LOCKER`] logs in to
+/// `api` until `expiry`.
+///
+/// # Errors
+///
+/// The key of the server's CA cannot be read.
+pub fn client_certificate(api: &Server, expiry: SystemTime) -> Result<[String; 2]> {
+    let ca_key = KeyPair::from_pem(&fs::read_to_string(api.folder().join("clients.key"))?)?;
+    let (mut client, key) = (CertificateParams::default(), KeyPair::generate()?);
+    client.distinguished_name.push(DnType::CommonName, "locker");
+    client.not_after = expiry.into();
+    Ok([client.signed_by(&key, &Issuer::new(client_ca(), ca_key))?.pem(), key.serialize_pem()])
+}
+
+fn client_ca() -> CertificateParams {
+    let mut ca = CertificateParams::default();
+    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    ca
+}
+
 /// `kube-scheduler`, as a candidate that uses client-go's leader election.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -183,6 +204,9 @@ impl Recipe for ApiServer {
     fn prepare(&self, place: &Place) -> Result<()> {
         let users = format!("{ADMIN},admin,1,system:masters\n{LOCKER},locker,2\n{GUEST},guest,3\n");
         fs::write(place.folder.join("tokens.csv"), users)?;
+        let key = KeyPair::generate()?;
+        fs::write(place.folder.join("clients.crt"), client_ca().self_signed(&key)?.pem())?;
+        fs::write(place.folder.join("clients.key"), key.serialize_pem())?;
         let mut openssl = Command::new("openssl");
         openssl.args(["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out"]);
         ensure!(openssl.arg(place.folder.join("accounts.key")).status()?.success(), "no key");
@@ -199,6 +223,7 @@ impl Recipe for ApiServer {
             "--service-cluster-ip-range=10.0.0.0/24",
             "--cert-dir=.",
             "--token-auth-file=tokens.csv",
+            "--client-ca-file=clients.crt",
             "--authorization-mode=RBAC",
             "--service-account-issuer=https://127.0.0.1",
             "--service-account-key-file=accounts.key",

@@ -21,6 +21,7 @@ mod operators;
 mod outages;
 mod postgres;
 mod recipes;
+mod record_stores;
 mod redis;
 mod signals;
 mod sqlserver;

@@ -1,0 +1,115 @@
+//! Turns a kubeconfig's user into headers and TLS settings.
+
+use std::{fs, future::ready, sync::Arc};
+
+use http::{HeaderMap, Request, Response, Uri, uri::Scheme};
+use k8s_openapi::jiff::Timestamp;
+use kube_client::{
+    Config, Error,
+    client::{AuthError, ConfigExt as _},
+    config::AuthInfo,
+};
+use rustls::ClientConfig;
+use tenure_store::{ErrorKind, StoreError};
+use tenure_support::{http::Validity, server_text, tls};
+use tokio::{runtime::Handle, task::spawn_blocking};
+use tower::{BoxError, Layer as _, ServiceExt as _, service_fn};
+
+use crate::{config::Source, plugin};
+
+/// What identifies the client to the API server.
+pub(crate) struct Login {
+    /// Those of authorization and impersonation.
+    pub(crate) headers: HeaderMap,
+    pub(crate) tls: Option<Arc<ClientConfig>>,
+    /// The client certificate and the CAs in `tls`, which cannot be compared itself.
+    certificates: Vec<Vec<u8>>,
+}
+
+impl Login {
+    /// Runs any plugin, and reads the files that `config` names.
+    pub(crate) async fn load(mut config: Config) -> Result<(Self, Validity), StoreError> {
+        let loaded = spawn_blocking(move || {
+            let validity = run_plugin(&mut config.auth_info)?;
+            let (certificates, mut tls) = (certificates(&config), None);
+            if config.cluster_url.scheme() != Some(&Scheme::HTTP) {
+                tls::install_default_provider();
+                tls = Some(Arc::new(config.rustls_client_config().map_err(kube_error)?));
+            }
+            Ok((Self { headers: headers(&config)?, tls, certificates }, validity))
+        });
+        loaded.await.map_err(StoreError::not_sent)?
+    }
+
+    /// Reads the kubeconfig of `source` again, and loads its user if it still names `server`.
+    pub(crate) async fn reload(
+        mut source: Source,
+        server: Uri,
+    ) -> Result<(Self, Validity), StoreError> {
+        let config = spawn_blocking(move || source.load()).await.map_err(StoreError::not_sent)?;
+        let config = config.map_err(StoreError::refused)?;
+        if config.cluster_url != server {
+            return Err(login_error("the kubeconfig now names another server"));
+        }
+        Self::load(config).await
+    }
+}
+
+impl PartialEq for Login {
+    fn eq(&self, other: &Self) -> bool {
+        self.headers == other.headers && self.certificates == other.certificates
+    }
+}
+
+/// Replaces the plugin by its result, unless the user has credentials that take precedence.
+fn run_plugin(user: &mut AuthInfo) -> Result<Validity, StoreError> {
+    let has_token =
+        user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
+    let has_password = user.username.is_some() && user.password.is_some();
+    let Some(plugin) = user.exec.take().filter(|_| !has_token && !has_password) else {
+        return Ok(Validity::UntilChanged);
+    };
+    let expiry = plugin::log_in(&plugin, user).map_err(|cause| login_error(&cause))?;
+    Ok(expiry.map_or(Validity::UntilRejected, |expiry| {
+        Validity::For(expiry.duration_since(Timestamp::now()).try_into().unwrap_or_default())
+    }))
+}
+
+/// Runs an empty request through `kube`'s middleware, and returns its headers. It blocks.
+fn headers(config: &Config) -> Result<HeaderMap, StoreError> {
+    let impersonation = config.extra_headers_layer().map_err(kube_error)?;
+    let echo = impersonation.layer(service_fn(|request: Request<String>| {
+        ready(Ok::<_, BoxError>(Response::new(request.into_parts().0.headers)))
+    }));
+    let (runtime, request) = (Handle::current(), Request::default());
+    let echoed = match config.auth_layer().map_err(kube_error)? {
+        Some(authorization) => runtime.block_on(authorization.layer(echo).oneshot(request)),
+        None => runtime.block_on(echo.oneshot(request)),
+    };
+    echoed.map(Response::into_body).map_err(|cause| match cause.downcast() {
+        Ok(cause) => kube_error(Error::Auth(*cause)),
+        Err(cause) => login_error(&cause.to_string()),
+    })
+}
+
+fn certificates(config: &Config) -> Vec<Vec<u8>> {
+    let AuthInfo { client_certificate, client_certificate_data, .. } = &config.auth_info;
+    let client = client_certificate_data.clone().map(String::into_bytes);
+    let client = client.or_else(|| fs::read(client_certificate.as_ref()?).ok());
+    client.into_iter().chain(config.root_cert.iter().flatten().cloned()).collect()
+}
+
+/// The standard output of an `auth-provider`'s command may hold a secret, and is never quoted.
+fn kube_error(error: Error) -> StoreError {
+    login_error(&match error {
+        Error::Auth(AuthError::AuthExecRun { status, out, .. }) => {
+            format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr))
+        }
+        error => error.to_string(),
+    })
+}
+
+fn login_error(cause: &str) -> StoreError {
+    StoreError::refused(format!("cannot get Kubernetes credentials: {}", server_text(cause, [])))
+        .with_kind(ErrorKind::Authentication)
+}
