@@ -22,9 +22,12 @@ fn output(home: &Home, url: &str, line: &str) -> Output {
 
 fn runs_permits_and_periods(home: &Home, url: &str) {
     for (line, expected) in [
-        ("tenure run --limit 2 --slots-only job -- tenure status job", "held by 1 permit"),
+        (
+            "tenure run --limit 2 --slots-only job -- tenure status --store $TENURE_STORE job",
+            "held by 1 permit",
+        ),
         ("tenure run --once-per 1d job -- echo ran && tenure run --once-per 1d job false", "ran"),
-        ("tenure run job -- tenure status job", "and --no-wait within 1 min"),
+        ("tenure run job -- tenure status --store $TENURE_STORE job", "and --no-wait within 1 min"),
     ] {
         let output = output(home, url, line);
         let (printed, said) = (stdout(&output), stderr(&output));
@@ -85,7 +88,7 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
     let (path, cluster) = (home.folder.path().join("guest"), kubernetes::cluster(api.port()));
     kubernetes::write_kubeconfig(&path, &cluster, &format!("token: {GUEST}")).unwrap();
     let limited = format!("k8s://?kubeconfig={}", path.display());
-    let permit = "tenure run --limit 2 --slots-only job --";
+    let permit = "tenure run --limit 2 --slots-only job -- env TENURE_STORE=$TENURE_STORE";
     let full = output(
         &home,
         &limited,
