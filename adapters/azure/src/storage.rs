@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header};
-use tenure_store::{ConnectError, Finding, Secret, StoreAddress, StoreError};
+use tenure_store::{ConnectError, Finding, Rotating, Secret, StoreAddress, StoreError, StoreUrl};
 use tenure_support::http::Response as Answer;
 
 use crate::{
@@ -50,15 +50,30 @@ pub struct Account {
     pub link: Link,
     /// What each path begins with: the account, where it is not in the host's name.
     base: String,
-    entry: Entry,
+    entry: Rotating<Entry>,
     findings: Vec<Finding>,
 }
 
+#[derive(Clone)]
 enum Entry {
     Key(Key),
     /// A shared access signature: a part of each query.
     Signature(Secret),
     Identity(Arc<dyn Identity>),
+}
+
+impl Entry {
+    /// Reads the contents of `password_file`. `start` is what the URL puts before a signature.
+    fn read(start: &Secret, text: &Secret) -> Option<Self> {
+        let text = text.expose();
+        if !text.contains("sig=") {
+            return Key::read(text).map(Self::Key);
+        }
+        let query = format!("{}{}", start.expose(), text.trim_start_matches('?'));
+        sas::check_options(StoreUrl::parse(&format!("azure://account?{query}")).ok()?.options())
+            .ok()?;
+        Some(Self::Signature(Secret::new(query)))
+    }
 }
 
 /// A request to a service.
@@ -95,7 +110,7 @@ impl Account {
             Service::Blob => ("azure-blob", "blob.core.windows.net"),
             Service::Table => ("azure-table", "table.core.windows.net"),
         };
-        let mut url = StoreAddress::resolve(scheme, url)?;
+        let (mut url, password_file) = StoreAddress::resolve_rotating(scheme, url)?;
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let has_credentials = identity.is_some() || url.expose().contains(['@', '?']);
         let key_variable = variable("AZURE_STORAGE_KEY").filter(|_| !has_credentials);
@@ -135,6 +150,26 @@ impl Account {
             }
             Entry::Signature(parsed.raw_query().clone())
         };
+        let entry = match password_file {
+            Some(file) => {
+                // The URL may have other fields of a signature, to which the file's were added.
+                let first = file.current();
+                let mut initial = Some(entry);
+                let own = parsed
+                    .raw_query()
+                    .expose()
+                    .strip_suffix(first.expose().trim_start_matches('?'));
+                let own = Secret::new(own.unwrap_or_default());
+                let parse = move |text: &Secret| {
+                    initial
+                        .take()
+                        .or_else(|| Entry::read(&own, text))
+                        .ok_or_else(|| no_entry(service))
+                };
+                Rotating::new(move || Ok(file.current()), parse)?
+            }
+            None => Rotating::fixed(entry),
+        };
         let base = owner.map(|owner| format!("/{owner}")).unwrap_or_default();
         Ok((Self { service, name, link, base, entry, findings }, thing.to_owned()))
     }
@@ -160,7 +195,8 @@ impl Account {
         put(&mut headers, "x-ms-date", &date)?;
         let path = format!("{}{}", self.base, asked.path);
         let mut query = asked.query.to_owned();
-        match &self.entry {
+        let entry = self.entry.current();
+        match &entry {
             Entry::Key(key) => {
                 let signed = match self.service {
                     Service::Blob => self.signed_of_blob(&asked, &path, &headers),
@@ -192,7 +228,7 @@ impl Account {
         *request.headers_mut() = headers;
         let answer = self.link.ask(request).await?;
         // A shared access signature is worth the same at any date of ours.
-        if let Entry::Signature(_) = self.entry { Ok(answer) } else { dated(&date, answer) }
+        if let Entry::Signature(_) = entry { Ok(answer) } else { dated(&date, answer) }
     }
 
     /// <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>

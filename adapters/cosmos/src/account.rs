@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::Request;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use tenure_azure::{Address, Answer, Identity, Key, Link, date, dated};
-use tenure_store::{ConnectError, StoreAddress, StoreError};
+use tenure_store::{ConnectError, Rotating, StoreAddress, StoreError};
 
 use crate::session::Session;
 
@@ -35,7 +35,7 @@ pub(crate) struct Account {
 }
 
 enum Entry {
-    Key(Key),
+    Key(Rotating<Key>),
     Identity(Arc<dyn Identity>),
 }
 
@@ -46,12 +46,19 @@ impl Account {
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<(Self, [String; 2]), ConnectError> {
         let domain = "documents.azure.com";
-        let url = StoreAddress::resolve("cosmos", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("cosmos", url)?;
         let (Address { link, host, key, path, .. }, mut parsed) =
             Address::try_parse(url.expose(), "cosmos", domain).map_err(malformed)?;
         parsed.options().refuse_rest("password_file").map_err(malformed)?;
         let [database, container] = *path else {
             return Err(malformed("the path must name a database and a container"));
+        };
+        let key = match password_file {
+            Some(file) => Some(Rotating::new(
+                move || Ok(file.current()),
+                |text| Key::read(text.expose()).ok_or_else(|| malformed("the key is not Base64")),
+            )?),
+            None => key.map(Rotating::fixed),
         };
         let entry = key.map(Entry::Key).or_else(|| identity.map(Entry::Identity));
         let entry =
@@ -75,7 +82,7 @@ impl Account {
             Entry::Key(key) => {
                 let signed = format!("{method}\n{kind}\n").to_lowercase();
                 let signed = format!("{signed}{link}\n{}\n\n", date.to_lowercase());
-                format!("type=master&ver=1.0&sig={}", key.sign(&signed))
+                format!("type=master&ver=1.0&sig={}", key.current().sign(&signed))
             }
             Entry::Identity(identity) => {
                 let token = identity

@@ -1,7 +1,7 @@
 use std::{env, fmt, time::Duration};
 
 use tenure_store::{
-    AtAfterSlash, ConnectError, Host, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
+    AtAfterSlash, ConnectError, Host, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
 };
 use tenure_support::tls;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
@@ -20,20 +20,28 @@ pub(crate) struct Address {
     pub(crate) credentials: Option<Credentials>,
     /// Any credentials come from the environment, so a cluster without authentication needs none.
     pub(crate) login_is_optional: bool,
-    /// For diagnosing a failed connection. The members' endpoints have their own copy.
-    pub(crate) tls: Option<tls::Settings>,
+    pub(crate) tls: Option<Rotating<Tls>>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Tls {
+    /// The endpoint of each member. Building one is slow if it loads the system's CAs.
+    endpoints: Vec<Endpoint>,
+    /// For diagnosing a failed connection.
+    pub(crate) settings: tls::Settings,
 }
 
 #[derive(Clone)]
 pub(crate) struct Member {
     name: String,
+    /// Without TLS settings; see [`Address::endpoint`].
     pub(crate) endpoint: Endpoint,
 }
 
 #[derive(Clone)]
 pub(crate) struct Credentials {
     pub(crate) user: String,
-    pub(crate) password: Secret,
+    pub(crate) password: Rotating<Secret>,
 }
 
 impl Address {
@@ -41,7 +49,7 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("etcd", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("etcd", url)?;
         let mut url =
             StoreUrl::parse_with(url.expose(), AtAfterSlash::EndsLogin).map_err(invalid)?;
         let tls = match url.scheme() {
@@ -55,17 +63,25 @@ impl Address {
         if url.hosts().is_empty() {
             return Err(invalid(UrlError::Host));
         }
-        let credentials = Credentials::of(&url, |name| env::var(name).ok())?;
+        let credentials = Credentials::of(&url, |name| env::var(name).ok())?.map(|login| {
+            Credentials { password: password_file.unwrap_or(login.password), ..login }
+        });
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
         url.options().refuse_rest("cacert, cert, key, password_file").map_err(invalid)?;
         if !tls {
             files.refuse_without_tls("write etcds:// instead of etcd://")?;
         }
-        let config = tls.then(|| tls_config(&files)).transpose()?;
-        let member = |host| Member::new(host, config.as_ref());
-        let members = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
-        let tls = tls.then(|| tls::Settings::from_files(&files)).transpose()?;
+        let member = |host| Member::new(host, tls);
+        let members: Vec<_> = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
+        let tls = tls.then(|| rotating_tls(&files, members.clone())).transpose()?;
         Ok(Self { members, credentials, login_is_optional: !has_login(&url), tls })
+    }
+
+    /// Returns the endpoint of `member`, with the certificates that the files have now.
+    pub(crate) fn endpoint(&self, member: &Member) -> Endpoint {
+        let mut secured = self.tls.iter().flat_map(|tls| tls.current().endpoints);
+        let own = secured.find(|endpoint| endpoint.uri() == member.endpoint.uri());
+        own.unwrap_or_else(|| member.endpoint.clone())
     }
 
     pub(crate) fn members(&self) -> &[Member] {
@@ -110,7 +126,9 @@ impl Credentials {
         let listed_password =
             listed_password.filter(|_| listed_user.is_none() || listed_user == user);
         match (user, url.password().cloned().or_else(|| listed_password.map(Secret::new))) {
-            (Some(user), Some(password)) => Ok(Some(Self { user: user.to_owned(), password })),
+            (Some(user), Some(password)) => {
+                Ok(Some(Self { user: user.to_owned(), password: Rotating::fixed(password) }))
+            }
             _ if !has_login(url) => Ok(None),
             _ => Err(invalid(
                 "a login needs both a user and a password, which may also be in ETCDCTL_PASSWORD or \
@@ -121,20 +139,16 @@ impl Credentials {
 }
 
 impl Member {
-    fn new(host: &Host, tls: Option<&ClientTlsConfig>) -> Result<Self, ConnectError> {
+    fn new(host: &Host, tls: bool) -> Result<Self, ConnectError> {
         let malformed = || invalid(UrlError::Host);
         // The decoded name must not be able to change the meaning of the endpoint's URI.
         if host.name().is_empty() || host.name().contains(['/', '@', '?', '#']) {
             return Err(malformed());
         }
         let name = host.with_default_port(PORT);
-        let scheme = if tls.is_some() { "https" } else { "http" };
+        let scheme = if tls { "https" } else { "http" };
         let endpoint =
             Endpoint::from_shared(format!("{scheme}://{name}")).map_err(|_| malformed())?;
-        let endpoint = match tls {
-            Some(config) => endpoint.tls_config(config.clone()).map_err(|_| unreadable())?,
-            None => endpoint,
-        };
         let endpoint = endpoint
             .tcp_nodelay(true)
             .http2_keep_alive_interval(PING)
@@ -155,14 +169,20 @@ fn has_login(url: &StoreUrl) -> bool {
     url.user().is_some() || url.password().is_some()
 }
 
-fn tls_config(files: &TlsFiles) -> Result<ClientTlsConfig, ConnectError> {
-    let config = match files.ca()? {
-        Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca)),
-        None => ClientTlsConfig::new().with_native_roots(),
-    };
-    Ok(match files.identity()? {
-        Some([cert, key]) => config.identity(Identity::from_pem(cert, key)),
-        None => config,
+fn rotating_tls(files: &TlsFiles, members: Vec<Member>) -> Result<Rotating<Tls>, ConnectError> {
+    tls::rotating(files, move |ca, identity| {
+        let mut config = match ca {
+            Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca)),
+            None => ClientTlsConfig::new().with_native_roots(),
+        };
+        if let Some([cert, key]) = identity {
+            config = config.identity(Identity::from_pem(cert, key));
+        }
+        let secured = |member: &Member| member.endpoint.clone().tls_config(config.clone());
+        let endpoints = members.iter().map(secured).collect::<Result<_, _>>();
+        let settings =
+            tls::Settings::default().with_ca(ca.map(Vec::from)).with_identity(identity.cloned());
+        Ok(Tls { endpoints: endpoints.map_err(|_| unreadable())?, settings })
     })
 }
 
@@ -195,11 +215,14 @@ mod tests {
             assert!(!format!("{address:?}").contains("secret"));
         }
         let credentials = Address::parse("etcd://a%3Ap:s%40c:ret@a").unwrap().credentials.unwrap();
-        assert_eq!((&*credentials.user, credentials.password.expose()), ("a:p", "s@c:ret"));
+        assert_eq!(
+            (&*credentials.user, credentials.password.current().expose()),
+            ("a:p", "s@c:ret")
+        );
         for password in ["p#w", "p/w", "1/w@x", ""] {
             let address = Address::parse(&format!("etcd://user:{password}@a")).unwrap();
             assert_eq!(address.to_string(), "a:2379");
-            assert_eq!(address.credentials.unwrap().password.expose(), password);
+            assert_eq!(address.credentials.unwrap().password.current().expose(), password);
         }
     }
 
@@ -239,7 +262,8 @@ mod tests {
             let env =
                 |name: &str| Some(if name == "ETCDCTL_USER" { user } else { password }.into());
             let found = Credentials::of(&url, env).unwrap();
-            let found = found.map(|login| format!("{} {}", login.user, login.password.expose()));
+            let found =
+                found.map(|login| format!("{} {}", login.user, login.password.current().expose()));
             assert_eq!(found.as_deref(), expected, "{login} {user}");
         }
     }

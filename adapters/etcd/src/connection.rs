@@ -11,7 +11,7 @@ use http::uri::PathAndQuery;
 use prost::Message;
 use tenure_core::Failure;
 use tenure_dialects::etcd::{Bytes, LeaseId, Operation};
-use tenure_store::{ErrorKind, StoreError, Unanswered};
+use tenure_store::{ErrorKind, Secret, StoreError, Unanswered};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},
@@ -26,7 +26,7 @@ use tonic_prost::ProstCodec;
 
 use crate::{
     address::{Address, Credentials, Member},
-    error::{CallError, ServerError, from_transport, sources},
+    error::{CallError, ServerError, from_transport, sources, with_port_hint},
     proto,
     wire::{self, Received},
 };
@@ -53,7 +53,7 @@ impl Connection {
         member: &Member,
         deadline: Instant,
     ) -> Result<Self, StoreError> {
-        let channel = timeout_at(deadline, member.endpoint.connect())
+        let channel = timeout_at(deadline, address.endpoint(member).connect())
             .await
             .map_err(|_| StoreError::not_sent(format!("{member}: the connection timed out")))?
             .map_err(|error| from_transport(member, Failure::NotSent, &error))?;
@@ -86,11 +86,21 @@ impl Connection {
         &self.member
     }
 
+    /// Waits until the member answers anything. The kernel accepts connections for one that hangs.
+    pub(crate) async fn wait_for_answer(&self, deadline: Instant) -> Result<(), StoreError> {
+        match self.unary::<_, proto::Nothing>(proto::STATUS, proto::Nothing {}, deadline).await {
+            Ok(_) | Err(CallError::Server(_)) => Ok(()),
+            Err(CallError::Transport(error)) => {
+                Err(with_port_hint(error).with_failure(Failure::NotSent))
+            }
+        }
+    }
+
     async fn log_in(&self, deadline: Instant) -> Result<(), CallError> {
         let Some(Credentials { user, password }) = &self.credentials else { return Ok(()) };
         let request = proto::AuthenticateRequest {
             name: user.clone(),
-            password: password.expose().to_owned(),
+            password: password.current().expose().to_owned(),
         };
         let response: proto::AuthenticateResponse =
             self.unary(proto::AUTHENTICATE, request, deadline).await?;
@@ -310,8 +320,11 @@ impl Connection {
     fn call_error(&self, status: &tonic::Status) -> CallError {
         let Some(source) = status.source() else {
             let token = self.token();
-            let password = self.credentials.as_ref().map(|login| login.password.expose());
-            let secrets = [password, token.as_ref().and_then(|token| token.to_str().ok())];
+            let password = self.credentials.as_ref().map(|login| login.password.current());
+            let secrets = [
+                password.as_ref().map(Secret::expose),
+                token.as_ref().and_then(|token| token.to_str().ok()),
+            ];
             let error = ServerError::new(status, secrets.into_iter().flatten());
             if error.status().wants_another_member() {
                 self.mark_broken();

@@ -55,6 +55,9 @@ impl ClusterConnector {
         deadline: Instant,
     ) -> Result<Connection, StoreError> {
         let connection = Connection::open(&self.address, member, deadline).await?;
+        if self.address.members().len() > 1 {
+            connection.wait_for_answer(deadline).await?;
+        }
         if let Some(Pinned { cluster, checked }) = self.pinned.get()
             && checked.get(index) != Some(&true)
             && settings::read(&connection, deadline).await.cluster() != Some(*cluster)

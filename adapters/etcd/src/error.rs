@@ -117,6 +117,15 @@ pub(crate) fn from_transport(
     StoreError::new(failure, text)
 }
 
+/// Adds the likely causes to the error of a first request that got no response.
+pub(crate) fn with_port_hint(error: StoreError) -> StoreError {
+    if error.kind() != ErrorKind::Unreachable {
+        return error;
+    }
+    let hint = "check that this is etcd's client port, and whether it needs TLS (etcds://)";
+    StoreError::new(error.failure(), format!("{error}; {hint}"))
+}
+
 pub(crate) fn sources<'e>(
     error: &'e (dyn Error + 'static),
 ) -> impl Iterator<Item = &'e (dyn Error + 'static)> {

@@ -10,7 +10,11 @@ use tenure_support::{timeouts, tls};
 use tokio::time::Instant;
 
 use crate::{
-    address::Address, client::Client, connection::Connection, error::CallError, proto, settings,
+    address::Address,
+    client::Client,
+    connection::Connection,
+    error::{CallError, with_port_hint},
+    proto, settings,
 };
 
 /// Checks that the cluster accepts this client and judges every member in the URL. Returns the
@@ -55,6 +59,8 @@ async fn readable(client: &Client, deadline: Instant) -> Result<Arc<Connection>,
             Ok(()) => return Ok(connection),
             // A learner, or one that is cut off: the client has left it.
             Err(error) if members == 0 || !connection.is_broken() => return Err(error),
+            // The next member would have no time to answer, and would get the blame.
+            Err(error) if Instant::now() >= deadline => return Err(error),
             Err(_) => {}
         }
     }
@@ -63,10 +69,10 @@ async fn readable(client: &Client, deadline: Instant) -> Result<Arc<Connection>,
 /// Returns the TLS failure behind `error`, if there is one: the gRPC transport reports a rejected
 /// client certificate only as a closed connection.
 async fn diagnose(address: &Address, error: StoreError) -> StoreError {
-    let Some(settings) = address.tls.as_ref().filter(|_| error.kind() == ErrorKind::Unreachable)
-    else {
+    let Some(tls) = address.tls.as_ref().filter(|_| error.kind() == ErrorKind::Unreachable) else {
         return error;
     };
+    let settings = &tls.current().settings;
     let failures = join_all(address.members().iter().map(|member| async move {
         let uri = member.endpoint.uri();
         let server = (uri.host()?.trim_matches(['[', ']']), uri.port_u16()?);
@@ -88,15 +94,7 @@ async fn may_read(connection: &Connection, deadline: Instant) -> Result<(), Stor
         connection.unary(proto::RANGE, request, deadline).await;
     match read {
         Ok(_) => Ok(()),
-        Err(CallError::Transport(error)) if error.kind() == ErrorKind::Unreachable => {
-            Err(StoreError::new(
-                error.failure(),
-                format!(
-                    "{error}; check that this is etcd's client port, and whether it needs TLS (etcds://)"
-                ),
-            ))
-        }
-        Err(CallError::Transport(error)) => Err(error),
+        Err(CallError::Transport(error)) => Err(with_port_hint(error)),
         Err(CallError::Server(error)) if error.status().is_denied() => Ok(()),
         Err(CallError::Server(error)) => Err(error.to_store_error(connection.member())),
     }
@@ -107,7 +105,12 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
     let all = named.iter().fold(in_use, |all, (_, member)| all.merge(*member));
     if let Some(concern) = all.concerns().find(|concern| concern.is_unsafe()) {
         let names: Vec<_> = named.iter().map(|(name, _)| name.as_str()).collect();
-        return Err(ConnectError::Unsafe(format!("{}: {}", names.join(","), concern.text())));
+        let refuse = if concern == Concern::OnlyLearners {
+            ConnectError::not_primary
+        } else {
+            ConnectError::Unsafe
+        };
+        return Err(refuse(format!("{}: {}", names.join(","), concern.text())));
     }
     let has = |wanted: &[Concern]| all.concerns().any(|concern| wanted.contains(&concern));
     let unknown = has(&[Concern::StatusUnknown, Concern::VersionUnknown]);

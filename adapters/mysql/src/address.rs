@@ -1,11 +1,11 @@
 mod option_files;
 
-use std::{env, fmt, path::PathBuf, time::Duration};
+use std::{env, fmt, time::Duration};
 
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
-use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
-use tenure_support::tls::install_default_provider;
+use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
+use tenure_support::tls::{self, install_default_provider};
 
 use self::option_files::Environment;
 
@@ -16,6 +16,8 @@ const ACCESS_DENIED: u16 = 1045;
 #[derive(Clone)]
 pub(crate) struct Address {
     opts: Opts,
+    password: Rotating<Option<String>>,
+    tls: Option<Rotating<SslOpts>>,
     scheme: Scheme,
     /// `ssl-mode=preferred`.
     tls_is_optional: bool,
@@ -44,7 +46,7 @@ impl Address {
     }
 
     fn parse_with(url: &str, env: Environment<'_>) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("mysql", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("mysql", url)?;
         let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
         let scheme = match url.scheme() {
             "mysql" => Scheme::Lease,
@@ -80,16 +82,15 @@ impl Address {
             // The client library would panic if this process has several and has chosen none.
             install_default_provider();
         }
-        let (user, password) = login(&url, env);
+        let (user, password) = login(&url, password_file, env)?;
         let own_user = url.user().map(str::to_owned);
-        let is_completed = url.password().is_none() && (password.is_some() || user != own_user);
+        let is_completed =
+            url.password().is_none() && (password.current().is_some() || user != own_user);
         let opts = OptsBuilder::default()
             .ip_or_hostname(host)
             .tcp_port(port.unwrap_or(PORT))
             .user(user)
-            .pass(password)
             .db_name(Some(database(url.raw_path())?))
-            .ssl_opts(tls)
             .socket(socket)
             // What goes through a proxy or over TLS shall go on so.
             .prefer_socket(false)
@@ -100,7 +101,16 @@ impl Address {
             .wait_timeout(Some(0))
             .connect_attribute("program_name", concat!("tenure/", env!("CARGO_PKG_VERSION")));
         let own_login = is_completed.then_some(OwnLogin { user: own_user });
-        Ok(Self { opts: opts.into(), scheme, tls_is_optional, own_login })
+        let address = Self { opts: opts.into(), password, tls, scheme, tls_is_optional, own_login };
+        Ok(address.with_current_credentials())
+    }
+
+    /// Returns this address with the password and certificates that its files have now.
+    pub(crate) fn with_current_credentials(&self) -> Self {
+        let opts = OptsBuilder::from_opts(self.opts.clone())
+            .pass(self.password.current())
+            .ssl_opts(self.tls.as_ref().map(Rotating::current));
+        Self { opts: opts.into(), ..self.clone() }
     }
 
     /// Calls `connect`, and again if `ssl-mode` allows a handshake that the first attempt did not.
@@ -155,15 +165,36 @@ impl Address {
 }
 
 /// Completes the URL's login as the `mysql` client does: from option files, then from `MYSQL_PWD`.
-fn login(url: &StoreUrl, env: Environment<'_>) -> (Option<String>, Option<String>) {
+fn login(
+    url: &StoreUrl,
+    password_file: Option<Rotating<Secret>>,
+    env: Environment<'_>,
+) -> Result<(Option<String>, Rotating<Option<String>>), ConnectError> {
     let user = url.user().map(str::to_owned);
-    if let Some(password) = url.password().map(Secret::expose) {
-        return (user, (!password.is_empty()).then(|| password.to_owned()));
+    if let Some(file) = password_file {
+        let password =
+            Rotating::new(move || Ok(file.current()), |text| Ok(Some(text.expose().into())));
+        return Ok((user, password?));
     }
-    let listed = option_files::Login::read(env);
-    let is_for_user = listed.user.is_none() || user.is_none() || listed.user == user;
-    let password = listed.password.filter(|password| is_for_user && !password.is_empty());
-    (user.or(listed.user), password.or_else(|| env("MYSQL_PWD")))
+    if let Some(password) = url.password().map(Secret::expose) {
+        return Ok((user, Rotating::fixed((!password.is_empty()).then(|| password.to_owned()))));
+    }
+    let paths = option_files::paths(env);
+    let user = user.or_else(|| option_files::Login::read(&paths).user);
+    let (wanted, mut last) = (user.clone(), env("MYSQL_PWD"));
+    let password = Rotating::new(
+        move || {
+            let listed = option_files::Login::read(&paths);
+            let is_for_user = listed.user.is_none() || listed.user == wanted;
+            Ok(listed.password.filter(|password| is_for_user && !password.is_empty()))
+        },
+        // The line may be missing while a file is rewritten.
+        move |found| {
+            last = found.clone().or_else(|| last.take());
+            Ok(last.clone())
+        },
+    );
+    Ok((user, password?))
 }
 
 fn database(raw_path: &str) -> Result<String, ConnectError> {
@@ -178,10 +209,9 @@ fn database(raw_path: &str) -> Result<String, ConnectError> {
     Ok(percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// A certificate option turns TLS on, and a CA is always checked. The client library reads the
-/// files again for each connection.
-fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<SslOpts>, ConnectError> {
-    let [ca, cert, key] = files.paths().map(|path| path.map(PathBuf::from));
+/// A certificate option turns TLS on, and a CA is always checked.
+fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>, ConnectError> {
+    let [ca, ..] = files.paths();
     let verifies = match mode {
         None if files.first_given().is_none() => return Ok(None),
         Some("disabled") => {
@@ -196,16 +226,17 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<SslOpts>, ConnectE
             ));
         }
     };
-    files.ca()?;
-    files.identity()?;
-    let identity = cert.zip(key).map(|(cert, key)| ClientIdentity::new(cert.into(), key.into()));
-    let tls = SslOpts::default()
+    let common = SslOpts::default()
         .with_danger_accept_invalid_certs(!verifies)
         .with_danger_skip_domain_validation(mode == Some("verify-ca"))
-        .with_disable_built_in_roots(ca.is_some())
-        .with_root_certs(ca.into_iter().map(Into::into).collect())
-        .with_client_identity(identity);
-    Ok(Some(tls))
+        .with_disable_built_in_roots(ca.is_some());
+    let options = tls::rotating(files, move |ca, identity| {
+        let identity =
+            identity.cloned().map(|[cert, key]| ClientIdentity::new(cert.into(), key.into()));
+        let roots = ca.into_iter().map(|ca| ca.to_vec().into()).collect();
+        Ok(common.clone().with_root_certs(roots).with_client_identity(identity))
+    });
+    options.map(Some)
 }
 
 fn invalid(cause: impl fmt::Display) -> ConnectError {

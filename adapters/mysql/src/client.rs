@@ -31,14 +31,15 @@ pub(crate) struct Connection {
 impl Connection {
     /// Logs in and applies Tenure's session settings.
     pub(crate) async fn open(address: &Address) -> Result<Self, ConnectError> {
+        let address = address.with_current_credentials();
         let opening = async {
             let mut conn = address.log_in(connect).await?;
             conn.query_drop(SESSION).await?;
             Ok(conn)
         };
         // Boxed, because the future of a login is large.
-        let conn = Box::pin(opening).await.map_err(|error| connect_error(address, &error))?;
-        Ok(Self { conn, address: address.clone() })
+        let conn = Box::pin(opening).await.map_err(|error| connect_error(&address, &error))?;
+        Ok(Self { conn, address })
     }
 
     /// Executes statements that return no rows.

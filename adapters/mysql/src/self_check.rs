@@ -1,6 +1,6 @@
 use mysql_async::{Conn, Error, Row, prelude::Queryable as _};
 use tenure_core::Failure;
-use tenure_dialects::mysql::settings::{Query, Settings};
+use tenure_dialects::mysql::settings::{Concern, Query, Settings};
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 use tenure_support::sql::Datum;
 
@@ -46,7 +46,11 @@ pub(crate) fn assess(settings: &Settings, tenancy: Tenancy) -> Result<Guarantees
         settings.use_get_lock();
     }
     if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(ConnectError::Unsafe(concern.text().to_owned()));
+        return Err(if matches!(concern, Concern::Replica | Concern::ReadOnly) {
+            ConnectError::not_primary(concern.text())
+        } else {
+            ConnectError::Unsafe(concern.text().to_owned())
+        });
     }
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };

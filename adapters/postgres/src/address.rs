@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_store::{AtAfterSlash, ConnectError, StoreAddress, StoreUrl, UrlError};
+use tenure_store::{AtAfterSlash, ConnectError, Rotating, StoreAddress, StoreUrl, UrlError};
 use tokio_postgres::config::{Config, Host, TargetSessionAttrs};
 
 use self::pgpass::PasswordFile;
@@ -52,6 +52,8 @@ pub(crate) struct Address {
     config: Config,
     /// The same, for each host alone.
     hosts: Vec<Config>,
+    /// The password for each of `hosts`.
+    passwords: Vec<Rotating<Option<Vec<u8>>>>,
     /// The place of the one that answered last.
     answered: Arc<AtomicUsize>,
     pub(crate) tls: Tls,
@@ -68,7 +70,7 @@ impl Address {
     }
 
     fn resolve(url: &str, env: Environment<'_>) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("postgres", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("postgres", url)?;
         let (mut url, password) =
             StoreUrl::parse_apart(url.expose(), AtAfterSlash::Refuse).map_err(malformed)?;
         let advisory = match url.scheme() {
@@ -93,13 +95,17 @@ impl Address {
             environment::refuse_unless("PGREQUIREAUTH", &[], env)?;
         }
         let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
+        let mut without_ips = url.clone();
+        without_ips.options().take_all("hostaddr");
+        let mut one_host = common_config(&mut without_ips, &tls_env)?;
+        one_host.ssl_mode(mode);
         let mut common = common_config(&mut url, &tls_env)?;
         common.ssl_mode(mode);
         let password = url.options().take("password").map(String::into_bytes).or(password);
         let password = password.filter(|password| !password.is_empty());
         let password = password.or_else(|| env("PGPASSWORD").map(String::into_bytes));
         let passfile = url.options().take("passfile");
-        let passfile = password.is_none().then(|| PasswordFile::read(passfile, env));
+        let passfile = PasswordFile::path(passfile, env).filter(|_| password.is_none());
         let user = common.get_user().map(str::to_owned).or_else(|| whoami::username().ok());
         let user = user.unwrap_or_default();
         let all = LIBRARY_OPTIONS.join(", ");
@@ -109,19 +115,13 @@ impl Address {
         ))?;
         environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
 
-        let with_hosts = |places: Range<usize>| {
-            let mut config = common.clone();
+        let port = |place: usize| ports.get(place).or_else(|| ports.first()).copied();
+        let with_hosts = |base: &Config, places: Range<usize>| {
+            let mut config = base.clone();
             for (place, name) in names.iter().enumerate().take(places.end).skip(places.start) {
                 config.host(name);
-                let port = ports.get(place).or_else(|| ports.first()).copied();
-                if let Some(port) = port {
+                if let Some(port) = port(place) {
                     config.port(port);
-                }
-                let database = common.get_dbname().unwrap_or(&user);
-                let listed =
-                    || passfile.as_ref()?.find(name, port.unwrap_or(5432), database, &user);
-                if let Some(password) = password.clone().or_else(listed) {
-                    config.password(password);
                 }
             }
             if names.len() > 1 {
@@ -130,14 +130,60 @@ impl Address {
             }
             config
         };
-        let config = with_hosts(0..names.len());
-        let hosts = if config.get_hostaddrs().is_empty() {
-            (0..names.len()).map(|place| with_hosts(place..place + 1)).collect()
+        let config = with_hosts(&common, 0..names.len());
+        let ips = common.get_hostaddrs();
+        let alone = |place: usize| {
+            let mut config = with_hosts(&one_host, place..place + 1);
+            if let Some(ip) = ips.get(place) {
+                config.hostaddr(*ip);
+            }
+            config
+        };
+        let hosts = if ips.is_empty() || ips.len() == names.len() {
+            (0..names.len()).map(alone).collect()
         } else {
-            // They belong to the hosts by their places.
+            // The client library reports the mismatch.
             vec![config.clone()]
         };
-        Ok(Self { config, hosts, answered: Arc::default(), tls, advisory })
+        let database = common.get_dbname().unwrap_or(&user);
+        let password_for =
+            |(place, name): (usize, &String)| match (password_file.clone(), passfile.clone()) {
+                (Some(file), _) => {
+                    Rotating::new(move || Ok(file.current()), |text| Ok(Some(text.expose().into())))
+                }
+                (None, Some(path)) => {
+                    let (port, [name, database, user]) =
+                        (port(place).unwrap_or(5432), [name, database, &user].map(str::to_owned));
+                    let mut last = None;
+                    Rotating::new(
+                        move || Ok(PasswordFile::read(&path).find(&name, port, &database, &user)),
+                        // The line may be missing while the file is rewritten.
+                        move |found| {
+                            last = found.clone().or_else(|| last.take());
+                            Ok(last.clone())
+                        },
+                    )
+                }
+                (None, None) => Ok(Rotating::fixed(password.clone())),
+            };
+        let passwords = names.iter().enumerate().map(password_for).collect::<Result<_, _>>()?;
+        Ok(Self { config, hosts, passwords, answered: Arc::default(), tls, advisory })
+    }
+
+    /// Returns this address with the passwords that its files have now.
+    pub(crate) fn with_current_passwords(&self) -> Self {
+        let mut address = self.clone();
+        for (host, password) in address.hosts.iter_mut().zip(&self.passwords) {
+            if let Some(password) = password.current() {
+                host.password(password);
+            }
+        }
+        address
+    }
+
+    /// Returns this address as it is shown in an error that concerns only `host`.
+    pub(crate) fn shown_as(&self, host: &Config) -> Self {
+        Self { config: host.clone(), ..self.clone() }
     }
 
     /// What to connect to, each with its place, and first the one that answered last.
@@ -272,9 +318,11 @@ mod tests {
             "postgres://app:caf%E9@h:1/app",
             "postgres://app@a,b:2/app?target_session_attrs=read-write",
         ] {
-            let (ours, theirs) = (with("", url).unwrap().config, Config::from_str(url).unwrap());
+            let address = with("", url).unwrap().with_current_passwords();
+            let (ours, theirs) = (address.config, Config::from_str(url).unwrap());
+            assert_eq!(address.hosts[0].get_password(), theirs.get_password(), "{url}");
             let parts = |c: &Config| {
-                let login = (c.get_user(), c.get_password(), c.get_channel_binding());
+                let login = (c.get_user(), c.get_channel_binding());
                 let place = (c.get_hosts(), c.get_ports(), c.get_dbname(), c.get_options());
                 format!("{login:?} {place:?}")
             };
@@ -352,7 +400,10 @@ mod tests {
         let named = format!("PGPASSFILE={}", file.display());
         let option = format!("u@a:1/d?passfile={}", file.display());
         let passwords = |variable: &str, url: &str| {
-            let hosts = with(variable, &format!("postgres://{url}")).unwrap().hosts;
+            let hosts = with(variable, &format!("postgres://{url}"))
+                .unwrap()
+                .with_current_passwords()
+                .hosts;
             let each = hosts.iter().map(|host| host.get_password().unwrap_or(b"-").escape_ascii());
             each.map(|password| password.to_string()).collect::<Vec<_>>().join(" ")
         };

@@ -64,7 +64,10 @@ pub(crate) async fn self_check(
     let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
     // Only a server that is otherwise acceptable is probed.
     assess(settings, false, tenancy).map_err(|error| {
-        if counter_concern(settings).is_some() && tenancy == Tenancy::Session {
+        if counter_concern(settings).is_some()
+            && tenancy == Tenancy::Session
+            && !error.is_temporary()
+        {
             ConnectError::Unsafe(format!("{error}; found: {}", scope.counters()))
         } else {
             error
@@ -122,7 +125,12 @@ fn assess(settings: Settings, pooled: bool, tenancy: Tenancy) -> Result<Guarante
         _ => concern.text().to_owned(),
     };
     if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(ConnectError::Unsafe(describe(concern)));
+        let refuse = if concern == Concern::Standby {
+            ConnectError::not_primary
+        } else {
+            ConnectError::Unsafe
+        };
+        return Err(refuse(describe(concern)));
     }
     let failover = match (settings.survives_failover(), settings.has_standbys()) {
         (true, _) => Failover::Keeps,

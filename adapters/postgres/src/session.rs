@@ -23,7 +23,7 @@ use tenure_support::{
 use tokio::{
     sync::{Mutex, watch},
     task::AbortHandle,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use tokio_postgres::{
     AsyncMessage, Client, Connection, Error, Row, Socket, error::SqlState, tls::MakeTlsConnect,
@@ -84,7 +84,8 @@ impl Session {
         address: &Address,
         listener: impl SessionListener,
     ) -> Result<Self, StoreError> {
-        let (client, mut connection) = connect(address).await?;
+        let address = address.with_current_passwords();
+        let (client, mut connection) = connect(&address).await?;
         let broken = Arc::new(AtomicBool::new(false));
         let (latest, notifications) = watch::channel(String::new());
         let notices = Arc::new(NoticeLog::default());
@@ -106,7 +107,7 @@ impl Session {
             }
         });
         Ok(Self {
-            address: address.clone(),
+            address,
             client,
             prepared: Vec::new(),
             opened: Instant::now(),
@@ -277,32 +278,51 @@ type Connected =
 
 /// Connects to the first host that accepts.
 async fn connect(address: &Address) -> Result<Connected, StoreError> {
+    let tls = address.tls.connector();
+    // With several hosts, it ends before the caller's timeout, which could not name the silent ones.
+    let limit = (address.hosts().count() > 1).then(|| timeouts::before_sending(None));
+    let deadline = limit.map(|limit| Instant::now() + limit);
     let mut attempts = Vec::new();
     for (place, host) in address.hosts() {
+        let connecting = host.connect(tls.clone());
         attempts.push(async move {
-            host.connect(address.tls.connector()).await.inspect(|_| address.answered(place))
+            let connected = match deadline {
+                Some(deadline) => {
+                    timeout_at(deadline, connecting).await.map_err(|_| (host, None))?
+                }
+                None => connecting.await,
+            };
+            connected.inspect(|_| address.answered(place)).map_err(|error| (host, Some(error)))
         });
     }
     let errors = match race_connect(attempts, CONNECT_STAGGER).await {
         Ok(connected) => return Ok(connected),
         Err(errors) => errors,
     };
-    if errors.iter().any(is_read_only_host) {
-        sleep(MIN_RECONNECT_INTERVAL).await;
+    if errors.iter().filter_map(|(_, error)| error.as_ref()).any(is_read_only_host) {
+        let pause = sleep(MIN_RECONNECT_INTERVAL);
+        let _ = timeout_at(deadline.unwrap_or_else(|| pause.deadline()), pause).await;
     }
-    let errors: Vec<_> = errors.iter().map(|error| not_connected(address, error)).collect();
-    let unanimous = errors.windows(2).all(|pair| pair[0].failure() == pair[1].failure());
-    // A host that gave a reason says more than one that is down.
-    let error = errors.into_iter().max_by_key(|error| error.kind() != ErrorKind::Unreachable);
-    Err(match error {
-        Some(error) if unanimous => error,
-        // The host that is down may accept the login later.
-        Some(error) => {
-            let copy = StoreError::new(Failure::NotSent, error.to_string()).with_kind(error.kind());
-            error.code().into_iter().fold(copy, StoreError::with_code)
-        }
-        None => StoreError::not_sent(format!("{address}: no host")),
-    })
+    let errors = errors.iter().map(|(host, error)| {
+        let host = address.shown_as(host);
+        let silent = || StoreError::not_sent(format!("{host}: no answer to the login"));
+        error.as_ref().map_or_else(silent, |error| not_connected(&host, error))
+    });
+    Err(of_all_hosts(&errors.collect::<Vec<_>>()))
+}
+
+/// Lists each host's error, with the kind and code of the most specific one.
+fn of_all_hosts(errors: &[StoreError]) -> StoreError {
+    let text = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    let Some(error) = errors.iter().max_by_key(|error| error.kind() != ErrorKind::Unreachable)
+    else {
+        return StoreError::not_sent("the address has no host");
+    };
+    // A host that is down may accept the login later.
+    let unanimous = errors.iter().all(|other| other.failure() == error.failure());
+    let failure = if unanimous { error.failure() } else { Failure::NotSent };
+    let all = StoreError::new(failure, text).with_kind(error.kind());
+    error.code().into_iter().fold(all, StoreError::with_code)
 }
 
 impl Drop for Session {

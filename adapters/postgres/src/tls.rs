@@ -1,6 +1,6 @@
 use std::fmt;
 
-use tenure_store::ConnectError;
+use tenure_store::{ConnectError, Rotating};
 use tenure_support::tls::Settings;
 pub(crate) use tenure_support::tls::Verify;
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -9,26 +9,30 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 #[derive(Clone)]
 pub(crate) struct Tls {
     verify: Verify,
-    connector: MakeRustlsConnect,
+    connector: Rotating<MakeRustlsConnect>,
 }
 
+/// The trusted certificates, unless they are the system's, and the client's certificate and key.
+pub(crate) type Pem = (Option<Vec<u8>>, Option<[Vec<u8>; 2]>);
+
 impl Tls {
-    /// `root` holds the trusted certificates in PEM; without it, the system's are trusted.
-    /// `identity` holds the client's certificate and its key.
     pub(crate) fn new(
         verify: Verify,
-        root: Option<&[u8]>,
-        identity: Option<&[Vec<u8>; 2]>,
+        read: impl Fn() -> Result<Pem, ConnectError> + Send + 'static,
     ) -> Result<Self, ConnectError> {
-        let settings = Settings::default()
-            .with_verify(verify)
-            .with_ca(root.map(<[u8]>::to_vec))
-            .with_identity(identity.cloned());
-        Ok(Self { verify, connector: MakeRustlsConnect::new(settings.client_config()?) })
+        let connector = Rotating::new(read, move |(root, identity)| {
+            let settings = Settings::default()
+                .with_verify(verify)
+                .with_ca(root.clone())
+                .with_identity(identity.clone());
+            Ok(MakeRustlsConnect::new(settings.client_config()?))
+        })?;
+        Ok(Self { verify, connector })
     }
 
+    /// Reads the files again.
     pub(crate) fn connector(&self) -> MakeRustlsConnect {
-        self.connector.clone()
+        self.connector.current()
     }
 
     #[cfg(test)]

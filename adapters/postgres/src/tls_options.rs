@@ -1,8 +1,6 @@
 //! Resolves libpq's TLS options from the URL and, where the URL has none, from the environment.
 
-use std::fs;
-
-use tenure_store::{ConnectError, TlsFiles, UrlOptions};
+use tenure_store::{ConnectError, CredentialFile, TlsFiles, UrlOptions};
 use tokio_postgres::config::SslMode;
 
 use crate::{
@@ -30,25 +28,18 @@ pub(crate) fn resolve(
     };
     // Files from the environment are defaults for connections that use TLS.
     let env = |name: &str| env(name).filter(|_| mode.as_deref() != Some("disable"));
-    let [root, ..] = files.paths();
+    let [root, certificate, _] = files.paths();
     let root = root.map(str::to_owned).or_else(|| env("PGSSLROOTCERT"));
     let system = root.as_deref() == Some("system");
-    let identity = match files.identity()? {
-        Some(identity) => Some(identity),
-        None => match (read("PGSSLCERT", &env)?, read("PGSSLKEY", &env)?) {
-            (Some(certificate), Some(key)) => Some([certificate, key]),
-            (None, None) => None,
-            (Some(_), None) | (None, Some(_)) => {
-                let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
-                return Err(ConnectError::Invalid(text.into()));
-            }
-        },
-    };
+    let [root_variable, certificate_variable, key_variable] =
+        ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"]
+            .map(|name| (name, env(name).map(CredentialFile::new)));
+    let has_identity = certificate.is_some() || certificate_variable.1.is_some();
     let if_root = if root.is_some() { Verify::Chain } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
         Some("disable") => (SslMode::Disable, Verify::Nothing),
         None if system => (SslMode::Require, Verify::ChainAndName),
-        None if root.is_some() || identity.is_some() => (SslMode::Require, if_root),
+        None if root.is_some() || has_identity => (SslMode::Require, if_root),
         None | Some("prefer" | "allow") => (SslMode::Prefer, if_root),
         Some("require") => (SslMode::Require, if_root),
         Some("verify-ca") => (SslMode::Require, Verify::Chain),
@@ -59,19 +50,33 @@ pub(crate) fn resolve(
             )));
         }
     };
-    let root = if system || verify == Verify::Nothing {
-        None
-    } else if let Some(root) = files.ca()? {
-        Some(root)
-    } else {
-        read("PGSSLROOTCERT", &env)?
+    let read_all = move || {
+        let identity = match files.identity()? {
+            Some(identity) => Some(identity),
+            None => match (read(&certificate_variable)?, read(&key_variable)?) {
+                (Some(certificate), Some(key)) => Some([certificate, key]),
+                (None, None) => None,
+                (Some(_), None) | (None, Some(_)) => {
+                    let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
+                    return Err(ConnectError::Invalid(text.into()));
+                }
+            },
+        };
+        let root = if system || verify == Verify::Nothing {
+            None
+        } else if let Some(root) = files.ca()? {
+            Some(root)
+        } else {
+            read(&root_variable)?
+        };
+        Ok((root, identity))
     };
-    Ok((mode, Tls::new(verify, root.as_deref(), identity.as_ref())?))
+    Ok((mode, Tls::new(verify, read_all)?))
 }
 
 /// Reads the file that a variable names. The value is not shown: it may be a pasted key.
-fn read(name: &str, env: Environment<'_>) -> Result<Option<Vec<u8>>, ConnectError> {
-    env(name).map(fs::read).transpose().map_err(|error| {
+fn read((name, file): &(&str, Option<CredentialFile>)) -> Result<Option<Vec<u8>>, ConnectError> {
+    file.as_ref().map(CredentialFile::read).transpose().map_err(|error| {
         ConnectError::Invalid(format!("cannot read the file that {name} names: {error}"))
     })
 }

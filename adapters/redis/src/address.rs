@@ -1,13 +1,13 @@
 use std::{fmt, sync::Arc};
 
 use rustls::ClientConfig;
-use tenure_store::Secret;
+use tenure_store::{Rotating, Secret};
 
 /// One server, and how to connect and log in to it. It displays no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     pub(crate) endpoint: Endpoint,
-    pub(crate) tls: Option<Arc<ClientConfig>>,
+    pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
     pub(crate) login: Login,
     /// Tried if the server rejects `login`.
     pub(crate) second_login: Option<Login>,
@@ -29,6 +29,8 @@ pub(crate) enum Endpoint {
 pub(crate) struct Login {
     pub(crate) user: Option<Secret>,
     pub(crate) password: Option<Secret>,
+    /// The file that the password came from.
+    pub(crate) file: Option<Rotating<Secret>>,
     /// The environment variable that the password came from.
     pub(crate) variable: Option<&'static str>,
     pub(crate) for_sentinel: bool,
@@ -40,6 +42,17 @@ impl Address {
         let own = if let Endpoint::Tcp { host, .. } = &self.endpoint { host } else { "localhost" };
         let endpoint = Endpoint::Tcp { host: host.unwrap_or(own).to_owned(), port };
         Self { endpoint, ..self.clone() }
+    }
+
+    /// Returns this address with the passwords that its files have now.
+    pub(crate) fn with_current_passwords(&self) -> Self {
+        let mut address = self.clone();
+        for login in [&mut address.login].into_iter().chain(&mut address.second_login) {
+            if let Some(file) = &login.file {
+                login.password = Some(file.current());
+            }
+        }
+        address
     }
 
     /// Names the database and the server.

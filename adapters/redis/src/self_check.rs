@@ -20,7 +20,13 @@ use crate::{
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
-    let refusal = |text| ConnectError::Unsafe(format!("{}: {text}", connection.address()));
+    let concern = connection.report.settings.concerns().find(|concern| concern.is_unsafe());
+    let refuse = if concern == Some(Concern::Replica) {
+        ConnectError::not_primary
+    } else {
+        ConnectError::Unsafe
+    };
+    let refusal = |text| refuse(format!("{}: {text}", connection.address()));
     let mut guarantees = judge(&connection.report).map_err(refusal)?;
     if !connection.session.is_resp3() {
         guarantees.findings.push(Finding::new(

@@ -46,6 +46,7 @@ impl Session {
         listener: &Listener,
         diagnose: bool,
     ) -> Result<Self, StoreError> {
+        let address = &address.with_current_passwords();
         let rejected = |error: &StoreError| error.kind() == ErrorKind::Authentication;
         let first = Self::open_as(address, &address.login, listener, diagnose).await;
         let (Err(error), Some(second)) = (&first, &address.second_login) else { return first };

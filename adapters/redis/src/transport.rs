@@ -50,7 +50,7 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
 
     let tls_error = |text| StoreError::not_sent(text).with_kind(ErrorKind::Tls);
     let handshake = pin!(async {
-        handshake(Arc::clone(config), host, stream).await.map_err(|error| {
+        handshake(config.current(), host, stream).await.map_err(|error| {
             tls::handshake_failure(address, &error, CA_OPTION).unwrap_or_else(|| {
                 StoreError::not_sent(format!(
                     "{address}: the TLS handshake ended early ({error}); check that this port uses TLS"

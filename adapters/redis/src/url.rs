@@ -2,10 +2,12 @@
 
 use std::fmt;
 
-use tenure_store::{ConnectError, Finding, StoreAddress, StoreUrl, UrlError, UrlOptions};
+use tenure_store::{
+    ConnectError, Finding, Rotating, Secret, StoreAddress, StoreUrl, UrlError, UrlOptions,
+};
 
 use crate::{
-    address::{Address, Endpoint},
+    address::{Address, Endpoint, Login},
     key_options::KeyOptions,
     url_options,
 };
@@ -35,15 +37,18 @@ enum Form {
 
 impl Url {
     pub(crate) fn parse(text: &str) -> Result<Self, ConnectError> {
-        Self::parse_resolved(StoreAddress::resolve("redis", text)?.expose(), false)
+        Self::parse_resolved(StoreAddress::resolve_rotating("redis", text)?, false)
     }
 
     pub(crate) fn parse_redlock(text: &str) -> Result<Self, ConnectError> {
-        Self::parse_resolved(StoreAddress::resolve("redlock", text)?.expose(), true)
+        Self::parse_resolved(StoreAddress::resolve_rotating("redlock", text)?, true)
     }
 
-    fn parse_resolved(text: &str, redlock: bool) -> Result<Self, ConnectError> {
-        let (text, fragment) = split_fragment(text);
+    fn parse_resolved(
+        (text, password_file): (Secret, Option<Rotating<Secret>>),
+        redlock: bool,
+    ) -> Result<Self, ConnectError> {
+        let (text, fragment) = split_fragment(text.expose());
         let (scheme, rest) = text.split_once(':').unwrap_or_default();
         let (form, tls) = match (scheme, redlock) {
             ("redis" | "rediss", false) => (Form::Tcp, scheme == "rediss"),
@@ -71,6 +76,7 @@ impl Url {
             Form::Sentinel => primary(&url, options)?,
         };
         let (login, second_login) = url_options::logins(options, url.user(), url.password())?;
+        let login = Login { file: password_file, ..login };
         let tls = url_options::uses_tls(options, tls)?;
         if tls && form == Form::Unix {
             return Err(form.invalid("a Unix socket has no TLS: remove the option `ssl` or `tls`"));

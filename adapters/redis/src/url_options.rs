@@ -4,8 +4,8 @@
 use std::{env, sync::Arc};
 
 use rustls::ClientConfig;
-use tenure_store::{ConnectError, Finding, Secret, TlsFiles, UrlOptions, read_secret_file};
-use tenure_support::tls::{Settings, Verify};
+use tenure_store::{ConnectError, Finding, Rotating, Secret, TlsFiles, UrlOptions};
+use tenure_support::tls::{self, Settings, Verify};
 
 use crate::{address::Login, key_options::KeyOptions};
 
@@ -94,19 +94,20 @@ pub(crate) fn sentinel_logins(
 ) -> Result<(Login, Option<Login>), ConnectError> {
     let user = one(options, &["sentinel_username", "sentinel_user"])?.map(Secret::new);
     let password = one(options, &["sentinel_password", "sentinel_pass"])?.map(Secret::new);
-    let password = match (password, one(options, &["sentinel_password_file"])?) {
+    let file = match (&password, one(options, &["sentinel_password_file"])?) {
         (Some(_), Some(_)) => {
             return Err(invalid("sentinel_password_file", "contradicts `sentinel_password`"));
         }
-        (None, Some(path)) => Some(read_secret_file("sentinel_password_file", &path)?),
-        (password, None) => password,
+        (None, Some(path)) => Some(Rotating::from_file("sentinel_password_file", &path)?),
+        (_, None) => None,
     };
+    let password = password.or_else(|| file.as_ref().map(Rotating::current));
     if user.is_some() && password.is_none() {
         return Err(invalid("sentinel_username", "needs `sentinel_password`"));
     }
     let second = (password.is_none() && primary.password.is_some())
         .then(|| Login { for_sentinel: true, ..primary.clone() });
-    Ok((Login { user, password, variable: None, for_sentinel: true }, second))
+    Ok((Login { user, password, file, variable: None, for_sentinel: true }, second))
 }
 
 /// Returns whether the connection uses TLS, which an option may turn on but not off.
@@ -126,7 +127,7 @@ pub(crate) fn tls_config(
     options: &mut UrlOptions,
     needed: bool,
     findings: &mut Vec<Finding>,
-) -> Result<Option<Arc<ClientConfig>>, ConnectError> {
+) -> Result<Option<Rotating<Arc<ClientConfig>>>, ConnectError> {
     const FILES: [&str; 3] = [
         "cacert ca cafile ca_file ssl_ca ssl_ca_certs ssl_ca_file sslrootcert tls_ca_cert_file",
         "cert certfile cert_file ssl_cert ssl_certfile sslcert tls_cert_file",
@@ -154,7 +155,12 @@ pub(crate) fn tls_config(
              read the password; remove that option, and name a private CA with cacert=FILE"
         ))
     }));
-    Ok(Some(Arc::new(Settings::from_files(&files)?.with_verify(verify).client_config()?)))
+    let config = tls::rotating(&files, move |ca, identity| {
+        let settings =
+            Settings::default().with_ca(ca.map(Vec::from)).with_identity(identity.cloned());
+        settings.with_verify(verify).client_config().map(Arc::new)
+    });
+    config.map(Some)
 }
 
 /// Returns what to verify, and the name of an option that explicitly asks for verification.

@@ -1,10 +1,12 @@
-use std::{env, fmt, path::PathBuf};
+use std::{env, fmt, path};
 
 use mssql_tds::{
     connection::client_context::ClientContext,
     core::{EncryptionOptions, EncryptionSetting},
 };
-use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, UrlOptions};
+use tenure_store::{
+    ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, UrlOptions,
+};
 use tenure_support::timeouts;
 
 /// Where SQL Server listens, unless it is told otherwise.
@@ -17,6 +19,7 @@ pub(crate) struct Address {
     port: u16,
     user: String,
     password: Secret,
+    password_file: Option<Rotating<Secret>>,
     database: String,
     encryption: EncryptionOptions,
 }
@@ -26,7 +29,7 @@ impl Address {
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("sqlserver", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("sqlserver", url)?;
         let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
         if !["sqlserver", "sqlserver+applock"].contains(&url.scheme()) {
             return Err(invalid(UrlError::Scheme));
@@ -47,7 +50,13 @@ impl Address {
         let password = password.unwrap_or_default();
         let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
         let database = database.ok_or_else(|| invalid("the database is missing"))?.to_owned();
-        Ok(Self { host, port, user, password, database, encryption })
+        Ok(Self { host, port, user, password, password_file, database, encryption })
+    }
+
+    /// Returns this address with the password that its file has now.
+    pub(crate) fn with_current_password(&self) -> Self {
+        let password = self.password_file.as_ref().map(Rotating::current);
+        Self { password: password.unwrap_or_else(|| self.password.clone()), ..self.clone() }
     }
 
     pub(crate) fn password(&self) -> &str {
@@ -120,7 +129,8 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
         mode,
         trust_server_certificate: trusts,
         host_name_in_cert: host_name,
-        server_certificate: certificate.map(PathBuf::from),
+        server_certificate: certificate
+            .map(|file| path::absolute(file).unwrap_or_else(|_| file.into())),
     })
 }
 

@@ -34,6 +34,7 @@ pub(crate) struct Connection {
 impl Connection {
     /// Logs in and applies Tenure's session settings.
     pub(crate) async fn open(address: &Address) -> Result<Self, ConnectError> {
+        let address = &address.with_current_password();
         let opening: Boxed<'_, _> = Box::pin(async move {
             let (provider, source) = (TdsConnectionProvider::new(), address.data_source());
             provider.create_client(address.context(), &source, None).await

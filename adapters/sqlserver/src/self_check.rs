@@ -58,7 +58,8 @@ fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
         );
     }
     if !facts.writable {
-        return refused("this database takes no writes: connect to the primary replica");
+        let text = "this database takes no writes: connect to the primary replica";
+        return Err(ConnectError::not_primary(text));
     }
     let prepared = if tenancy == Tenancy::Term { facts.leases } else { facts.counters };
     if !prepared {

@@ -122,7 +122,47 @@ pub enum ConnectError {
     Unsafe(String),
 }
 
+/// Ends the text of [`ConnectError::not_primary`]. The variant `Unsafe` has no other field.
+const IN_FAILOVER: &str = " (during a failover, try again)";
+
 impl ConnectError {
+    /// Creates the [`Unsafe`](Self::Unsafe) error for a standby, replica or read-only server. It
+    /// [is temporary](Self::is_temporary), because the address may soon lead to the primary.
+    #[must_use]
+    pub fn not_primary(cause: impl fmt::Display) -> Self {
+        Self::Unsafe(format!("{cause}{IN_FAILOVER}"))
+    }
+
+    /// Returns whether a restart or a failover could be the cause, so that a caller that is willing to
+    /// wait should connect again. A wrong password, a missing table or an untrusted certificate is not
+    /// temporary.
+    #[must_use]
+    #[doc(alias("transient", "retryable"))]
+    pub fn is_temporary(&self) -> bool {
+        let error = match self {
+            Self::Invalid(_) => return false,
+            Self::Unsafe(text) => return text.ends_with(IN_FAILOVER),
+            Self::Unreachable(error) => error,
+        };
+        match error.kind() {
+            ErrorKind::Unreachable | ErrorKind::Overloaded => true,
+            ErrorKind::Other => !matches!(error.failure, Failure::Refused { permanent: true, .. }),
+            // A read-only server, or a database that is not open yet.
+            ErrorKind::UnsafeSettings | ErrorKind::InvalidAddress => {
+                matches!(error.failure, Failure::Refused { permanent: false, .. })
+            }
+            ErrorKind::Tls
+            | ErrorKind::Authentication
+            | ErrorKind::Permission
+            | ErrorKind::NotInitialised
+            | ErrorKind::Busy
+            | ErrorKind::LeaseLost
+            | ErrorKind::StaleToken
+            | ErrorKind::InvalidArgument
+            | ErrorKind::Unsupported => false,
+        }
+    }
+
     /// Creates the error for a malformed address of `store`, such as "MySQL". The message gives the
     /// `cause`, the `expected` forms, and the characters to escape in a password. Neither argument
     /// may contain a part of the address.

@@ -1,6 +1,6 @@
-use std::{fs::File, io::Read as _};
+use std::io::Read as _;
 
-use crate::{ConnectError, Secret, url::mentions_secret};
+use crate::{ConnectError, CredentialFile, Rotating, Secret, url::mentions_secret};
 
 const MAX_LEN: usize = 16 * 1024;
 
@@ -10,6 +10,22 @@ const MAX_LEN: usize = 16 * 1024;
 ///
 /// [`ConnectError::Invalid`] if the file cannot be read, or is not one line of at most 16 KiB.
 pub fn read_secret_file(option: &str, path: &str) -> Result<Secret, ConnectError> {
+    read(option, path, &CredentialFile::new(path))
+}
+
+impl Rotating<Secret> {
+    /// Like [`read_secret_file`], for a password that may be rotated.
+    ///
+    /// # Errors
+    ///
+    /// As for [`read_secret_file`].
+    pub fn from_file(option: &'static str, path: &str) -> Result<Self, ConnectError> {
+        let (source, path) = (CredentialFile::new(path), path.to_owned());
+        Self::new(move || read(option, &path, &source), |secret| Ok(secret.clone()))
+    }
+}
+
+fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, ConnectError> {
     // The password itself may have been written in the place of the path.
     let is_path = (path.starts_with('/') || path.starts_with("./"))
         && path.len() <= 200
@@ -17,7 +33,7 @@ pub fn read_secret_file(option: &str, path: &str) -> Result<Secret, ConnectError
         && !path.contains(char::is_control);
     let file = if is_path { path } else { "the file" };
     let mut text = String::new();
-    let read = File::open(path).and_then(|f| f.take(MAX_LEN as u64 + 1).read_to_string(&mut text));
+    let read = source.read().and_then(|all| all.take(MAX_LEN as u64 + 1).read_to_string(&mut text));
     let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     let cause = match read {
         Err(error) => error.to_string(),

@@ -15,7 +15,7 @@ use rustls::{
     crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
 };
-use tenure_store::{ConnectError, ErrorKind, StoreError, TlsFiles};
+use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError, TlsFiles};
 use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
 use tokio_rustls::TlsConnector;
 
@@ -132,6 +132,35 @@ impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Settings").field("verify", &self.verify).finish_non_exhaustive()
     }
+}
+
+/// Returns what `build` makes of the CA and the client's certificate and key in `files`, and makes it
+/// again when they change. Files that are incomplete, or a key that belongs to another certificate,
+/// do not replace working ones, even if `build` accepts them.
+///
+/// # Errors
+///
+/// [`ConnectError::Invalid`] if a file cannot be read, or the error of `build`.
+pub fn rotating<T: Clone>(
+    files: &TlsFiles,
+    build: impl Fn(Option<&[u8]>, Option<&[Vec<u8>; 2]>) -> Result<T, ConnectError> + Send + 'static,
+) -> Result<Rotating<T>, ConnectError> {
+    let (files, mut was_usable) = (files.clone(), false);
+    Rotating::new(
+        move || Ok((files.ca()?, files.identity()?)),
+        move |(ca, identity)| {
+            // The system's CAs are not in question, and are slow to load.
+            let verify = if ca.is_some() { Verify::ChainAndName } else { Verify::Nothing };
+            let settings = Settings { verify, ca: ca.clone(), identity: identity.clone() };
+            match settings.client_config() {
+                Ok(_) => was_usable = true,
+                Err(error) if was_usable => return Err(error),
+                // A client library may take formats other than PEM.
+                Err(_) => {}
+            }
+            build(ca.as_deref(), identity.as_ref())
+        },
+    )
 }
 
 /// Returns the CAs in the PEM text `ca`, or the system's if it is `None`.

@@ -1,9 +1,11 @@
 use std::{fmt, time::Duration};
 
 use tenure_dialects::zookeeper::Layout;
-use tenure_store::{ConnectError, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
+use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
 use tenure_support::tls;
-use zookeeper_client::{Acls, Client, SaslOptions, TlsOptions};
+use zookeeper_client::{Acls, Client, SaslOptions};
+
+use crate::certificates::Certificates;
 
 /// How long a server may be silent before another one is tried: short enough to connect there in
 /// time, and to keep a lease. For a session of less than 10/3 s the client takes 2/5 of that.
@@ -17,8 +19,7 @@ pub(crate) struct Address {
     /// `/` if there is none.
     pub(crate) chroot: String,
     login: Option<Login>,
-    /// For the client library, and the same for diagnosing its failures.
-    tls: Option<(TlsOptions, tls::Settings)>,
+    tls: Option<Certificates>,
     pub(crate) layout: Layout,
     pub(crate) acls: Acls<'static>,
     /// The servers' `tickTime`, if the address says it.
@@ -28,13 +29,13 @@ pub(crate) struct Address {
 #[derive(Clone)]
 struct Login {
     user: String,
-    password: Secret,
+    password: Rotating<Secret>,
     sasl: bool,
 }
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("zookeeper", url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating("zookeeper", url)?;
         let mut url = StoreUrl::parse(url.expose()).map_err(invalid)?;
         let tls = match url.scheme() {
             "zookeeper" => false,
@@ -58,7 +59,7 @@ impl Address {
         ];
         let layout = choice(&mut url, "layout", &layouts)?.unwrap_or_default();
         let sasl = choice(&mut url, "auth", &[("digest", false), ("sasl", true)])?.unwrap_or(false);
-        let login = Login::of(&url, sasl)?;
+        let login = Login::of(&url, password_file, sasl)?;
         let private = choice(&mut url, "acl", &[("open", false), ("creator", true)])?;
         let acls = if private.unwrap_or_else(|| login.is_some()) {
             Acls::creator_all()
@@ -79,7 +80,7 @@ impl Address {
         if !tls {
             files.refuse_without_tls("write zookeepers:// instead of zookeeper://")?;
         }
-        let tls = tls.then(|| tls_options(&files)).transpose()?;
+        let tls = tls.then(|| Certificates::load(&files)).transpose()?;
         Ok(Self { servers: servers.join(","), chroot, login, tls, layout, acls, tick })
     }
 
@@ -97,22 +98,22 @@ impl Address {
         let mut connector =
             Client::connector().with_session_timeout(timeout).with_connection_timeout(SILENCE);
         connector = match &self.login {
-            Some(Login { user, password, sasl: true }) => connector
-                .with_sasl(SaslOptions::digest_md5(user.clone(), password.expose().to_owned())),
-            Some(Login { user, password, sasl: false }) => {
-                connector.with_auth("digest", format!("{user}:{}", password.expose()).as_bytes())
-            }
+            Some(Login { user, password, sasl: true }) => connector.with_sasl(
+                SaslOptions::digest_md5(user.clone(), password.current().expose().to_owned()),
+            ),
+            Some(Login { user, password, sasl: false }) => connector
+                .with_auth("digest", format!("{user}:{}", password.current().expose()).as_bytes()),
             None => connector,
         };
         let cluster = format!("{}{}", self.servers, self.chroot);
         match &self.tls {
-            Some((tls, _)) => connector.with_tls(tls.clone()).secure_connect(&cluster).await,
+            Some(tls) => tls.connect(connector, &cluster).await,
             None => connector.connect(&cluster).await,
         }
     }
 
-    pub(crate) fn tls_settings(&self) -> Option<&tls::Settings> {
-        self.tls.as_ref().map(|(_, settings)| settings)
+    pub(crate) fn tls_settings(&self) -> Option<tls::Settings> {
+        self.tls.as_ref().map(Certificates::settings)
     }
 
     pub(crate) const fn is_tls(&self) -> bool {
@@ -129,10 +130,15 @@ impl Address {
 }
 
 impl Login {
-    fn of(url: &StoreUrl, sasl: bool) -> Result<Option<Self>, ConnectError> {
+    fn of(
+        url: &StoreUrl,
+        file: Option<Rotating<Secret>>,
+        sasl: bool,
+    ) -> Result<Option<Self>, ConnectError> {
         match (url.user(), url.password()) {
             (Some(user), Some(password)) if !user.contains(':') => {
-                Ok(Some(Self { user: user.to_owned(), password: password.clone(), sasl }))
+                let password = file.unwrap_or_else(|| Rotating::fixed(password.clone()));
+                Ok(Some(Self { user: user.to_owned(), password, sasl }))
             }
             (None, None) if sasl => Err(invalid("auth=sasl needs a user and a password")),
             (None, None) => Ok(None),
@@ -153,28 +159,6 @@ fn choice<T: Copy>(
         let words: Vec<_> = choices.iter().map(|&(word, _)| word).collect();
         invalid(format!("`{name}` must be one of {}", words.join(", ")))
     })
-}
-
-fn tls_options(files: &TlsFiles) -> Result<(TlsOptions, tls::Settings), ConnectError> {
-    let bad = |what: &str| {
-        let text = format!("{what} holds no certificate, or no key, in PEM");
-        move |_| ConnectError::Invalid(text)
-    };
-    let Some(ca) = files.ca()? else {
-        return Err(ConnectError::Invalid(
-            "TLS needs the authority that signed the servers' certificates: add ?ca=/path/to/ca.pem"
-                .into(),
-        ));
-    };
-    let text = String::from_utf8_lossy;
-    let mut options = TlsOptions::new().with_pem_ca(&text(&ca)).map_err(bad("ca"))?;
-    let identity = files.identity()?;
-    if let Some([cert, key]) = &identity {
-        options = options.with_pem_identity(&text(cert), &text(key)).map_err(bad("cert or key"))?;
-    }
-    // The client library accepts no provider.
-    tls::install_default_provider();
-    Ok((options, tls::Settings::default().with_ca(Some(ca)).with_identity(identity)))
 }
 
 /// `cause` must not repeat the address, which may hold the password.

@@ -3,6 +3,7 @@
 mod address;
 mod admin;
 mod attempts;
+mod certificates;
 mod connection;
 mod failure;
 mod fence;

@@ -71,7 +71,7 @@ async fn probe(address: &Address, host: String, port: u16) -> StoreError {
     let mut tls_hint = "whether it needs TLS (zookeepers://)";
     if let Some(settings) = address.tls_settings() {
         tls_hint = "that it uses TLS on this port, whether it needs a client certificate";
-        if let Some(failure) = tls::diagnose((&host, port), settings, "ca=FILE").await {
+        if let Some(failure) = tls::diagnose((&host, port), &settings, "ca=FILE").await {
             return failure;
         }
     }

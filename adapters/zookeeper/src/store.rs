@@ -6,7 +6,7 @@ use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
 };
-use tenure_support::timeouts;
+use tenure_support::{race_connect, timeouts};
 use tokio::time::timeout;
 use zookeeper_client::{Client, Error};
 
@@ -22,6 +22,9 @@ use crate::{
     sessions::{DEFAULT_TERM, Sessions},
     survey::Survey,
 };
+
+/// How long a server may be silent before the next one is asked for its settings as well.
+const SURVEY_STAGGER: Duration = Duration::from_millis(250);
 
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
@@ -101,13 +104,10 @@ async fn survey(address: &Address) -> Survey {
     if address.is_tls() {
         return Survey::default();
     }
-    for (host, port) in address.hosts() {
-        let survey = Survey::of(&host, port).await;
-        if survey != Survey::default() {
-            return survey;
-        }
-    }
-    Survey::default()
+    let surveys = address.hosts().map(|(host, port)| async move {
+        Some(Survey::of(&host, port).await).filter(|survey| *survey != Survey::default()).ok_or(())
+    });
+    race_connect(surveys.collect::<Vec<_>>(), SURVEY_STAGGER).await.unwrap_or_default()
 }
 
 impl Shared {

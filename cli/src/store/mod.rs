@@ -5,7 +5,7 @@ mod address;
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _};
 
 use nix::unistd::gethostname;
-use tenure::{ConnectError, ErrorKind, LockName, Store, StoreError, Token};
+use tenure::{ConnectError, LockName, Store, StoreError, Token};
 
 pub(crate) use self::address::{Address, VARIABLE, WITHHELD};
 use crate::{exit::Failure, secrets};
@@ -55,24 +55,7 @@ pub(crate) const fn is_permanent(error: &StoreError) -> bool {
     matches!(error.failure(), tenure::Failure::Refused { permanent: true, .. })
 }
 
-/// Returns whether a server that is still starting could cause `error`. A wrong password, a missing
-/// table or an untrusted certificate needs a person, whatever class the error has.
-pub(crate) const fn may_be_starting(error: &ConnectError) -> bool {
-    let ConnectError::Unreachable(error) = error else { return false };
-    match error.kind() {
-        ErrorKind::Unreachable | ErrorKind::Overloaded => true,
-        ErrorKind::Other => !is_permanent(error),
-        ErrorKind::Tls
-        | ErrorKind::Authentication
-        | ErrorKind::Permission
-        | ErrorKind::NotInitialised
-        | ErrorKind::UnsafeSettings
-        | ErrorKind::InvalidAddress
-        | ErrorKind::Busy
-        | ErrorKind::LeaseLost
-        | ErrorKind::StaleToken
-        | ErrorKind::InvalidArgument
-        | ErrorKind::Unsupported
-        | _ => false,
-    }
+/// Returns whether a server that is still starting, or a failover, could cause `error`.
+pub(crate) fn may_be_starting(error: &ConnectError) -> bool {
+    error.is_temporary()
 }

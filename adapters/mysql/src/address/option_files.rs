@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
 };
 
 /// Looks up a variable. An empty one counts as unset.
@@ -21,14 +21,19 @@ pub(super) struct Login {
     files: usize,
 }
 
+/// Returns the files in the client's order.
+pub(super) fn paths(env: Environment<'_>) -> Vec<PathBuf> {
+    let global = ["/etc/my.cnf", "/etc/mysql/my.cnf"].map(PathBuf::from);
+    let within = |variable, name| path::absolute(PathBuf::from(env(variable)?).join(name)).ok();
+    let own = [within("MYSQL_HOME", "my.cnf"), within("HOME", ".my.cnf")];
+    global.into_iter().chain(own.into_iter().flatten()).collect()
+}
+
 impl Login {
-    /// Reads the files in the client's order, so that the last value counts.
-    pub(super) fn read(env: Environment<'_>) -> Self {
-        let global = ["/etc/my.cnf", "/etc/mysql/my.cnf"].map(PathBuf::from);
-        let within = |variable, name| Some(PathBuf::from(env(variable)?).join(name));
-        let own = [within("MYSQL_HOME", "my.cnf"), within("HOME", ".my.cnf")];
+    /// Reads the files. The last value counts.
+    pub(super) fn read(paths: &[PathBuf]) -> Self {
         let mut login = Self::default();
-        global.into_iter().chain(own.into_iter().flatten()).for_each(|path| login.include(&path));
+        paths.iter().for_each(|path| login.include(path));
         login
     }
 

@@ -1,6 +1,9 @@
 //! libpq's password file, whose lines are `host:port:database:user:password`.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::{self, Path, PathBuf},
+};
 
 use crate::environment::Environment;
 
@@ -10,9 +13,8 @@ const MAX_LEN: u64 = 1 << 20;
 pub(super) struct PasswordFile(Vec<u8>);
 
 impl PasswordFile {
-    /// Reads the file that the option `passfile` or `PGPASSFILE` names, or else `~/.pgpass`. As in
-    /// libpq, a file counts as empty if it is missing or other users have access to it.
-    pub(super) fn read(option: Option<String>, env: Environment<'_>) -> Self {
+    /// Returns the file that the option `passfile` or `PGPASSFILE` names, or else `~/.pgpass`.
+    pub(super) fn path(option: Option<String>, env: Environment<'_>) -> Option<PathBuf> {
         let default = || {
             let (folder, name) = if cfg!(windows) {
                 ("APPDATA", "postgresql/pgpass.conf")
@@ -22,11 +24,14 @@ impl PasswordFile {
             Some(PathBuf::from(env(folder)?).join(name))
         };
         let path = option.or_else(|| env("PGPASSFILE")).map(PathBuf::from).or_else(default);
-        let usable = path.filter(|path| {
-            fs::metadata(path)
-                .is_ok_and(|file| file.is_file() && file.len() <= MAX_LEN && is_private(&file))
-        });
-        Self(usable.and_then(|path| fs::read(path).ok()).unwrap_or_default())
+        path::absolute(path?).ok()
+    }
+
+    /// As in libpq, a file counts as empty if it is missing or other users have access to it.
+    pub(super) fn read(path: &Path) -> Self {
+        let usable = fs::metadata(path)
+            .is_ok_and(|file| file.is_file() && file.len() <= MAX_LEN && is_private(&file));
+        Self(usable.then(|| fs::read(path).ok()).flatten().unwrap_or_default())
     }
 
     /// Returns the password of the first line that matches. A socket also matches `localhost`.

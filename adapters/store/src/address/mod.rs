@@ -21,7 +21,7 @@ use std::{
 };
 
 use self::scheme::{Family, Scheme};
-use crate::{AtAfterSlash, ConnectError, Secret, StoreUrl};
+use crate::{AtAfterSlash, ConnectError, Rotating, Secret, StoreUrl};
 
 /// A store's address in its clean form: a URL with the store's own scheme and option names.
 ///
@@ -73,10 +73,23 @@ impl StoreAddress {
     ///
     /// [`ConnectError::Invalid`] as for [`parse`](Self::parse), or if the file cannot be read.
     pub fn resolve(scheme: &str, text: &str) -> Result<Secret, ConnectError> {
+        Self::resolve_rotating(scheme, text).map(|(url, _)| url)
+    }
+
+    /// Like [`resolve`](Self::resolve), and also returns the contents of `password_file` if the
+    /// address has that option. Each new connection should use them in place of the URL's password.
+    ///
+    /// # Errors
+    ///
+    /// As for [`resolve`](Self::resolve).
+    pub fn resolve_rotating(
+        scheme: &str,
+        text: &str,
+    ) -> Result<(Secret, Option<Rotating<Secret>>), ConnectError> {
         let text = wrapping::strip(within_limit(text)?)?;
         match normalise(text, Scheme::parse(scheme).as_ref())? {
-            Some(url) => password_file::insert(url).map(Secret::new),
-            None => Ok(Secret::new(text)),
+            Some(url) => password_file::insert(url),
+            None => Ok((Secret::new(text), None)),
         }
     }
 

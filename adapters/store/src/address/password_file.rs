@@ -4,22 +4,23 @@ use super::{
     parts::{Parts, decode, encode, invalid},
     scheme::{Family, Scheme},
 };
-use crate::{ConnectError, secret_file::read_secret_file};
+use crate::{ConnectError, Rotating, Secret};
 
-/// Replaces the option in a clean `url` by the file's contents.
-pub(super) fn insert(url: String) -> Result<String, ConnectError> {
+/// Replaces the option in a clean `url` by the file's contents, and also returns their source.
+pub(super) fn insert(url: String) -> Result<(Secret, Option<Rotating<Secret>>), ConnectError> {
     let split = url.split_once("://");
     let parts = split.and_then(|(name, rest)| Parts::split(Scheme::parse(name)?, rest));
-    let Some(mut parts) = parts else { return Ok(url) };
+    let Some(mut parts) = parts else { return Ok((Secret::new(url), None)) };
     let files = parts.options.extract_if(.., |(name, _)| name == "password_file");
-    let Some((_, file)) = files.last() else { return Ok(url) };
+    let Some((_, file)) = files.last() else { return Ok((Secret::new(url), None)) };
     let is_password = |name: &str| ["password", "pass", "sig"].contains(&name);
     if parts.password.as_ref().is_some_and(|password| !password.is_empty())
         || parts.options.iter().any(|(name, _)| is_password(name))
     {
         return invalid("the address has both a password and `password_file`: remove one of them");
     }
-    let secret = read_secret_file("password_file", &decode(&file.unwrap_or_default()))?;
+    let source = Rotating::from_file("password_file", &decode(&file.unwrap_or_default()))?;
+    let secret = source.current();
     let secret = secret.expose();
     if parts.scheme.family == Family::AzureStorage && secret.contains("sig=") {
         (parts.user, parts.password) = (None, None);
@@ -27,5 +28,5 @@ pub(super) fn insert(url: String) -> Result<String, ConnectError> {
     } else {
         parts.password = Some(encode(secret));
     }
-    Ok(parts.to_string())
+    Ok((Secret::new(parts.to_string()), Some(source)))
 }

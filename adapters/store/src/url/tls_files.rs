@@ -1,23 +1,32 @@
-use std::{fmt, fs};
+use std::fmt;
 
 use super::{options::UrlOptions, text::mentions_secret};
-use crate::ConnectError;
+use crate::{ConnectError, CredentialFile};
 
 /// The certificate files that an address names.
 #[derive(Clone)]
 pub struct TlsFiles {
     /// The names of the options for the CA, the client certificate and its key.
     names: [&'static str; 3],
-    ca: Option<String>,
-    cert: Option<String>,
-    key: Option<String>,
+    ca: Option<Named>,
+    cert: Option<Named>,
+    key: Option<Named>,
+}
+
+#[derive(Clone)]
+struct Named {
+    /// As the address has it.
+    path: String,
+    file: CredentialFile,
 }
 
 impl TlsFiles {
     /// Takes the files from `options`. `names` are the store's names for the options that give the
     /// CA, the client certificate and its key, in this order.
     pub fn take(options: &mut UrlOptions, names: [&'static str; 3]) -> Self {
-        let [ca, cert, key] = names.map(|name| options.take(name));
+        let [ca, cert, key] = names.map(|name| {
+            options.take(name).map(|path| Named { file: CredentialFile::new(&path), path })
+        });
         Self { names, ca, cert, key }
     }
 
@@ -48,7 +57,7 @@ impl TlsFiles {
     /// [`ConnectError::Invalid`] if it cannot be read.
     pub fn ca(&self) -> Result<Option<Vec<u8>>, ConnectError> {
         let [name, ..] = self.names;
-        self.ca.as_deref().map(|path| read(name, path)).transpose()
+        self.ca.as_ref().map(|file| read(name, file)).transpose()
     }
 
     /// Reads the client certificate and its key, if there are any.
@@ -71,7 +80,7 @@ impl TlsFiles {
     /// reads them again for each connection. Do not print them: one may be a key pasted in place.
     #[must_use]
     pub fn paths(&self) -> [Option<&str>; 3] {
-        [&self.ca, &self.cert, &self.key].map(Option::as_deref)
+        [&self.ca, &self.cert, &self.key].map(|named| named.as_ref().map(|named| &*named.path))
     }
 }
 
@@ -81,14 +90,14 @@ impl fmt::Debug for TlsFiles {
     }
 }
 
-fn read(option: &str, path: &str) -> Result<Vec<u8>, ConnectError> {
-    fs::read(path).map_err(|error| {
+fn read(option: &str, Named { path, file }: &Named) -> Result<Vec<u8>, ConnectError> {
+    file.read().map_err(|error| {
         // A key or a password may have been pasted in the place of a file name.
         let extensions = [".pem", ".crt", ".cer", ".key"];
         let is_file_name = extensions.iter().any(|extension| path.ends_with(extension))
             && !mentions_secret(path)
             && !path.contains(char::is_control);
-        let file = if is_file_name { path } else { "the file" };
+        let file = if is_file_name { path.as_str() } else { "the file" };
         ConnectError::Invalid(format!("cannot read {file} for the URL option `{option}`: {error}"))
     })
 }

@@ -119,7 +119,7 @@ impl Connection {
         let store = (self.opener)().await.map_err(|error| {
             let (kind, code) = (error.kind(), error.code().map(str::to_owned));
             let text = format!("cannot connect again after a fork: {error}");
-            let temporary = matches!(kind, ErrorKind::Unreachable | ErrorKind::Overloaded);
+            let temporary = error.is_temporary();
             let error =
                 if temporary { StoreError::not_sent(text) } else { StoreError::refused(text) };
             code.into_iter().fold(error.with_kind(kind), StoreError::with_code)

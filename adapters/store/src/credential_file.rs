@@ -1,0 +1,85 @@
+use std::{
+    collections::BTreeMap,
+    fmt,
+    fs::{self, File, Metadata},
+    io::{self, Read as _},
+    path::{self, Path, PathBuf},
+    sync::{Mutex, OnceLock, PoisonError},
+};
+
+/// Ends the reading of a device that has no end.
+const MAX_LEN: u64 = 16 << 20;
+
+/// What each pipe has delivered, by device and inode. A retry of `connect`, and a forked child, parse
+/// the address again, and would find the pipe empty or wait for it forever.
+static DRAINED: Mutex<BTreeMap<(u64, u64), Vec<u8>>> = Mutex::new(BTreeMap::new());
+
+/// A file with a password, key or certificate, which can be read repeatedly.
+///
+/// A relative path stays relative to the working directory at the time of [`new`](Self::new). A pipe
+/// or a descriptor (`/dev/stdin`, `/dev/fd/3`) is read only once, and then yields the same contents.
+#[derive(Clone)]
+pub struct CredentialFile {
+    path: PathBuf,
+    only_contents: OnceLock<Vec<u8>>,
+}
+
+impl CredentialFile {
+    /// Names the file, without opening it.
+    pub fn new(path: impl AsRef<Path>) -> Self {
+        let path = path::absolute(&path).unwrap_or_else(|_| path.as_ref().to_owned());
+        Self { path, only_contents: OnceLock::new() }
+    }
+
+    /// Returns the file's contents.
+    ///
+    /// # Errors
+    ///
+    /// The operating system's error, which does not repeat the path.
+    pub fn read(&self) -> io::Result<Vec<u8>> {
+        if let Some(contents) = self.only_contents.get() {
+            return Ok(contents.clone());
+        }
+        let metadata = fs::metadata(&self.path)?;
+        let pipe = pipe_id(&metadata);
+        let drained = || DRAINED.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut contents = pipe.and_then(|id| drained().get(&id).cloned()).unwrap_or_default();
+        if contents.is_empty() {
+            File::open(&self.path)?.take(MAX_LEN).read_to_end(&mut contents)?;
+            if let Some(id) = pipe {
+                drained().insert(id, contents.clone());
+            }
+        }
+        if !metadata.is_file() || self.is_descriptor() {
+            self.only_contents.get_or_init(|| contents.clone());
+        }
+        Ok(contents)
+    }
+
+    /// The program may close a descriptor, and its number then leads to an unrelated file.
+    fn is_descriptor(&self) -> bool {
+        let path = &self.path;
+        path.starts_with("/dev/stdin")
+            || (path.starts_with("/dev") || path.starts_with("/proc"))
+                && path.parent().is_some_and(|folder| folder.ends_with("fd"))
+    }
+}
+
+#[cfg(unix)]
+fn pipe_id(metadata: &Metadata) -> Option<(u64, u64)> {
+    use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+
+    metadata.file_type().is_fifo().then(|| (metadata.dev(), metadata.ino()))
+}
+
+#[cfg(not(unix))]
+const fn pipe_id(_: &Metadata) -> Option<(u64, u64)> {
+    None
+}
+
+/// Hides the path, which may be a secret pasted in its place.
+impl fmt::Debug for CredentialFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CredentialFile(..)")
+    }
+}
