@@ -178,7 +178,12 @@ impl Connection {
         };
         match received {
             Ok(received) => Ok(received),
-            Err(CallError::Server(error)) => Ok(Received::Error(error)),
+            Err(CallError::Server(mut error)) => {
+                if error.status().is_denied() {
+                    error.denied_keys = wire::keys(operation);
+                }
+                Ok(Received::Error(error))
+            }
             Err(CallError::Transport(error)) => Err(error),
         }
     }
@@ -204,8 +209,9 @@ impl Connection {
         match begun {
             Ok((Some(received), events)) if received.created && !received.canceled => Ok(events),
             Ok(_) => Err(StoreError::refused_for_now(format!(
-                "{}: etcd cancelled the watch; check that this user may read the lock's keys",
-                self.member
+                "{}: etcd cancelled the watch; check that this user may read the key \"{}\"",
+                self.member,
+                wire::bytes(key).escape_ascii()
             ))),
             Err(error) => Err(self.store_error(error)),
         }

@@ -24,6 +24,8 @@ pub(crate) struct ServerError {
     pub(crate) message: String,
     /// The message without secrets.
     quoted: String,
+    /// The keys of a request that was denied, which etcd does not name.
+    pub(crate) denied_keys: Vec<String>,
 }
 
 impl ServerError {
@@ -32,7 +34,12 @@ impl ServerError {
         secrets: impl IntoIterator<Item = &'a str>,
     ) -> Self {
         let (code, message) = (i32::from(status.code()).unsigned_abs(), status.message());
-        Self { code, message: message.to_owned(), quoted: server_text(message, secrets) }
+        Self {
+            code,
+            message: message.to_owned(),
+            quoted: server_text(message, secrets),
+            denied_keys: Vec::new(),
+        }
     }
 
     pub(crate) fn status(&self) -> Status {
@@ -49,7 +56,11 @@ impl ServerError {
 
     fn explained(&self, server: &dyn Display, failure: Failure, why: &dyn Display) -> StoreError {
         let code = Code::from_i32(self.code.cast_signed());
-        StoreError::new(failure, format!("{server}: {why} ({code:?}: {})", self.quoted))
+        let mut text = format!("{server}: {why} ({code:?}: {})", self.quoted);
+        if !self.denied_keys.is_empty() {
+            text = format!("{text}; the request was for {}", self.denied_keys.join(" and "));
+        }
+        StoreError::new(failure, text)
             .with_kind(self.kind(code))
             .with_code(format_args!("{code:?}"))
     }

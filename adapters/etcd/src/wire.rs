@@ -1,7 +1,7 @@
 //! Operations as messages of etcd's API, and its answers as the dialect takes them.
 
 use tenure_dialects::etcd::{
-    Act, Answer, Bytes, Compare, KeyValue, Property, Range, Relation, Status, Txn,
+    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Txn,
 };
 
 use crate::{
@@ -138,6 +138,33 @@ pub(crate) fn range(range: &Range<'_>) -> proto::RangeRequest {
         min_create_revision: revision(range.from),
         max_create_revision: revision(range.to),
     }
+}
+
+/// Describes the keys that `operation` reads or writes, for a message.
+pub(crate) fn keys(operation: &Operation<'_>) -> Vec<String> {
+    let key = |key: &Bytes<'_>| format!("the key \"{}\"", bytes(key).escape_ascii());
+    let range = |range: &Range<'_>| match range.end {
+        Some(_) => format!("the keys from \"{}\"", bytes(&range.key).escape_ascii()),
+        None => key(&range.key),
+    };
+    let mut keys = match operation {
+        Operation::Range(read) => vec![range(read)],
+        Operation::Txn(txn) => {
+            let acts = txn.success().chain(txn.failure()).map(|act| match act {
+                Act::Range(read) => range(read),
+                Act::Put { key: written, .. } | Act::Delete { key: written } => key(written),
+            });
+            acts.chain(txn.compare.iter().map(|compare| key(&compare.key))).collect()
+        }
+        Operation::Watch { key: watched } => vec![key(watched)],
+        Operation::Grant { .. }
+        | Operation::TimeToLive { .. }
+        | Operation::KeepAlive { .. }
+        | Operation::Revoke { .. } => Vec::new(),
+    };
+    keys.sort();
+    keys.dedup();
+    keys
 }
 
 pub(crate) fn bytes(bytes: &Bytes<'_>) -> Vec<u8> {

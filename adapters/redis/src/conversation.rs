@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::{
     address::Address,
-    failure::{error_line, timed_out, trouble_error, wrong_type},
+    failure::{error_line, refused_keys, timed_out, trouble_error, with_keys, wrong_type},
     key_options::KeyOptions,
 };
 
@@ -40,19 +40,21 @@ pub(crate) async fn run<'a, A: Ask>(
     time_left: Option<Duration>,
 ) -> Result<A::Reply, StoreError> {
     let (mut conversation, step) = start();
-    let (mut next, mut reply) = (pack(keys, step), None);
+    let (mut next, mut reply, mut refused) = (pack(keys, step), None, None);
     loop {
         let command = match next {
             ControlFlow::Continue(command) => command,
             ControlFlow::Break(outcome) => {
-                return outcome
-                    .map_err(|trouble| trouble_error(route.address(), trouble, reply.as_ref()));
+                return outcome.map_err(|trouble| {
+                    with_keys(trouble_error(route.address(), trouble, reply.as_ref()), refused)
+                });
             }
         };
         let value = reply.insert(route.send(&command, time_left).await?);
         if let Some(error) = wrong_type(route.address(), &command, value) {
             return Err(error);
         }
+        refused = refused_keys(&command, value);
         next = pack(keys, conversation.next(answer(value, &mut String::new())));
     }
 }

@@ -76,6 +76,28 @@ pub(crate) fn wrong_type(address: &Address, command: &Cmd, reply: &Value) -> Opt
     (!key.contains("__tenure:1:fence:")).then(|| server_error_with(address, &line, Some(&advice)))
 }
 
+/// Lists the keys of the script `command`, if `reply` refuses one. The server may not say which.
+pub(crate) fn refused_keys(command: &Cmd, reply: &Value) -> Option<Box<str>> {
+    let line = error_in(reply)?;
+    let code = ErrorReply::read(line.as_bytes()).code();
+    if kind(code, &line) != ErrorKind::Permission || !line.contains("key") {
+        return None;
+    }
+    let mut words = command.args_iter().skip(2).map(|word| match word {
+        Arg::Simple(word) => word,
+        Arg::Cursor | _ => b"",
+    });
+    let count = str::from_utf8(words.next()?).ok()?.parse().ok()?;
+    let keys: Vec<_> = words.take(count).map(|key| format!("\"{}\"", key.escape_ascii())).collect();
+    (!keys.is_empty()).then(|| keys.join(", ").into())
+}
+
+/// Adds the result of [`refused_keys`] to `error`.
+pub(crate) fn with_keys(error: StoreError, keys: Option<Box<str>>) -> StoreError {
+    let Some(keys) = keys else { return error };
+    like(&error, error.failure(), format!("{error}; the request's keys are {keys}"))
+}
+
 /// The connection ended after the request was written.
 pub(crate) fn connection_lost(address: &Address, error: &RedisError) -> StoreError {
     let cause = server_text(&error.to_string(), address.passwords());

@@ -35,7 +35,7 @@ impl Admin for Shared {
             connection.ready(timeouts::DEFAULT).await?;
             let data = [connection.label(), b" ", info.encode().as_bytes()].concat();
             let recorded = connection.client().set_data(&place, &data, None);
-            self.with_timeout(unless_gone(recorded)).await.map(drop)
+            self.with_timeout(&place, unless_gone(recorded)).await.map(drop)
         })
     }
 
@@ -48,9 +48,9 @@ impl Admin for Shared {
             let session = self.any_session().await?;
             let cursor = String::from_utf8_lossy(cursor.unwrap_or_default());
             let start = Walk::after(session.connection().client(), prefix, &cursor);
-            let mut walk = self.with_timeout(start).await?;
+            let mut walk = self.with_timeout("/", start).await?;
             while walk.visited() < PAGE && !walk.is_done() {
-                self.with_timeout(walk.advance()).await?;
+                self.with_timeout("/", walk.advance()).await?;
             }
             Ok(walk.into_page())
         })
@@ -60,7 +60,7 @@ impl Admin for Shared {
         Box::pin(async move {
             let (session, path) = (self.any_session().await?, LockPath::of(lock.as_bytes()));
             let client = session.connection().client();
-            let holders = self.with_timeout(Holder::find(client, &path)).await?;
+            let holders = self.with_timeout(path.as_str(), Holder::find(client, &path)).await?;
             let Some(holder) = holders.iter().find(|holder| holder.token() == Some(token)) else {
                 return Ok(BreakOutcome::NotHeld);
             };
@@ -69,7 +69,7 @@ impl Admin for Shared {
             }
             // The name has the holder's nonce and a sequence number, so it identifies this grant.
             let deleted = client.delete(&format!("{}/{}", path.as_str(), holder.place), None);
-            Ok(match self.with_timeout(unless_gone(deleted)).await? {
+            Ok(match self.with_timeout(path.as_str(), unless_gone(deleted)).await? {
                 Some(()) => BreakOutcome::Freed { remaining: None },
                 None => BreakOutcome::NotHeld,
             })

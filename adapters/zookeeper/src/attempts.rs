@@ -16,7 +16,7 @@ use zookeeper_client::OneshotWatcher;
 
 use crate::{
     connection::Response,
-    failure::{from_trouble, unanswered},
+    failure::{from_trouble, unanswered, with_node},
     session::Session,
 };
 
@@ -203,7 +203,7 @@ impl Attempts {
         (mut conversation, mut step): (Conversation, Step),
     ) -> Result<Outcome, StoreError> {
         let place = session.connection().place();
-        let (mut as_of, mut watcher) = (None, None);
+        let (mut as_of, mut watcher, mut refused) = (None, None, None);
         let result = loop {
             let operation = match &step {
                 Step::Send(operation) => operation,
@@ -238,11 +238,15 @@ impl Attempts {
                     conversation.next(Answer::Done)
                 }
                 Response::Done => conversation.next(Answer::Done),
-                Response::Refused(code) => conversation.next(Answer::Error(code)),
+                Response::Refused(code) => {
+                    refused = Some(operation.path().to_owned());
+                    conversation.next(Answer::Error(code))
+                }
             };
         };
         settle(&mut self.records(), &conversation);
-        let reply = result.map_err(|trouble| from_trouble(&place, trouble))?;
+        let reply = result
+            .map_err(|trouble| with_node(from_trouble(&place, trouble), refused.as_deref()))?;
         Ok(Outcome { reply, as_of, watcher, woken: conversation.woken() })
     }
 

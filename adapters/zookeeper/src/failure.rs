@@ -66,6 +66,14 @@ pub(crate) fn from_trouble(server: &impl Display, trouble: Trouble) -> StoreErro
     StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(ErrorKind::Other)
 }
 
+/// Adds the path of the request's node, below the chroot, to a permission error.
+pub(crate) fn with_node(error: StoreError, path: Option<&str>) -> StoreError {
+    let Some(path) = path.filter(|_| error.kind() == ErrorKind::Permission) else { return error };
+    let text = format!("{error}; the request was for the node {path:?}");
+    let named = StoreError::new(error.failure(), text).with_kind(error.kind());
+    error.code().into_iter().fold(named, StoreError::with_code)
+}
+
 fn from_code(server: &impl Display, code: ErrorCode, failure: Failure) -> StoreError {
     StoreError::new(failure, format!("{server}: {code}")).with_kind(kind(code)).with_code(code.0)
 }

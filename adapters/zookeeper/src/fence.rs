@@ -79,7 +79,10 @@ impl ZooKeeperStore {
         let (session, resource) = (self.session().await?, LockPath::of(resource));
         let offer = read_fence::offer(session.connection(), &resource, token, installs);
         let place = || format!("{}: fence {}", session.connection().place(), resource.fence());
-        self.0.with_timeout(offer).await?.map_err(|refusal| refused(&place(), refusal))
+        self.0
+            .with_timeout(&resource.fence().to_string(), offer)
+            .await?
+            .map_err(|refusal| refused(&place(), refusal))
     }
 }
 

@@ -20,7 +20,11 @@ impl Leaders for ZooKeeperStore {
             session.connection().ready(timeouts::DEFAULT).await?;
             let node = LockPath::of(lock.as_bytes()).leader();
             let showing = show(session.connection(), &place, &node, leader, value);
-            self.0.with_timeout(showing).await?.then_some(()).ok_or_else(StoreError::deposed)
+            self.0
+                .with_timeout(&node.to_string(), showing)
+                .await?
+                .then_some(())
+                .ok_or_else(StoreError::deposed)
         })
     }
 
@@ -28,7 +32,7 @@ impl Leaders for ZooKeeperStore {
         Box::pin(async move {
             let path = LockPath::of(lock.as_bytes());
             let session = self.session().await?;
-            self.0.with_timeout(look(session.connection(), &path)).await
+            self.0.with_timeout(path.as_str(), look(session.connection(), &path)).await
         })
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     address::Address,
     attempts::{Attempts, Mode},
     connection::now,
-    failure::failed,
+    failure::{failed, with_node},
     holder::{self, Holder},
     open::open,
     self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
@@ -196,18 +196,23 @@ impl Shared {
     pub(crate) async fn holders(&self, lock: &LockName) -> Result<LockStatus, StoreError> {
         let path = LockPath::of(lock.as_bytes());
         let session = self.any_session().await?;
-        let found = self.with_timeout(Holder::find(session.connection().client(), &path)).await?;
+        let found = self
+            .with_timeout(path.as_str(), Holder::find(session.connection().client(), &path))
+            .await?;
         Ok(holder::status(lock.clone(), &found))
     }
 
-    /// Runs a request that no state machine times.
+    /// Runs a request about `node`, or nodes below it, that no state machine times.
     pub(crate) async fn with_timeout<T>(
         &self,
+        node: &str,
         request: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, StoreError> {
         let address = self.sessions.address();
-        timeouts::reply(address, async { request.await.map_err(|error| failed(address, &error)) })
-            .await
+        timeouts::reply(address, async {
+            request.await.map_err(|error| with_node(failed(address, &error), Some(node)))
+        })
+        .await
     }
 }
 

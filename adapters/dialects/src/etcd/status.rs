@@ -148,7 +148,7 @@ const RULES: &[Rule] = &[
     rule(INVALID_ARGUMENT, "user name is empty", Meaning::Never, "etcd requires a login: write etcd://user:password@host"),
     rule(INVALID_ARGUMENT, "authentication failed", Meaning::Never, "etcd does not accept this user and password: check both"),
     rule(FAILED_PRECONDITION, "authentication is not enabled", Meaning::Never, "etcd has no authentication enabled: leave user and password out of the address"),
-    rule(PERMISSION_DENIED, "permission denied", Meaning::Never, "this user lacks a permission: it needs readwrite on the prefix \"NAME/\" of the lock, and for a fence on \"RESOURCE:fence:1\""),
+    rule(PERMISSION_DENIED, "permission denied", Meaning::Never, "this user lacks a permission: it needs readwrite on the prefix \"NAME/\" of the lock, on the prefix \"NAME~\" for permits and periods, and for a fence on \"RESOURCE:fence:1\""),
     rule(OUT_OF_RANGE, "too large lease TTL", Meaning::Never, "the TTL is too long for etcd"),
     rule(INVALID_ARGUMENT, "request is too large", Meaning::Never, "the request is too large: see --max-request-bytes"),
     rule(UNIMPLEMENTED, "unknown", Meaning::Never, "this server does not know the request: etcd 3.4 or later is needed"),

@@ -36,7 +36,7 @@ BEGIN
     SELECT token, nonce, expires_at, readers INTO held FROM tenure_v1_lease WHERE key = lock_key FOR NO KEY UPDATE;
     IF NOT FOUND OR held.expires_at <= clock_timestamp() THEN
         held.readers := NULL;
-    ELSIF (held.nonce = marker AND held.readers ~ '^shared:1( [0-9a-f]{32}:[1-9]\d*:[1-9]\d*)*$') IS NOT TRUE THEN
+    ELSIF (held.nonce = marker AND held.readers ~ '^shared:1( [0-9a-f]{32}:[1-9][0-9]*:[1-9][0-9]*)*$') IS NOT TRUE THEN
         RETURN;
     END IF;
     clock := extract(epoch FROM clock_timestamp()) * 1000000;

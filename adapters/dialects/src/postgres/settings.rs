@@ -46,6 +46,7 @@ struct Server {
     intact_logged: bool,
     counters: i64,
     own_counter: bool,
+    waits_for_absent_standby: bool,
 }
 
 impl Settings {
@@ -92,6 +93,10 @@ impl Settings {
             (advisory && is(|s| s.counters > 1), Concern::SeveralCounters),
             (advisory && is(|s| s.counters > 0 && !s.own_counter), Concern::CounterElsewhere),
             (server.is_none(), Concern::Unknown),
+            (
+                server.is_some_and(|s| s.waits_for_absent_standby && self.flushes(s)),
+                Concern::SynchronousStandbyAway,
+            ),
             (is(|s| !s.fsync), Concern::FsyncOff),
             (is(|s| !s.full_page_writes), Concern::FullPageWritesOff),
             (is(|s| s.unlogged), Concern::UnloggedTable),
@@ -170,6 +175,8 @@ impl Server {
             intact_logged: flag(next())?,
             counters: next()?.integer()?,
             own_counter: flag(next())?,
+            // The query of an earlier release ends before this column.
+            waits_for_absent_standby: flag(next()) == Some(true) && commit != b"local",
         })
     }
 }
@@ -211,6 +218,8 @@ pub enum Concern {
     /// The server has synchronous standbys, and the client would miss an
     /// [unreplicated commit](super::replication).
     NoticesUnseen,
+    /// Fewer synchronous standbys are connected than a commit waits for.
+    SynchronousStandbyAway,
 }
 
 impl Concern {
@@ -291,6 +300,10 @@ impl Concern {
             Self::SynchronousStandbys => {
                 "a failover keeps what was granted only if it promotes a synchronous standby, and \
                  a lease only if that one's clock is right: keep all clocks in step"
+            }
+            Self::SynchronousStandbyAway => {
+                "a synchronous standby is away, so commits wait and no lease can be granted or \
+                 renewed: start it, or change synchronous_standby_names"
             }
             Self::Unmaintained => "versions before 14 are no longer maintained: upgrade",
             Self::NoticesUnseen => {

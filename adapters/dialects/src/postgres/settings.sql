@@ -11,5 +11,10 @@ SELECT pg_is_in_recovery() AS standby, current_setting('server_version_num')::in
     -- The catalog also lists the schemas on which this user has no rights.
     (SELECT count(*) FROM pg_class WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't') AS counters,
     EXISTS (SELECT FROM pg_class AS counter JOIN pg_class AS reserve USING (relnamespace)
-        WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve')) AS own_counter
+        WHERE counter.oid = to_regclass('tenure_v1_token') AND reserve.oid = to_regclass('tenure_v1_reserve')) AS own_counter,
+    -- Without pg_read_all_stats a standby's state is hidden, and its name must do.
+    (SELECT names <> '' AND coalesce(substring(names FROM '^ *(?:first|any)? *([0-9]+) *[(]')::numeric, 1) > (
+        SELECT count(*) FROM pg_stat_replication WHERE coalesce(sync_state <> 'async',
+            strpos(names, '*') > 0 OR strpos(names, lower(application_name)) > 0))
+        FROM lower(current_setting('synchronous_standby_names')) AS names) AS standby_away
 WHERE random() >= 0

@@ -11,12 +11,17 @@ use super::lease::{Lease, millis};
 use crate::sql::{Key, Statement, Step};
 
 /// Selects `$columns` of a call of the function.
+///
+/// The function that earlier releases created has backslashes in a string, which the server parses at
+/// the first call. An argument is evaluated before that, also behind a pooler.
 macro_rules! share {
-    ($columns:literal, $arguments:literal) => {
+    ($columns:literal, $request:literal, $arguments:literal) => {
         concat!(
             "SELECT ",
             $columns,
-            " FROM tenure_v1_share(",
+            " FROM tenure_v1_share(CASE set_config('standard_conforming_strings', 'on', true) WHEN 'on' THEN ",
+            $request,
+            " END, ",
             $arguments,
             ") WHERE random() >= 0 AND set_config('client_min_messages', 'warning', true) IS NOT NULL",
         )
@@ -24,10 +29,10 @@ macro_rules! share {
 }
 
 const ACQUIRE: &str =
-    share!("*", "'acquire', $1::bytea, $2::bytea, $3::bytea, $4::bigint, $5::bigint");
-const RENEW: &str = share!("done", "'renew', $1::bytea, '', $2::bytea, $3::bigint, $4::bigint");
-const RELEASE: &str = share!("done", "'release', $1::bytea, '', $2::bytea, 0, $3::bigint");
-const BREAK: &str = share!("remaining", "'break', $1::bytea, '', '', $2::bigint, $3::bigint");
+    share!("*", "'acquire'", "$1::bytea, $2::bytea, $3::bytea, $4::bigint, $5::bigint");
+const RENEW: &str = share!("done", "'renew'", "$1::bytea, '', $2::bytea, $3::bigint, $4::bigint");
+const RELEASE: &str = share!("done", "'release'", "$1::bytea, '', $2::bytea, 0, $3::bigint");
+const BREAK: &str = share!("remaining", "'break'", "$1::bytea, '', '', $2::bigint, $3::bigint");
 
 /// Starts executing a reader's `request` for `lock`, like [`lease::start`](super::lease::start).
 ///

@@ -9,6 +9,7 @@
 
 mod checks;
 mod redis_server;
+mod sql_clients;
 #[path = "../../../../cli/tests/support/mod.rs"]
 mod support;
 
@@ -17,11 +18,14 @@ mod application_data;
 mod etcd;
 mod kubernetes;
 mod long;
+mod new_clients;
 mod operators;
 mod outages;
 mod postgres;
 mod recipes;
 mod redis;
+mod rotation;
+mod server_settings;
 mod signals;
 mod sqlserver;
 mod stores;
