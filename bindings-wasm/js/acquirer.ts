@@ -7,6 +7,7 @@ import { LockRequest, type Role, type Shared } from "./lock-request.js";
 import type { LeaseOptions, LockOptions } from "./options.js";
 import { type Protocol, locking } from "./protocol.js";
 import type { Sharing, Store } from "./store.js";
+import { outlastingFailover } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
 
 const TURNSTILE = "~turnstile";
@@ -34,7 +35,8 @@ export class Acquirer {
   plain(name: string, options: LockOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
     return new Promise((resolve, reject) => {
       if (options.signal?.aborted) throw options.signal.reason;
-      new LockRequest(this.shared, protocol, name, options, role, resolve, reject).enter();
+      const asking = options.signal && !options.ifAvailable ? waitingForPrimary(protocol) : protocol;
+      new LockRequest(this.shared, asking, name, options, role, resolve, reject).enter();
     });
   }
 
@@ -64,6 +66,18 @@ export class Acquirer {
       },
     });
   }
+}
+
+/** Returns `protocol` for a wait that a signal can end, which outlasts a failover. */
+function waitingForPrimary(protocol: Protocol): Protocol {
+  const ask: Protocol["ask"] = async (call, node) => {
+    try {
+      return await protocol.ask(call, node);
+    } catch (error) {
+      throw outlastingFailover(error);
+    }
+  };
+  return { ...protocol, ask };
 }
 
 /** Returns the store for readers, which finds a lock busy while a writer has its turnstile. */

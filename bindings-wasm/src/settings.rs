@@ -27,7 +27,10 @@ dialect! {
                 settings.read(query, &exchange.send(|| Message::new(&query.path(), &query.body()))?.0);
             }
         }
-        Ok(lines(settings.concerns().map(|concern| (level(concern.is_unsafe()), concern.text()))))
+        Ok(lines(settings.concerns().map(|concern| {
+            let is_learner = concern == etcd::Concern::OnlyLearners;
+            (if is_learner { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+        })))
     }
 
     /// Azure Blob Storage. Only a container can be probed.

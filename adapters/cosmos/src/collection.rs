@@ -28,9 +28,8 @@ impl Collection {
         url: &str,
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<Self, ConnectError> {
-        let url = StoreAddress::resolve("cosmos", url)?;
-        let url = url.expose();
-        if url.starts_with("azure-table") {
+        // The accounts get the original, in which `password_file` has not been replaced.
+        if StoreAddress::resolve("cosmos", url)?.expose().starts_with("azure-table") {
             let (account, table) = storage::Account::parse(storage::Service::Table, url, identity)?;
             return Ok(Self::Table { account, table });
         }

@@ -461,7 +461,7 @@ mod tests {
         assert_eq!(hosts("postgres://a,b"), [(1, vec![5432]), (1, vec![5432])]);
         assert_eq!(hosts("postgres:///d?host=/run/postgresql"), [(1, vec![])]);
         let placed = hosts("postgres://a:1,b:2/d?hostaddr=127.0.0.1,127.0.0.2");
-        assert_eq!(placed, [(2, vec![1, 2])]);
+        assert_eq!(placed, [(1, vec![1]), (1, vec![2])]);
     }
 
     #[test]

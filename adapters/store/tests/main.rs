@@ -1,4 +1,5 @@
 //! The tests of addresses and URLs, in one binary.
 
 mod address;
+mod rotation;
 mod url;

@@ -4,6 +4,7 @@ interface Modules {
   "node:buffer": typeof import("node:buffer");
   "node:fs": typeof import("node:fs");
   "node:net": typeof import("node:net");
+  "node:path": typeof import("node:path");
   "node:tls": typeof import("node:tls");
 }
 
@@ -16,14 +17,4 @@ export function builtin<Name extends keyof Modules>(name: Name): Modules[Name] {
     );
   }
   return found as Modules[Name];
-}
-
-/** Reads the file that a URL option names. An error omits the path, which may be a misplaced secret. */
-export function readOptionFile(option: string, path: string): string {
-  const fs = builtin("node:fs");
-  try {
-    return fs.readFileSync(path, "utf8");
-  } catch (error) {
-    throw new TypeError(`cannot read the file of the URL option \`${option}\`: ${(error as { code?: string }).code}`);
-  }
 }

@@ -3,7 +3,7 @@ import type { EtcdKey, EtcdQueue } from "../generated/types.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
-import { type ServerError, httpKind, kindOf } from "./failures.js";
+import { type ServerError, httpKind, kindOf, naming } from "./failures.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, warner } from "./self-check.js";
@@ -21,7 +21,8 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
   if (option) throw unsupported(...option, "an etcd URL takes no options");
   const base = origin + pathname.replace(/\/+$/, "");
   const check = new SelfCheck(warner(options));
-  const perform = <T>(operation: (http: HttpOptions) => Promise<T>) => explained(base, options, readError, operation);
+  const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
+    explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =
     (signal: AbortSignal, http: HttpOptions): Exchange =>
     async (path, body) => {
@@ -39,7 +40,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
   const readers: Store = {
     waiting: "queue",
     ask: (call) =>
-      perform((http) =>
+      perform(`${call.lock}/`, (http) =>
         run("etcd_reader", { lock: call.lock, request: call.request }, async ({ path, body }) =>
           readQueue(bounded(await forLock(call, http)(path, body))),
         ),
@@ -48,14 +49,15 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
   return {
     leaders: {
       proclaim: (lock, leader, value, signal) =>
-        perform((http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
-      look: (lock, signal) => perform((http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
+        perform(`${lock}/`, (http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
+      look: (lock, signal) =>
+        perform(`${lock}/`, (http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
     },
     waiting: "queue",
-    ask: (call) => perform((http) => converse("etcd_gateway", call, forLock(call, http))),
+    ask: (call) => perform(`${call.lock}/`, (http) => converse("etcd_gateway", call, forLock(call, http))),
     sharing: { readers },
     raiseFence: (resource, token, signal) =>
-      perform((http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
+      perform(`${resource}:fence:1`, (http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
   };
 }
 

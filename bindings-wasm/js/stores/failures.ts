@@ -1,5 +1,5 @@
 // Builds the errors of stores: their kind, whether a retry can help, and text without secrets.
-import { StoreError, type StoreErrorKind } from "../errors.js";
+import { StoreError, type StoreErrorKind, printable } from "../errors.js";
 import { redacted } from "./redact.js";
 
 /** The most characters of a server's text that a message quotes. */
@@ -56,6 +56,13 @@ export function withServerError(error: unknown, said: ServerError | undefined, s
   return new StoreError(error.failure, message, { kind: said.kind, code: said.code });
 }
 
+/** Adds the request's `keys` to a permission error. Keeps other errors. */
+export function naming(error: unknown, keys: readonly string[]): unknown {
+  if (!(error instanceof StoreError) || error.kind !== "permission") return error;
+  const message = `${error.message}; the request was for ${keys.map((key) => `"${printable(key)}"`).join(", ")}`;
+  return new StoreError(error.failure, message, { kind: error.kind, code: error.code });
+}
+
 export function httpKind(status: number): StoreErrorKind {
   if (status === 401 || status === 403) return status === 401 ? "authentication" : "permission";
   if (status === 429) return "overloaded";
@@ -74,6 +81,6 @@ export function serverText(text: string, secrets: string[]): string {
   for (const secret of secrets.filter(Boolean).toSorted((a, b) => b.length - a.length)) {
     text = text.replaceAll(secret, "***");
   }
-  const printable = text.replaceAll(/\p{Cc}+/gu, " ").trim();
-  return printable.length > QUOTE_LIMIT ? `${printable.slice(0, QUOTE_LIMIT)}…` : printable;
+  const plain = text.replaceAll(/\p{Cc}+/gu, " ").trim();
+  return plain.length > QUOTE_LIMIT ? `${plain.slice(0, QUOTE_LIMIT)}…` : plain;
 }

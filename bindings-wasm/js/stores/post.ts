@@ -56,6 +56,8 @@ export async function send(
   try {
     return await fetch(url, uncached({ ...request, headers: { ...request.headers, ...headers } }));
   } catch (error) {
+    // The `fetch` of a cluster has named the member.
+    if (error instanceof StoreError) throw error;
     const { origin, pathname } = new URL(url);
     throw networkError(pathname.includes("@") ? "the store" : origin, error, true, httpSecrets(url, { headers }));
   }
@@ -82,18 +84,22 @@ export async function explained<T>(
   operation: (options: HttpOptions) => Promise<T>,
 ): Promise<T> {
   let said: ServerError | undefined;
+  let denied: ServerError | undefined;
   const observed: typeof fetch = async (...request) => {
     said = undefined;
     const response = await (options.fetch ?? fetch)(...request);
     if (response.status < 400) return response;
     const body = await response.text();
     said = read(response, body);
+    if (said.kind === "permission") denied = said;
     return new Response(body, response);
   };
   try {
     return await operation({ ...options, fetch: observed });
   } catch (error) {
     const isRefusedServer = error instanceof StoreError && error.kind === "unsafe_settings";
+    // A dialect may clean up after a denied request.
+    if (error instanceof StoreError && error.message.includes("lacks a permission")) said ??= denied;
     throw isRefusedServer ? error : withServerError(error, said, httpSecrets(url, options));
   }
 }

@@ -43,6 +43,15 @@ export interface Findings {
 
 type Run = (signal: AbortSignal) => Promise<Findings>;
 
+/** The refusal of a standby or replica. */
+class NotPrimary extends StoreError {}
+
+/** Makes the refusal of a standby or replica temporary, for a caller whose wait has an end. Keeps other errors. */
+export function outlastingFailover(error: unknown): unknown {
+  if (!(error instanceof NotPrimary)) return error;
+  return new StoreError({ kind: "refused", permanent: false }, error.message, { kind: error.kind });
+}
+
 /** The check of one store. Only a pass is remembered: after a refusal or a failure, the next request checks again. */
 export class SelfCheck {
   readonly #warn: Warn;
@@ -88,8 +97,11 @@ export class SelfCheck {
     const refusal = lines.find((line) => !line.startsWith("w"));
     if (refusal) {
       // A primary that became a replica is in a failover, which waiters outlast.
-      const permanent = !(this.#everPassed && refusal.startsWith("r"));
-      throw new StoreError({ kind: "refused", permanent }, refusal.slice(1), { kind: "unsafe_settings" });
+      const isReplica = refusal.startsWith("r");
+      const permanent = !(this.#everPassed && isReplica);
+      throw new (isReplica ? NotPrimary : StoreError)({ kind: "refused", permanent }, refusal.slice(1), {
+        kind: "unsafe_settings",
+      });
     }
     if (failedWith) throw checkFailed(failedWith);
     for (const line of lines) this.#warn(line.slice(1));

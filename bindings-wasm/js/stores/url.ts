@@ -3,8 +3,8 @@ import type { Store } from "../store.js";
 import { decoded, parsed, unsupported } from "./address.js";
 import { azureBlob } from "./azure-blob.js";
 import { signedFetch } from "./azure-shared-key.js";
-import { readOptionFile } from "./builtin.js";
-import { etcdCluster } from "./etcd-cluster.js";
+import { type EtcdLogin, etcdCluster } from "./etcd-cluster.js";
+import { passwordFile } from "./option-file.js";
 import { redlock } from "./redis/redlock.js";
 import { redis } from "./redis/store.js";
 import type { StoreOptions } from "./self-check.js";
@@ -65,18 +65,19 @@ export function storeFromUrl(address: string, { onWarning }: StoreOptions = {}):
   throw new TypeError(ADVICE.find(([pattern]) => pattern.test(url))![1]);
 }
 
-function etcdLogin(login: string, rest: string): { name: string; password: string } | undefined {
+function etcdLogin(login: string, rest: string): EtcdLogin | undefined {
   let [name, password] = splitLogin(login);
+  let file: (() => string) | undefined;
   if (!/^\/?(\?|$)/.test(rest)) throw new TypeError("an etcd address has no path");
   for (const [option, value] of new URLSearchParams(rest.replace(/^\//, "").replaceAll("+", "%2B"))) {
     if (/^user(name)?$/i.test(option)) name ||= value;
     else if (/^(password|passwd|pwd)$/i.test(option)) password ||= value;
-    else if (option === "password_file") password ||= readOptionFile(option, value).replace(/[\r\n]+$/, "");
+    else if (option === "password_file") file ??= password ? undefined : passwordFile(value);
     else if (!/timeout|retries|keep_?alive/i.test(option)) {
       throw unsupported(option, value, "for certificates, set NODE_EXTRA_CA_CERTS or call etcd(url, { fetch })");
     }
   }
-  return name ? { name, password } : undefined;
+  return name ? { name, password: file ?? (() => password) } : undefined;
 }
 
 /** Splits `user:password@`. */

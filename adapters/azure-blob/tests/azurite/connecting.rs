@@ -224,3 +224,18 @@ async fn scripted(answers: &'static [&'static str]) -> (u16, mpsc::UnboundedRece
     });
     (port, heads)
 }
+
+#[tokio::test]
+async fn the_password_file_is_read_for_each_request() {
+    let (container, file) = (Container::new().await, tempfile::NamedTempFile::new().unwrap());
+    let url = container.url().replace(&format!(":{}", KEY.replace('/', "%2F")), "");
+    std::fs::write(&file, KEY).unwrap();
+    let url = format!("{url}?password_file={}", file.path().display());
+    let store = AzureBlobStore::connect(&url).await.unwrap();
+    for (contents, is_accepted) in
+        [("a2V5", false), (KEY, true), ("half a key", true), ("?sv=2021-12-02&sig=a", false)]
+    {
+        std::fs::write(&file, contents).unwrap();
+        assert_eq!(store.inspect(&name("a")).await.is_ok(), is_accepted, "{contents}");
+    }
+}

@@ -224,3 +224,25 @@ async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Rec
     });
     (port, heads)
 }
+
+/// The emulator accepts every key, so the test checks the signature itself.
+#[tokio::test]
+async fn the_key_file_is_read_for_each_request() {
+    let (place, file) = (Place::in_cosmos().await, tempfile::NamedTempFile::new().unwrap());
+    let proxy = tenure_servers::Proxy::before(place.port()).await.unwrap();
+    let url = place.url_at(proxy.port()).replace(":a2V5@", "");
+    std::fs::write(&file, "b2xk").unwrap();
+    let url = format!("{url}?password_file={}", file.path().display());
+    let store = RecordStore::connect(&url).await.unwrap();
+    let (sender, requests) = mpsc::channel();
+    proxy.intercept(move |request| sender.send(request.to_vec()).ok().and(None));
+    std::fs::write(&file, "bmV3").unwrap();
+    store.inspect(&name("a")).await.unwrap();
+
+    let request = String::from_utf8(requests.recv().unwrap()).unwrap();
+    let after = |start: &str| request.split_once(start).unwrap().1.lines().next().unwrap();
+    let path = after("GET /").trim_end_matches(" HTTP/1.1");
+    let signed = format!("get\ndocs\n{path}\n{}\n\n", after("x-ms-date: ").to_lowercase());
+    let signature = percent_encoding::percent_decode_str(after("sig%3D")).decode_utf8_lossy();
+    assert_eq!(signature, tenure_azure::Key::read("bmV3").unwrap().sign(&signed));
+}

@@ -117,3 +117,17 @@ async fn first_error(store: &RedisStore, lock: &LockName) -> StoreError {
     }
     panic!("the server kept answering");
 }
+
+#[tokio::test]
+async fn a_refusal_of_undeclared_keys_names_the_flag_of_dragonfly() {
+    let server = Server::start(&[]);
+    let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+    let url = format!("redis://127.0.0.1:{}?queue=fair", proxy.port());
+    let store = RedisStore::connect(&url).await.unwrap();
+    let reply = "-ERR script tried accessing undeclared key, key: __tenure:1:place:0\r\n";
+    proxy.intercept(move |_| Some(reply.into()));
+    let enqueue = tenure_core::RequestKind::Enqueue { nonce: nonce(1), term: TERM };
+    let error = ask(&store, &name("nightly"), enqueue).await.unwrap_err();
+    assert!(error.to_string().contains("--default_lua_flags=allow-undeclared-keys"), "{error}");
+    assert_eq!(error.failure(), REFUSED);
+}

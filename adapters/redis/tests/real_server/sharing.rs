@@ -127,6 +127,7 @@ async fn a_queued_writer_holds_off_new_readers_and_follows_the_last_one() {
 async fn readers_need_the_rights_that_the_readme_adds() {
     let server = Server::start(&[]);
     let store = connect(url_with_the_rights_of_the_readme(&server).await).await;
+    run(&server, "ACL SETUSER app -time -pexpireat").await;
     let lock = name("lock:orders");
     ask_shared(&server.store().await, &lock, acquire(1)).await;
     assert!(matches!(store.inspect(&lock).await.unwrap(), Inspection::Held { token: None, .. }));

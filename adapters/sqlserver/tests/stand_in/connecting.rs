@@ -138,3 +138,37 @@ async fn the_schema_text_is_all_that_a_database_needs() {
     }
     assert_eq!(ask(&leases(&server).await, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 }
+
+#[tokio::test]
+async fn the_password_file_is_read_for_each_connection() {
+    let (server, file) = (server().await, tempfile::NamedTempFile::new().unwrap());
+    let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+    let url = tenure_mock_sqlserver::url("sqlserver", proxy.port()).replace(":pass%40word", "");
+    std::fs::write(&file, "pass@word").unwrap();
+    let url = format!("{url}&password_file={}", file.path().display());
+    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("a"));
+    std::fs::write(&file, "secret").unwrap();
+    proxy.cut();
+    let refusal = soon(async {
+        loop {
+            match store.inspect(&lock).await {
+                Err(error) if error.kind() == ErrorKind::Authentication => break error,
+                Ok(_) | Err(_) => tokio::task::yield_now().await,
+            }
+        }
+    });
+    assert!(refusal.await.to_string().contains("with '***'"));
+    // The refusal is not remembered.
+    std::fs::write(&file, "pass@word").unwrap();
+    store.inspect(&lock).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_secondary_replica_is_a_temporary_refusal() {
+    let server = server().await;
+    for (number, is_temporary) in [(978, true), (3906, true), (4060, true), (229, false)] {
+        server.model().fail_next(number);
+        let error = SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err();
+        assert_eq!(error.is_temporary(), is_temporary, "{error}");
+    }
+}

@@ -1,6 +1,7 @@
 // Parses a Redis URL. Each option is honoured, refused by name, or reported as having no effect.
 import { decoded, matters, optionName, parsed, unsupported } from "../address.js";
-import { builtin, readOptionFile } from "../builtin.js";
+import { builtin } from "../builtin.js";
+import { lastValid, optionFile, passwordFile } from "../option-file.js";
 import type { Warn } from "../self-check.js";
 import type { KeyOptions, TlsOptions } from "./options.js";
 
@@ -9,13 +10,15 @@ export interface Endpoint {
   /** The host and port, or the socket's path, for messages. */
   name: string;
   target: { host: string; port: number } | { path: string };
-  tls: (object & { servername?: string | undefined }) | undefined;
-  login: string[][];
+  /** These are called for each new connection, and read the URL's files again. */
+  tls: (() => object) | undefined;
+  login(): string[][];
 }
 
 export interface RedisAddress {
   endpoint: Endpoint;
-  password: string;
+  /** Every password that was used so far. */
+  passwords: string[];
   keys: KeyOptions;
 }
 
@@ -33,7 +36,8 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
   if (tls && !encrypted) throw new TypeError("the option `tls` needs a rediss:// URL");
   let database = unix ? 0 : Number(url.pathname.replaceAll("/", ""));
   const login = { user: decoded(url.username), password: decoded(url.password) };
-  const files: Record<string, string> = {};
+  const files: Record<string, () => string> = {};
+  let currentPassword = () => login.password;
   const keys: KeyOptions = {};
   // A `+` stands for itself, except in a socket's URL. A fragment is read too, since some clients take `#insecure`.
   const query = `${url.search}&${url.hash.slice(1)}`;
@@ -49,10 +53,11 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
       throw refuse("write rediss:// for TLS with a verified certificate, or redis:// for none");
     } else if (/^(cacert|cert|key)$/.test(name)) {
       if (!encrypted) throw refuse("it needs rediss://");
-      files[name === "cacert" ? "ca" : name] = readOptionFile(name, value);
+      files[name === "cacert" ? "ca" : name] = optionFile(name, value);
     } else if (/^(user(name)?|pass(word)?|password_file)$/.test(name)) {
       const part = name.startsWith("user") ? "user" : "password";
-      const given = name === "password_file" ? readOptionFile(name, value).replace(/[\r\n]+$/, "") : value;
+      if (name === "password_file") currentPassword = passwordFile(value);
+      const given = name === "password_file" ? currentPassword() : value;
       if (login[part] && login[part] !== given) throw new TypeError(`the URL option \`${name}\` contradicts the login`);
       login[part] = given;
     } else if (name === "prefix") {
@@ -72,24 +77,27 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
   if ("cert" in files !== "key" in files)
     throw new TypeError("the URL options `cert` and `key` must be given together");
 
-  const { user, password } = login;
-  const commands = password ? [["AUTH", user || "default", password]] : [];
-  // A user may lack the permission to SELECT, and a connection starts in database 0.
-  if (database > 0) commands.push(["SELECT", `${database}`]);
+  const passwords = [login.password];
+  const commands = () => {
+    const password = currentPassword();
+    if (!passwords.includes(password)) passwords.push(password);
+    const auth = password ? [["AUTH", login.user || "default", password]] : [];
+    // A user may lack the permission to SELECT, and a connection starts in database 0.
+    return database > 0 ? [...auth, ["SELECT", `${database}`]] : auth;
+  };
+  const pem = () => Object.fromEntries(Object.entries(files).map(([name, read]) => [name, read()]));
   const path = unix ? decoded(url.pathname) : "";
-  const base = { name: path, target: { path }, tls: encrypted ? checked({ ...files, ...tls }) : undefined };
-  const endpoint = { ...base, login: commands };
+  const secure = encrypted ? lastValid(() => checked({ ...pem(), ...tls })) : undefined;
+  const endpoint = { name: path, target: { path }, tls: secure, login: commands };
   const host = url.hostname.replaceAll(/^\[|\]$/g, "");
-  return { endpoint: unix ? endpoint : withHost(endpoint, host, Number(url.port || 6379)), password, keys };
+  return { endpoint: unix ? endpoint : withHost(endpoint, host, Number(url.port || 6379)), passwords, keys };
 }
 
 /** Returns the endpoint of another server with the same login. An empty `host` keeps the endpoint's own. */
 export function withHost(endpoint: Endpoint, host: string, port: number): Endpoint {
   host ||= "host" in endpoint.target ? endpoint.target.host : "localhost";
-  // TLS does not allow an IP address as the server's name.
-  const tls = endpoint.tls && { ...(!builtin("node:net").isIP(host) && { servername: host }), ...endpoint.tls };
   const name = `${host.includes(":") ? `[${host}]` : host}:${port}`;
-  return { ...endpoint, name, target: { host, port }, tls };
+  return { ...endpoint, name, target: { host, port } };
 }
 
 /** An unusable certificate or key would otherwise look like a server that does not answer. */

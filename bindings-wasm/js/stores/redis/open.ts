@@ -28,8 +28,8 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
     const authorised = token ? { ...options, headers: { Authorization: `Bearer ${token}`, ...headers } } : options;
     transport = restTransport(unwrapped(`${target}`), authorised);
   } else {
-    const { endpoint, password, keys } = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
-    transport = new TcpTransport(endpoint, [password]);
+    const { endpoint, passwords, keys } = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
+    transport = new TcpTransport(endpoint, passwords);
     inUrl = keys;
   }
 

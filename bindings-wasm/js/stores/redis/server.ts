@@ -4,7 +4,7 @@ import { StoreError } from "../../errors.js";
 import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
-import { kindOf, permanent, withServerError } from "../failures.js";
+import { kindOf, naming, permanent, withServerError } from "../failures.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
@@ -86,7 +86,9 @@ export class RedisServer {
       }
       const repeated = request && this.#lastCommands.get(name, request);
       let last = repeated && (await connection.send(repeated, timeout));
+      let sent = repeated;
       const send = async (command: Command) => {
+        sent = command;
         if (value !== undefined) command[command.length - 1] = value;
         if (request && !last) this.#lastCommands.set(name, request, command);
         last = await connection.send(command, timeout);
@@ -99,7 +101,7 @@ export class RedisServer {
         const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
         return isRelease && last?.repeated ? ({ kind: "released" } as typeof result) : result;
       } catch (error) {
-        if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw this.#explained(error, last);
+        if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw withKeys(this.#explained(error, last), sent);
         if (!transport.moved) {
           throw permanent("invalid_address", "the server is a node of a cluster: pass a cluster client, or its URL");
         }
@@ -214,6 +216,12 @@ export class RedisServer {
     const text = line.split(", with args beginning with")[0]!;
     return withServerError(error, { kind: kindOf(line, KINDS), code, text }, this.#transport.secrets);
   }
+}
+
+/** Adds the keys of a script to a permission error, since the server may not say which it refused. */
+function withKeys(error: unknown, script: Command | undefined): unknown {
+  if (!script || !(error instanceof StoreError) || !/said.*key/.test(error.message)) return error;
+  return naming(error, script.slice(3, 3 + Number(script[2])).map(String));
 }
 
 async function sendQuery(connection: Connection, query: string[], signal: AbortSignal): Promise<Answer> {

@@ -52,8 +52,10 @@ export class RedisSocket implements Connection {
     this.#listener = listener;
     const { tls, target } = endpoint;
     const connected = () => this.#receive({});
+    // TLS does not allow an IP address as the server's name.
+    const named = "host" in target && !builtin("node:net").isIP(target.host) && { servername: target.host };
     const socket = (this.#socket = tls
-      ? builtin("node:tls").connect({ ...target, ...tls }, connected)
+      ? builtin("node:tls").connect({ ...target, ...named, ...tls() }, connected)
       : builtin("node:net").connect({ ...target, ...this.#directReads() }, connected));
     socket.setNoDelay(true);
     if (listener) socket.unref();
@@ -114,7 +116,7 @@ export class RedisSocket implements Connection {
     timer.unref?.();
     try {
       await this.#nextReply();
-      for (const command of this.#endpoint.login) {
+      for (const command of this.#endpoint.login()) {
         const answer = await this.send(command);
         if (answer.error === undefined) continue;
         this.refusal = answer;

@@ -230,7 +230,7 @@ fn a_zookeeper_login_serves_everything_and_keeps_others_out() {
     let app = open.replace("://", "://app:password@");
     serves_everything(&format!("{app}/locks"), "jobs", true);
     let home = Home::new();
-    let _permit = home.hold(&["--store", &app, "--limit", "1", "--slots-only", "jobs"]);
-    succeed(&mut home.tenure(["run", "--store", &app, "--once-per", "1d", "jobs", "true"]));
-    refusals_name(&open, "jobs", ["slot", "done"]);
+    let _slot = home.hold(&["--store", &app, "jobs~slot~0"]);
+    succeed(&mut home.tenure(["fence", "install", "--store", &app, "jobs~done", "1"]));
+    refusals_name(&open, "jobs", ["\"/jobs~slot~0", "jobs~done"]);
 }

@@ -1,0 +1,54 @@
+// Files with a password or a certificate, which may be rotated while they are in use.
+import { builtin } from "./builtin.js";
+
+/** What each pipe has delivered, by device and inode. The servers of a RedLock share one. */
+const drained = new Map<string, string>();
+
+/** A descriptor may be closed, and its number then leads to an unrelated file. */
+const DESCRIPTOR = /^\/dev\/stdin$|^\/(dev|proc)\/(.*\/)?fd\/\d+$/;
+
+/**
+ * Reads the file that a URL option names, and returns a function that reads it again. That returns the last contents
+ * while the file is missing or empty, and always for a pipe. An error omits the path, which may be a misplaced secret.
+ */
+export function optionFile(option: string, path: string): () => string {
+  const [fs, absolute] = [builtin("node:fs"), builtin("node:path").resolve(path)];
+  let text: string;
+  try {
+    const file = fs.statSync(absolute);
+    const pipe = file.isFIFO() ? `${file.dev}:${file.ino}` : "";
+    text = drained.get(pipe) || fs.readFileSync(absolute, "utf8");
+    if (pipe) drained.set(pipe, text);
+    if (!file.isFile() || DESCRIPTOR.test(absolute)) return () => text;
+  } catch (error) {
+    throw new TypeError(`cannot read the file of the URL option \`${option}\`: ${(error as { code?: string }).code}`);
+  }
+  return () => {
+    try {
+      const current = fs.readFileSync(absolute, "utf8");
+      if (current.trim()) text = current;
+    } catch {
+      // It is being replaced.
+    }
+    return text;
+  };
+}
+
+/** Like `optionFile`, without the line end. */
+export function passwordFile(path: string): () => string {
+  const read = optionFile("password_file", path);
+  return () => read().replace(/[\r\n]+$/, "");
+}
+
+/** Calls `load` now, and returns a function that calls it again. If that throws, the last result is returned. */
+export function lastValid<T>(load: () => T): () => T {
+  let last = load();
+  return () => {
+    try {
+      last = load();
+    } catch {
+      // A certificate and its key are not replaced at the same instant.
+    }
+    return last;
+  };
+}
