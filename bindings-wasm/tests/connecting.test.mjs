@@ -9,7 +9,7 @@ import process from "node:process";
 import { describe, test } from "node:test";
 
 import pg from "pg";
-import { LockManager, postgres } from "tenure";
+import { LockManager, etcd, postgres } from "tenure";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
 import { certificates, folder, freePort, startEtcd, startPostgres, startRedis } from "./servers.mjs";
@@ -80,6 +80,17 @@ describe("connecting", { concurrency: 4 }, () => {
     const change = ["--endpoints", server.host, "--user", "root:root", "user", "passwd", "app", "--interactive=false"];
     execFileSync("etcdctl", change, { input: "second\n" });
     assert.ok(await take(locks));
+  });
+
+  test("a slow self-check needs no further rights on etcd", limit, async () => {
+    const server = await startEtcd();
+    await enableAuth(server);
+    const login = { method: "POST", body: JSON.stringify({ name: "app", password: "first" }) };
+    const { token } = await (await fetch(`http://${server.host}/v3/auth/authenticate`, login)).json();
+    let requests = 0;
+    const firstHangs = (...request) => (requests++ === 0 ? new Promise(() => {}) : fetch(...request));
+    const store = etcd(`http://${server.host}`, { ...quiet, headers: { Authorization: token }, fetch: firstHangs });
+    assert.ok(await take(new LockManager(store)));
   });
 
   test("Redis names a refused key", limit, async () => {

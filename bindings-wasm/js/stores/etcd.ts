@@ -3,7 +3,7 @@ import type { EtcdKey, EtcdQueue } from "../generated/types.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
-import { type ServerError, httpKind, kindOf, naming } from "./failures.js";
+import { type ServerError, httpKind, isDenied, kindOf, naming } from "./failures.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, warner } from "./self-check.js";
@@ -104,7 +104,10 @@ async function readSettings(base: string, options: HttpOptions, signal: AbortSig
       "etcd_gateway",
       { lock: "probe", request: { kind: "release", nonce: entropy() } },
       async (path, body) => new Uint8Array(await (await post(base + path, body, signal, options)).arrayBuffer()),
-    );
+    ).catch((error: unknown) => {
+      // This is an answer too, and a user with the least rights gets it.
+      if (!isDenied(error)) throw error;
+    });
   const concerns = await ask("etcd_settings", undefined, async (path, query) => {
     const send = async (signal: AbortSignal) => {
       const response = await post(base + path, query, signal, options);

@@ -56,6 +56,11 @@ export function withServerError(error: unknown, said: ServerError | undefined, s
   return new StoreError(error.failure, message, { kind: said.kind, code: said.code });
 }
 
+/** Returns whether a dialect reports a missing permission. Its errors have only a text. */
+export function isDenied(error: unknown): boolean {
+  return error instanceof StoreError && error.message.includes("lacks a permission");
+}
+
 /** Adds the request's `keys` to a permission error. Keeps other errors. */
 export function naming(error: unknown, keys: readonly string[]): unknown {
   if (!(error instanceof StoreError) || error.kind !== "permission") return error;

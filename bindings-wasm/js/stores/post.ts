@@ -1,6 +1,6 @@
 import { StoreError } from "../errors.js";
 import { matters, parsed, unsupported } from "./address.js";
-import { type ServerError, networkError, withServerError } from "./failures.js";
+import { type ServerError, isDenied, networkError, withServerError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";
 import { uncached } from "./uncached.js";
 
@@ -99,7 +99,7 @@ export async function explained<T>(
   } catch (error) {
     const isRefusedServer = error instanceof StoreError && error.kind === "unsafe_settings";
     // A dialect may clean up after a denied request.
-    if (error instanceof StoreError && error.message.includes("lacks a permission")) said ??= denied;
+    if (isDenied(error)) said ??= denied;
     throw isRefusedServer ? error : withServerError(error, said, httpSecrets(url, options));
   }
 }
