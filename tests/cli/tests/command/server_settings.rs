@@ -224,12 +224,17 @@ fn the_least_rights_on_etcd_serve_everything() {
 }
 
 #[test]
-fn a_zookeeper_login_serves_everything_and_keeps_others_out() {
+fn the_least_rights_on_zookeeper_serve_everything() {
     let server = zookeeper::start(&[]).unwrap();
     let open = url("zookeeper", &[server.port()]);
     let app = open.replace("://", "://app:password@");
-    serves_everything(&format!("{app}/locks"), "jobs", true);
     let home = Home::new();
+    let lines = recipe("docs/stores/zookeeper.md", "setAcl").replace("PASSWORD", "password");
+    let client = "java -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.ZooKeeperMain";
+    let script = format!("create /locks\n{lines}getAcl /locks\nquit");
+    let line = format!("echo '{script}' | {client} -server 127.0.0.1:{}", server.port());
+    assert!(succeed(&mut home.shell(&line)).contains(": cdra"));
+    serves_everything(&format!("{app}/locks"), "jobs", true);
     let _slot = home.hold(&["--store", &app, "jobs~slot~0"]);
     succeed(&mut home.tenure(["fence", "install", "--store", &app, "jobs~done", "1"]));
     refusals_name(&open, "jobs", ["\"/jobs~slot~0", "jobs~done"]);
