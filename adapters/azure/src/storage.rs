@@ -50,11 +50,10 @@ pub struct Account {
     pub link: Link,
     /// What each path begins with: the account, where it is not in the host's name.
     base: String,
-    entry: Rotating<Entry>,
+    entry: Rotating<Arc<Entry>>,
     findings: Vec<Finding>,
 }
 
-#[derive(Clone)]
 enum Entry {
     Key(Key),
     /// A shared access signature: a part of each query.
@@ -164,11 +163,12 @@ impl Account {
                     initial
                         .take()
                         .or_else(|| Entry::read(&own, text))
+                        .map(Arc::new)
                         .ok_or_else(|| no_entry(service))
                 };
                 Rotating::new(move || Ok(file.current()), parse)?
             }
-            None => Rotating::fixed(entry),
+            None => Rotating::fixed(Arc::new(entry)),
         };
         let base = owner.map(|owner| format!("/{owner}")).unwrap_or_default();
         Ok((Self { service, name, link, base, entry, findings }, thing.to_owned()))
@@ -196,7 +196,7 @@ impl Account {
         let path = format!("{}{}", self.base, asked.path);
         let mut query = asked.query.to_owned();
         let entry = self.entry.current();
-        match &entry {
+        match &*entry {
             Entry::Key(key) => {
                 let signed = match self.service {
                     Service::Blob => self.signed_of_blob(&asked, &path, &headers),
@@ -228,7 +228,7 @@ impl Account {
         *request.headers_mut() = headers;
         let answer = self.link.ask(request).await?;
         // A shared access signature is worth the same at any date of ours.
-        if let Entry::Signature(_) = entry { Ok(answer) } else { dated(&date, answer) }
+        if let Entry::Signature(_) = *entry { Ok(answer) } else { dated(&date, answer) }
     }
 
     /// <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>
