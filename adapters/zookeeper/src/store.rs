@@ -6,7 +6,7 @@ use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
 };
-use tenure_support::timeouts;
+use tenure_support::{race_connect, timeouts};
 use tokio::time::timeout;
 use zookeeper_client::{Client, Error};
 
@@ -14,7 +14,7 @@ use crate::{
     address::Address,
     attempts::{Attempts, Mode},
     connection::now,
-    failure::failed,
+    failure::{failed, with_node},
     holder::{self, Holder},
     open::open,
     self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
@@ -22,6 +22,9 @@ use crate::{
     sessions::{DEFAULT_TERM, Sessions},
     survey::Survey,
 };
+
+/// How long a server may be silent before the next one is asked for its settings as well.
+const SURVEY_STAGGER: Duration = Duration::from_millis(250);
 
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
@@ -101,13 +104,10 @@ async fn survey(address: &Address) -> Survey {
     if address.is_tls() {
         return Survey::default();
     }
-    for (host, port) in address.hosts() {
-        let survey = Survey::of(&host, port).await;
-        if survey != Survey::default() {
-            return survey;
-        }
-    }
-    Survey::default()
+    let surveys = address.hosts().map(|(host, port)| async move {
+        Some(Survey::of(&host, port).await).filter(|survey| *survey != Survey::default()).ok_or(())
+    });
+    race_connect(surveys.collect::<Vec<_>>(), SURVEY_STAGGER).await.unwrap_or_default()
 }
 
 impl Shared {
@@ -196,18 +196,23 @@ impl Shared {
     pub(crate) async fn holders(&self, lock: &LockName) -> Result<LockStatus, StoreError> {
         let path = LockPath::of(lock.as_bytes());
         let session = self.any_session().await?;
-        let found = self.with_timeout(Holder::find(session.connection().client(), &path)).await?;
+        let found = self
+            .with_timeout(path.as_str(), Holder::find(session.connection().client(), &path))
+            .await?;
         Ok(holder::status(lock.clone(), &found))
     }
 
-    /// Runs a request that no state machine times.
+    /// Runs a request about `node`, or nodes below it, that no state machine times.
     pub(crate) async fn with_timeout<T>(
         &self,
+        node: &str,
         request: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, StoreError> {
         let address = self.sessions.address();
-        timeouts::reply(address, async { request.await.map_err(|error| failed(address, &error)) })
-            .await
+        timeouts::reply(address, async {
+            request.await.map_err(|error| with_node(failed(address, &error), Some(node)))
+        })
+        .await
     }
 }
 
