@@ -57,7 +57,7 @@ pub(super) async fn connect(
     };
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
-    while store::may_be_starting(&error) {
+    while error.is_temporary() {
         limits::reached().map_or(Ok(()), Err)?;
         let mut failure = Failure::from(error);
         if !left().is_zero() && reported.insert(failure.text.clone()) {

@@ -5,7 +5,7 @@ mod address;
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _};
 
 use nix::unistd::gethostname;
-use tenure::{ConnectError, LockName, Store, StoreError, Token};
+use tenure::{LockName, Store, StoreError, Token};
 
 pub(crate) use self::address::{Address, VARIABLE, WITHHELD};
 use crate::{exit::Failure, secrets};
@@ -53,9 +53,4 @@ pub(crate) fn host_name() -> String {
 /// Returns whether the store has refused a request in a way that a retry cannot change.
 pub(crate) const fn is_permanent(error: &StoreError) -> bool {
     matches!(error.failure(), tenure::Failure::Refused { permanent: true, .. })
-}
-
-/// Returns whether a server that is still starting, or a failover, could cause `error`.
-pub(crate) fn may_be_starting(error: &ConnectError) -> bool {
-    error.is_temporary()
 }

@@ -151,8 +151,8 @@ const RULES: &[Rule] = &[
     rule("NOPROTO", "", Meaning::Never, "the server does not speak RESP3: Redis 6.0 or later is needed"),
     rule("TENURECOUNTER", "", Meaning::Never, "a token counter under __tenure:1: holds no token: set it above every token ever granted"),
     rule("TENUREFENCE", "", Meaning::Never, "the fence's key holds no token: set it to the highest token ever installed"),
-    // "unknown command", and of a script "Unknown Redis command".
     rule("ERR", "accessing undeclared key", Meaning::Never, "the server refuses keys that a script does not declare: start Dragonfly with --default_lua_flags=allow-undeclared-keys"),
+    // "unknown command", and of a script "Unknown Redis command".
     rule("ERR", "nknown ", Meaning::Never, "a required command is disabled, renamed or missing: enable it, and use Redis 6.0.6 or later"),
     rule("ERR", "DB index is out of range", Meaning::Never, "the server has no database of this number: see `databases`"),
     rule("ERR", "invalid DB index", Meaning::Never, "the server has no database of this number: see `databases`"),
