@@ -1,7 +1,10 @@
+use std::sync::Arc;
+
 use http::Uri;
 use reqsign_aws_v4::{Credential, SharedConfig};
 use reqsign_core::Context;
-use tenure_store::{ConnectError, StoreAddress, StoreUrl, TlsFiles};
+use rustls::ClientConfig;
+use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFiles};
 use tenure_support::tls;
 
 const EXPECTED: &str = "s3://[KEY_ID:SECRET@]BUCKET/PREFIX?region=REGION&endpoint=https://HOST";
@@ -17,7 +20,7 @@ pub(crate) struct Address {
     /// With the port, and with the bucket unless that is in the path.
     pub(crate) host: String,
     pub(crate) path_style: bool,
-    pub(crate) tls: Option<tls::Settings>,
+    pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
     pub(crate) profile: Option<String>,
     /// `None` selects the AWS credential chain.
     pub(crate) credentials: Option<Credential>,
@@ -81,7 +84,7 @@ impl Address {
         if !is_secure {
             files.refuse_without_tls("use an https:// endpoint")?;
         }
-        let tls = is_secure.then(|| tls::Settings::from_files(&files)).transpose()?;
+        let tls = is_secure.then(|| rotating_tls(&files)).transpose()?;
         let host = if path_style { host } else { format!("{bucket}.{host}") };
         Ok(Self {
             bucket,
@@ -139,6 +142,13 @@ fn host_of(endpoint: &str) -> Result<(String, bool), ConnectError> {
 
 fn invalid(cause: &str) -> ConnectError {
     ConnectError::invalid_url("S3", cause, EXPECTED)
+}
+
+fn rotating_tls(files: &TlsFiles) -> Result<Rotating<Arc<ClientConfig>>, ConnectError> {
+    tls::rotating(files, |ca, identity| {
+        let settings = tls::Settings::default().with_ca(ca.map(Vec::from));
+        settings.with_identity(identity.cloned()).client_config().map(Arc::new)
+    })
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use reqsign_aws_v4::RequestSigner;
 use reqsign_core::{Context, SignRequest as _, hash::hex_sha256};
 use tenure_core::Failure;
 use tenure_dialects::record::{Version, s3};
-use tenure_store::{ConnectError, ErrorKind, StoreError};
+use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError};
 use tenure_support::{
     http::{Credentials, HttpClient, Response, Statuses},
     record::Key,
@@ -60,7 +60,10 @@ impl Bucket {
     pub(crate) async fn new(url: &str) -> Result<Self, ConnectError> {
         let context = context();
         let address = Address::resolve(url, &context).await?;
-        let client = HttpClient::new(&address.host, address.tls.as_ref())?;
+        let mut client = HttpClient::new(&address.host, None)?;
+        if let Some(tls) = &address.tls {
+            client = client.with_tls_config(Arc::unwrap_or_clone(tls.current()), None);
+        }
         let credentials = credentials::find(url, &address, &context).await;
         Ok(Self {
             client: client.with_ca_option("cacert=FILE").closing_after_failed_writes(),
@@ -151,7 +154,9 @@ impl Bucket {
                 .with_kind(ErrorKind::Authentication)
         })?;
         head.uri = Uri::try_from(target).map_err(StoreError::not_sent)?;
-        let mut response = self.client.send(Request::from_parts(head, body)).await?;
+        let (request, tls) =
+            (Request::from_parts(head, body), self.address.tls.as_ref().map(Rotating::current));
+        let mut response = self.client.send_with_tls(request, tls.as_ref()).await?;
         let token = key.0.session_token.as_deref().filter(|token| !token.is_empty());
         if let Some(token) = token.filter(|_| response.status >= 300) {
             // Some errors quote the request.

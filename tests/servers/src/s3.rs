@@ -102,7 +102,10 @@ impl Recipe for Minio {
     }
 
     fn serves(&self, place: &Place, said: &str) -> bool {
-        let health = format!("http://127.0.0.1:{}/minio/health/cluster", place.port);
+        // It serves TLS once a test has given it a certificate.
+        let is_secure = place.folder.join(".minio/certs/public.crt").exists();
+        let scheme = if is_secure { "https" } else { "http" };
+        let health = format!("{scheme}://127.0.0.1:{}/minio/health/cluster", place.port);
         said.contains("API: ") && curl(&[&health]).is_ok()
     }
 }

@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use tenure_servers::{Server, etcd, mariadb, postgres, redis, url, zookeeper::ZooKeeper};
+use tenure_servers::{Server, etcd, mariadb, postgres, redis, s3, url, zookeeper::ZooKeeper};
 
 use crate::{
     sql_clients::{mysql, psql, succeed},
@@ -284,4 +284,21 @@ fn zookeeper_reads_its_certificates_again_within_a_session() {
     // The server's first handshake loads its TLS classes, which can outlast the connect timeout.
     succeed(&mut host.0.shell(&format!("tenure run --store '{url}' -w 60s warm true")));
     host.survives_new_certificates(url, &mut server, |_| {});
+}
+
+#[test]
+fn s3_reads_its_certificates_again() {
+    let (host, mut server) = (Host::new(), s3::start_minio().unwrap());
+    let install = |server: &Server| {
+        let folder = server.folder().join(".minio/certs");
+        fs::create_dir_all(&folder).unwrap();
+        fs::copy(host.path("server.pem"), folder.join("public.crt")).unwrap();
+        fs::copy(host.path("server.key"), folder.join("private.key")).unwrap();
+    };
+    host.issue_certificates();
+    install(&server);
+    server.restart().unwrap();
+    let url = s3::url(server.port(), "locks").replace("http://", "https://");
+    let url = url + "&cacert=ca.pem&cert=app.pem&key=app.key";
+    host.survives_new_certificates(url, &mut server, install);
 }
