@@ -6,10 +6,11 @@ use std::{
     thread,
 };
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow};
 
 use crate::{
     Place, Server,
+    output::output,
     server::{Recipe, free_ports},
 };
 
@@ -53,7 +54,7 @@ pub fn start_from(snapshot: &Path) -> Result<Server> {
 ///
 /// It does not start.
 pub fn start_learner(of: &Server) -> Result<Server> {
-    let members = run(etcdctl(of.port()).args(["member", "list"]))?;
+    let members = output(etcdctl(of.port()).args(["member", "list"]))?;
     let voter = members.split(", ").nth(3).context("no member")?.to_owned();
     let part = Part::Learner { of_port: of.port(), voter };
     Server::start(Etcd { flags: owned(&["--initial-cluster-state=existing"]), part })
@@ -102,11 +103,11 @@ impl Recipe for Etcd {
                 restore.arg("--data-dir").arg(place.folder.join("data"));
                 restore.args(["--initial-advertise-peer-urls", &peer]);
                 restore.args(["--initial-cluster", &self.cluster(place)]);
-                run(&mut restore)?;
+                output(&mut restore)?;
             }
             Part::Learner { of_port, .. } => {
                 let urls = format!("--peer-urls={peer}");
-                run(etcdctl(*of_port).args(["member", "add", &name, "--learner", &urls]))?;
+                output(etcdctl(*of_port).args(["member", "add", &name, "--learner", &urls]))?;
             }
         }
         Ok(())
@@ -167,13 +168,6 @@ fn member(number: usize) -> String {
 
 fn local(port: u16) -> String {
     format!("http://127.0.0.1:{port}")
-}
-
-fn run(command: &mut Command) -> Result<String> {
-    let output = command.output().with_context(|| format!("cannot run {command:?}"))?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {complaint}");
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 fn owned(flags: &[&str]) -> Vec<String> {

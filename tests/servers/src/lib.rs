@@ -9,11 +9,13 @@ pub mod cosmos;
 mod curl;
 pub mod etcd;
 mod family;
+pub mod haproxy;
 mod heir;
 pub mod kubernetes;
 pub mod mariadb;
 pub mod mysql;
 mod node;
+mod output;
 pub mod postgres;
 pub mod redis;
 pub mod redis_cluster;
@@ -22,10 +24,13 @@ pub mod s3;
 mod server;
 mod template;
 pub mod this_program;
+mod until;
 mod url;
 pub mod zookeeper;
 
+pub use output::output;
 pub use server::{Place, Server};
 #[cfg(feature = "proxy")]
 pub use tenure_proxy::Proxy;
+pub use until::until;
 pub use url::url;

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, Result};
 use rustix::process::{Signal, geteuid};
 
-use crate::{Place, Server, chosen, server::Recipe, template};
+use crate::{Place, Server, chosen, output::output, server::Recipe, template};
 
 /// A `postgres` whose superuser is `postgres`, without a password, with these settings besides.
 ///
@@ -42,6 +42,30 @@ pub fn standby_of(primary: &Server) -> Result<Server> {
     Server::start(Postgres { programs: programs()?, files, settings, primary })
 }
 
+/// Replaces the data of `server` with a copy of `primary`, and restarts it as a standby.
+///
+/// # Errors
+///
+/// The copy fails, or it does not start.
+pub fn rejoin(server: &mut Server, primary: &Server) -> Result<()> {
+    server.kill();
+    fs::remove_dir_all(server.folder().join("data"))?;
+    copy_from(primary.port(), &programs()?, server.folder())?;
+    server.restart()
+}
+
+/// Runs each statement as the superuser, and returns what `psql` prints.
+///
+/// # Errors
+///
+/// The server is not there, or a statement fails.
+pub fn psql(server: &Server, statements: &[&str]) -> Result<String> {
+    let mut psql = Command::new(programs()?.join("psql"));
+    psql.args(["-XAtq", "--set=ON_ERROR_STOP=1", "--host=127.0.0.1", "--username=postgres"]);
+    psql.args(["--dbname=postgres", &format!("--port={}", server.port())]);
+    output(psql.args(statements.iter().map(|statement| format!("--command={statement}"))))
+}
+
 /// A `pgbouncer` with these settings, before the `postgres` on this port.
 ///
 /// # Errors
@@ -66,20 +90,17 @@ struct Postgres {
 impl Recipe for Postgres {
     const NAME: &'static str = "postgres";
     const END: Signal = Signal::QUIT;
+    // TERM would wait for the clients to leave.
+    const SHUTDOWN: Signal = Signal::INT;
 
     fn prepare(&self, place: &Place) -> Result<()> {
         give(&place.folder)?;
         let data = place.folder.join("data");
-        let create = |program: &str, args: &[&str]| {
-            let mut create = unprivileged(&self.programs.join(program));
-            create.args(args).args(["--no-sync", "--username=postgres", "-D"]).arg(&data);
-            template::run(create.current_dir(&place.folder))
-        };
         if let Some(port) = self.primary {
-            let primary = format!("--dbname=host=127.0.0.1 port={port}");
-            create("pg_basebackup", &["--write-recovery-conf", "--checkpoint=fast", &primary])?;
+            copy_from(port, &self.programs, &place.folder)?;
         } else {
-            let initdb = || create("initdb", &["--auth=trust", "--encoding=UTF8"]);
+            let args = ["--auth=trust", "--encoding=UTF8"];
+            let initdb = || create_data(&self.programs.join("initdb"), &args, &place.folder);
             template::fill(&data, &self.programs.join("postgres"), initdb)?;
         }
         self.files.iter().try_for_each(|(name, content)| {
@@ -141,6 +162,19 @@ impl Recipe for PgBouncer {
     fn serves(&self, _: &Place, said: &str) -> bool {
         said.contains("process up")
     }
+}
+
+/// Creates a standby's data in `folder`, from the primary at `port`.
+fn copy_from(port: u16, programs: &Path, folder: &Path) -> Result<()> {
+    let primary = format!("--dbname=host=127.0.0.1 port={port}");
+    let args = ["--write-recovery-conf", "--checkpoint=fast", &primary];
+    create_data(&programs.join("pg_basebackup"), &args, folder)
+}
+
+fn create_data(program: &Path, args: &[&str], folder: &Path) -> Result<()> {
+    let mut create = unprivileged(program);
+    create.args(args).args(["--no-sync", "--username=postgres", "-D"]).arg(folder.join("data"));
+    template::run(create.current_dir(folder))
 }
 
 /// Gives a file or folder to the user that the servers run as.

@@ -65,6 +65,15 @@ pub fn cli(server: &Server, words: &[&str]) -> Result<String> {
     Ok(said)
 }
 
+/// Returns whether it is a replica that is connected to its primary.
+///
+/// # Errors
+///
+/// The server is not there.
+pub fn follows(server: &Server) -> Result<bool> {
+    Ok(cli(server, &["INFO", "replication"])?.contains("master_link_status:up"))
+}
+
 /// The Valkey or Redis in the folder that [`chosen::REDIS`] names, or else the system's Redis.
 fn server_program() -> Command {
     let Some(folder) = chosen::folder(chosen::REDIS) else { return Command::new("redis-server") };

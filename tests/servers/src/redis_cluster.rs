@@ -1,20 +1,15 @@
 //! A Redis cluster.
 
-use std::{thread::sleep, time::Duration};
-
-use anyhow::{Result, bail};
+use anyhow::Result;
 
 use crate::{
     Server,
-    redis::{cli, start_with},
+    redis::{cli, follows, start_with},
+    until::until,
 };
 
 /// How many hash slots a cluster has.
 const SLOTS: usize = 16_384;
-
-/// How often to look whether the nodes agree, and the pause between.
-const LOOKS: usize = 6_000;
-const PAUSE: Duration = Duration::from_millis(20);
 
 /// A cluster of so many primaries, each with an equal share of the slots, in their order, and with
 /// these arguments.
@@ -44,12 +39,23 @@ pub fn start(nodes: usize, args: &[&str]) -> Result<Vec<Server>> {
 ///
 /// It does not start, or does not follow.
 pub fn start_replica(primary: &Server) -> Result<Server> {
-    let replica = start_node(&[])?;
+    start_replica_with(primary, &[])
+}
+
+/// Like [`start_replica`], with these arguments.
+///
+/// # Errors
+///
+/// It does not start, or does not follow.
+pub fn start_replica_with(primary: &Server, args: &[&str]) -> Result<Server> {
+    let replica = start_node(args)?;
     meet(&replica, primary)?;
     let primary = cli(primary, &["CLUSTER", "MYID"])?;
     // It has to have heard of the primary first.
-    until(|| Ok(cli(&replica, &["CLUSTER", "REPLICATE", &primary]).is_ok()))?;
-    until(|| Ok(cli(&replica, &["INFO", "replication"])?.contains("master_link_status:up")))?;
+    until("the replica knows its primary", || {
+        Ok(cli(&replica, &["CLUSTER", "REPLICATE", &primary]).is_ok())
+    })?;
+    until("the replica has the data", || follows(&replica))?;
     agrees(&replica)?;
     Ok(replica)
 }
@@ -98,16 +104,7 @@ fn meet(node: &Server, other: &Server) -> Result<()> {
 }
 
 fn agrees(node: &Server) -> Result<()> {
-    until(|| Ok(cli(node, &["CLUSTER", "INFO"])?.contains("cluster_state:ok")))
-}
-
-/// Gossip has no event to wait for.
-fn until(mut settled: impl FnMut() -> Result<bool>) -> Result<()> {
-    for _ in 0..LOOKS {
-        if settled()? {
-            return Ok(());
-        }
-        sleep(PAUSE);
-    }
-    bail!("the nodes of the cluster do not agree")
+    until("the nodes of the cluster agree", || {
+        Ok(cli(node, &["CLUSTER", "INFO"])?.contains("cluster_state:ok"))
+    })
 }

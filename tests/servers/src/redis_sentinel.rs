@@ -1,19 +1,17 @@
 //! A Redis primary and its replica, monitored by a Sentinel.
 
-use std::{thread::sleep, time::Duration};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 
 use crate::{
     Server,
-    redis::{self, cli, start_sentinel_with},
+    redis::{self, cli, follows, start_sentinel_with},
+    until::until,
 };
 
 /// The name under which the Sentinel knows the primary.
 pub const NAME: &str = "watched";
-
-const POLLS: usize = 2_400;
-const PAUSE: Duration = Duration::from_millis(50);
 
 /// Two servers, either of which may be the primary, and their Sentinel.
 #[derive(Debug)]
@@ -37,12 +35,8 @@ impl Group {
         let port = primary.port().to_string();
         let replica = redis::start(&[&args[..], &["--replicaof", "127.0.0.1", &port]].concat())?;
         // A Sentinel that misses the replica at its start looks again only after ten seconds.
-        until(|| Ok(cli(&replica, &["INFO", "replication"])?.contains("master_link_status:up")))?;
-        let settings = format!(
-            "sentinel down-after-milliseconds {NAME} {}\nsentinel failover-timeout {NAME} 3000",
-            down_after.as_millis()
-        );
-        let sentinel = start_sentinel_with(primary.port(), &settings)?;
+        until("the replica has the data", || follows(&replica))?;
+        let sentinel = watch(&primary, down_after)?;
         let group = Self { servers: [primary, replica], sentinel };
         group.wait_for_replica()?;
         Ok(group)
@@ -73,7 +67,7 @@ impl Group {
     /// The Sentinel does not answer, or promotes no replica.
     pub fn fail_over(&self) -> Result<()> {
         let old = self.primary()?;
-        until(|| {
+        until("the replica is promoted", || {
             if self.primary()? != old {
                 return Ok(true);
             }
@@ -90,16 +84,19 @@ impl Group {
     /// The Sentinel does not answer, or finds no such replica.
     pub fn wait_for_replica(&self) -> Result<()> {
         let replicas = || cli(&self.sentinel, &["SENTINEL", "REPLICAS", NAME]);
-        until(|| Ok(replicas()?.contains("master-link-status\nok")))
+        until("the Sentinel knows a replica", || Ok(replicas()?.contains("master-link-status\nok")))
     }
 }
 
-fn until(mut settled: impl FnMut() -> Result<bool>) -> Result<()> {
-    for _ in 0..POLLS {
-        if settled()? {
-            return Ok(());
-        }
-        sleep(PAUSE);
-    }
-    bail!("the Sentinel and its servers did not settle")
+/// Starts a Sentinel that takes `primary` for down when it has been silent for `down_after`.
+///
+/// # Errors
+///
+/// It does not start.
+pub fn watch(primary: &Server, down_after: Duration) -> Result<Server> {
+    let settings = format!(
+        "sentinel down-after-milliseconds {NAME} {}\nsentinel failover-timeout {NAME} 3000",
+        down_after.as_millis()
+    );
+    start_sentinel_with(primary.port(), &settings)
 }

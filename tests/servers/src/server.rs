@@ -10,11 +10,14 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, bail};
-use rustix::{fs::statvfs, process::Signal};
+use anyhow::{Context as _, Result, bail, ensure};
+use rustix::{
+    fs::statvfs,
+    process::{Pid, Signal, kill_process},
+};
 use tempfile::TempDir;
 
-use crate::{family::Family, heir::Heir};
+use crate::{family::Family, heir::Heir, until::until};
 
 /// How often to look whether a server serves, and the pause between. Two minutes are far more than
 /// any needs, but the machine may be busy.
@@ -28,6 +31,7 @@ const ATTEMPTS: usize = 5;
 pub struct Server {
     name: &'static str,
     end: Signal,
+    shutdown: Signal,
     run: Run,
     place: Place,
     process: Child,
@@ -58,6 +62,9 @@ pub(crate) trait Recipe: Send + Sync + 'static {
     /// What ends it quickly and leaves nothing behind outside its folder.
     const END: Signal = Signal::KILL;
 
+    /// What asks it to shut down cleanly.
+    const SHUTDOWN: Signal = Signal::TERM;
+
     /// Prepares the folder, once.
     fn prepare(&self, _place: &Place) -> Result<()> {
         Ok(())
@@ -81,7 +88,8 @@ impl Server {
             if let Some(process) = run(&recipe, &place)? {
                 let heir = Heir::of(&process, R::END, folder.path())?;
                 let run = Box::new(move |place: &Place| run(&recipe, place));
-                return Ok(Self { name: R::NAME, end: R::END, run, place, process, heir, folder });
+                let (name, end, shutdown) = (R::NAME, R::END, R::SHUTDOWN);
+                return Ok(Self { name, end, shutdown, run, place, process, heir, folder });
             }
         }
         bail!("{} ended before it served, {ATTEMPTS} times", R::NAME)
@@ -114,6 +122,17 @@ impl Server {
     /// Kills it and all that it started (SIGKILL), and waits until it is gone.
     pub fn kill(&mut self) {
         self.end_by(Signal::KILL);
+    }
+
+    /// Shuts it down cleanly, as a service manager does, and waits until it is gone.
+    ///
+    /// # Errors
+    ///
+    /// It has already ended, or does not end.
+    pub fn shut_down(&mut self) -> Result<()> {
+        ensure!(self.process.try_wait()?.is_none(), "{} has already ended", self.name);
+        kill_process(Pid::from_child(&self.process), self.shutdown)?;
+        until("the server has shut down", || Ok(self.process.try_wait()?.is_some()))
     }
 
     /// Kills it if it still runs, and starts it again in its folder, on its port.

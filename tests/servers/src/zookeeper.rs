@@ -5,15 +5,15 @@ use std::{
     io::{Read as _, Write as _},
     net::{Ipv4Addr, TcpStream},
     process::Command,
-    thread::sleep,
     time::Duration,
 };
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 
 use crate::{
     Place, Server,
     server::{Recipe, free_ports},
+    until::until,
 };
 
 /// The Debian packages' jars that the server needs.
@@ -49,18 +49,16 @@ pub fn start(lines: &[&str]) -> Result<Server> {
 ///
 /// They do not start, or do not find each other.
 pub fn ensemble(lines: &[&str]) -> Result<[Server; 3]> {
-    let [a, b, c, d, e, f] = free_ports()?;
-    // The last value of a setting counts.
-    let mut lines = [&["initLimit=20", "syncLimit=5"], lines].concat();
-    let others = [(1, a, b), (2, c, d), (3, e, f)]
-        .map(|(id, quorum, election)| format!("server.{id}=127.0.0.1:{quorum}:{election}"));
-    lines.extend(others.iter().map(String::as_str));
-    let member = |id: &str| ZooKeeper::with(&lines).file("data/myid", id).start();
-    let servers = [member("1")?, member("2")?, member("3")?];
-    for server in &servers {
-        wait_until(|| mode(server).is_some())?;
-    }
-    Ok(servers)
+    ZooKeeper::with(lines).start_three()
+}
+
+/// Waits until it is the leader or a follower of its ensemble.
+///
+/// # Errors
+///
+/// It does not find the others.
+pub fn wait_for_quorum(server: &Server) -> Result<()> {
+    until("the servers have found each other", || Ok(mode(server).is_some()))
 }
 
 /// Whether it leads, of several.
@@ -111,6 +109,24 @@ impl ZooKeeper {
     /// It does not start.
     pub fn start(self) -> Result<Server> {
         Server::start(self)
+    }
+
+    /// Starts an ensemble of three like it.
+    ///
+    /// # Errors
+    ///
+    /// They do not start, or do not find each other.
+    pub fn start_three(mut self) -> Result<[Server; 3]> {
+        let [a, b, c, d, e, f] = free_ports()?;
+        // The last value of a setting counts.
+        self.lines.splice(..0, ["initLimit=20", "syncLimit=5"].map(String::from));
+        let others = [(1, a, b), (2, c, d), (3, e, f)]
+            .map(|(id, quorum, election)| format!("server.{id}=127.0.0.1:{quorum}:{election}"));
+        self.lines.extend(others);
+        let member = |id: &str| self.clone().file("data/myid", id).start();
+        let servers = [member("1")?, member("2")?, member("3")?];
+        servers.iter().try_for_each(wait_for_quorum)?;
+        Ok(servers)
     }
 
     fn configuration(&self, place: &Place) -> String {
@@ -180,14 +196,4 @@ fn ask(port: u16, question: &[u8]) -> io::Result<String> {
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)
-}
-
-fn wait_until(condition: impl Fn() -> bool) -> Result<()> {
-    for _ in 0..6_000 {
-        if condition() {
-            return Ok(());
-        }
-        sleep(Duration::from_millis(20));
-    }
-    bail!("the servers do not find each other")
 }
