@@ -15,6 +15,7 @@ mod determinism;
 mod elections;
 mod evidence;
 mod examples;
+mod failover;
 mod figures;
 mod firmware;
 mod fuzz;
@@ -53,8 +54,8 @@ Test tiers
                           or protocol, c, python, wasm or embedded
   ci                      every crate's tests on real servers, the bindings, lints and simulation
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
-                          load, store-mutants, interop, chaos, crowd, elections, command, compat,
-                          package, wheel, examples, c, portability
+                          load, store-mutants, interop, chaos, crowd, elections, failover, command,
+                          compat, package, wheel, examples, c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`
@@ -85,6 +86,9 @@ Single steps
                           500 waiters, a tenth of them killed; counts what they leave behind
   elections [--store NAME] [--rounds N]
                           `tenure elect` with leaders that are killed, stopped and cut off
+  failover [--deployment NAME] [--operation NAME] [--command PATH]
+                          `tenure run` on replicated deployments during switchovers, crashes,
+                          freezes, restarts and password changes
   interop                 contend with other projects' locks
   cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
                           Debian's compiler
@@ -146,6 +150,7 @@ fn main() -> ExitCode {
         ["chaos", args @ ..] => chaos::run_with(args),
         ["crowd", args @ ..] => crowd::run_with(args),
         ["elections", args @ ..] => elections::run_with(args),
+        ["failover", args @ ..] => failover::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
         ["c", args @ ..] => c::run_with(args),
         ["servers", "--", command, args @ ..] => servers::run("redis", command, args),

@@ -5,8 +5,8 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, c, chaos, check, ci, compat,
     cross::{self, Compiler},
-    crowd, determinism, elections, examples, firmware, fuzz, interop, model, package, portability,
-    python, readme,
+    crowd, determinism, elections, examples, failover, firmware, fuzz, interop, model, package,
+    portability, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -129,7 +129,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 19] = [
+const LONG: [(&str, Steps); 20] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", |report, length| ci::steps(report, false, length.seeds)),
     ("features", |report, _| check::features(report)),
@@ -148,6 +148,7 @@ const LONG: [(&str, Steps); 19] = [
     }),
     ("crowd", |report, _| crowd::steps(report, &[])),
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
+    ("failover", |report, _| failover::steps(report, &[])),
     ("command", |report, _| command(report)),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),

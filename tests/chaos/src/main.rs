@@ -13,6 +13,7 @@
 mod crew;
 mod crowd;
 mod elections;
+mod failover;
 mod faults;
 mod log;
 mod picture;
@@ -45,6 +46,7 @@ fn main() -> ExitCode {
             worker::main(job).map(|()| ExitCode::SUCCESS)
         }
         Some((first, args)) if first == elections::ROLE => elections::main(args),
+        Some((first, args)) if first == failover::ROLE => failover::main(args),
         Some((first, args)) if first == crowd::ROLE => crowd::main(args),
         Some((first, job)) if first == sharing::WORKER => sharing::work(job),
         Some((first, args)) if first == sharing::ROLE => {

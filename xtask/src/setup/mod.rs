@@ -94,9 +94,21 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
         "dotnet" => vec![Need::Dotnet],
         "portability" => vec![Need::PortableRust],
+        "failover" => {
+            all(&["redis", "postgres", "etcd"], &[System(ZOOKEEPER), System(system::HAPROXY)])?
+        }
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
-            &["ci", "embedded", "postgres-18", "redis-8", "valkey-9", "dotnet", "portability"],
+            &[
+                "ci",
+                "failover",
+                "embedded",
+                "postgres-18",
+                "redis-8",
+                "valkey-9",
+                "dotnet",
+                "portability",
+            ],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
         "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,

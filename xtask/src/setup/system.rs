@@ -22,6 +22,7 @@ const VERSION: &[&str] = &["--version"];
 pub(super) const REDIS: &[Package] = &[("redis-server", Runs("redis-server", VERSION))];
 pub(super) const POSTGRES: &[Package] =
     &[("postgresql", File("/usr/lib/postgresql")), ("pgbouncer", File("/usr/sbin/pgbouncer"))];
+pub(super) const HAPROXY: &[Package] = &[("haproxy", File("/usr/sbin/haproxy"))];
 pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
 pub(super) const ETCD: &[Package] =
     &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];
