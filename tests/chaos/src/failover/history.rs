@@ -41,6 +41,8 @@ pub(super) struct Exit {
     pub(super) at: u64,
     /// `None` after a signal.
     pub(super) code: Option<i32>,
+    /// The store confirmed the release.
+    pub(super) released: bool,
     /// The last error or warning that it printed.
     pub(super) message: String,
 }

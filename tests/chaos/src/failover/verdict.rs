@@ -58,6 +58,8 @@ pub(super) enum Finding {
     Stopped(String),
     /// A run gave up before its job started.
     NotStarted(String),
+    /// A job ended, and its run left the lock to expire or found it gone.
+    NotReleased(String),
 }
 
 impl fmt::Display for Finding {
@@ -67,6 +69,7 @@ impl fmt::Display for Finding {
             Self::TokenWentBack(text) => write!(f, "the token did not rise: {text}"),
             Self::Stopped(text) => write!(f, "a job was stopped: {text}"),
             Self::NotStarted(text) => write!(f, "a job was not started: {text}"),
+            Self::NotReleased(text) => write!(f, "a lock was not released: {text}"),
         }
     }
 }
@@ -87,17 +90,18 @@ pub(super) fn table(verdicts: &[Verdict]) -> String {
         let count =
             |like: fn(&&Finding) -> bool| findings.iter().chain(allowed).filter(like).count();
         format!(
-            "  {:16} {:5.1} s {:9.1} s {:>7} {:8} {:12} {:>8}\n",
+            "  {:16} {:5.1} s {:9.1} s {:>7} {:8} {:12} {:13} {:>8}\n",
             period.name(),
             period.outage.as_secs_f64(),
             longest_gap.as_secs_f64(),
             if *longest_gap <= period.outage + AIM { "met" } else { "MISSED" },
             count(|finding| matches!(finding, Finding::Stopped(_))),
             count(|finding| matches!(finding, Finding::NotStarted(_))),
+            count(|finding| matches!(finding, Finding::NotReleased(_))),
             if count(|finding| matches!(finding, Finding::Overlap(_))) > 0 { "yes" } else { "no" },
         )
     };
-    let head = "  operation         outage longest gap     aim  stopped  not started  overlap\n";
+    let head = "  operation         outage longest gap     aim  stopped  not started  not released  overlap\n";
     verdicts.iter().map(row).fold(head.to_owned(), |table, row| table + &row)
 }
 
@@ -127,13 +131,15 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
             }
         }
         for run in runs.iter().filter(|run| run.lock == lock) {
-            let Some(Exit { at, code, message }) = &run.exit else { continue };
-            if *code == Some(0) || !time.contains(at) {
+            let Some(Exit { at, code, released, message }) = &run.exit else { continue };
+            if (*code == Some(0) && *released) || !time.contains(at) {
                 continue;
             }
             let status = code.map_or_else(|| "a signal".to_owned(), |code| format!("exit {code}"));
             let text = format!("{}, {status}: {message}", lock.name());
-            if run.job.is_some() {
+            if *code == Some(0) {
+                add(Finding::NotReleased(text), may_lose);
+            } else if run.job.is_some() {
                 add(Finding::Stopped(text), may_lose && *code == Some(LOST));
             } else {
                 // A run that does not hold the lock yet reports a wrong password at once.
@@ -182,7 +188,7 @@ mod tests {
     fn ran(lock: Lock, token: u64, seconds: Range<u64>, code: i32) -> Run {
         let (first, last) = (seconds.start * SECOND, seconds.end * SECOND);
         let job = Job { entry: format!("{token}.{first}"), token, first, last };
-        let exit = Exit { at: last, code: Some(code), message: String::new() };
+        let exit = Exit { at: last, code: Some(code), released: true, message: String::new() };
         Run { lock, job: Some(job), renewed: None, exit: Some(exit) }
     }
 
@@ -213,6 +219,8 @@ mod tests {
     #[test]
     fn each_broken_promise_is_found_unless_the_page_allows_it() {
         use Lock::{Long, Short};
+        let mut unreleased = ran(Short, 1, 9..12, 0);
+        unreleased.exit.as_mut().unwrap().released = false;
         for (runs, complaint, is_allowed_after_a_loss) in [
             (vec![ran(Short, 1, 9..12, 0), ran(Short, 2, 11..13, 0)], "two held the lock", true),
             (vec![ran(Long, 1, 1..12, 0), ran(Long, 2, 11..13, 0)], "two held the lock", false),
@@ -221,6 +229,7 @@ mod tests {
             (vec![ran(Short, 1, 9..12, 71)], "was stopped", false),
             (vec![ran(Long, 1, 1..12, LOST)], "was stopped", false),
             (vec![gave_up(12, UNAVAILABLE)], "was not started", false),
+            (vec![unreleased], "was not released", true),
         ] {
             let found = complaints(&verdict(Operation::Crash, false, &runs));
             assert!(found.contains(complaint), "{complaint}: {found}");

@@ -131,13 +131,16 @@ impl Workers {
         state.processes.insert(index, process);
         drop(state);
 
-        let mut message = String::new();
+        let release = format!("lease released: lock={} ", lock.name());
+        let (mut released, mut message) = (false, String::new());
         thread::scope(|scope| {
             scope.spawn(|| lines(stdout).for_each(|line| self.record_heartbeat(index, &line)));
             for line in lines(stderr) {
                 self.note(&format!("{worker} #{index} {line}"));
                 if line.contains("reply=Renewed") {
                     self.state().runs[index].renewed = Some(now());
+                } else if line.contains(&release) {
+                    released = line.contains("confirmed=true");
                 } else if !line.starts_with("tenure: [") {
                     message = line;
                 }
@@ -146,7 +149,8 @@ impl Workers {
         let mut process = self.state().processes.remove(&index).context("no process")?;
         let status = process.wait()?;
         self.note(&format!("{worker} #{index} {status}"));
-        self.state().runs[index].exit = Some(Exit { at: now(), code: status.code(), message });
+        self.state().runs[index].exit =
+            Some(Exit { at: now(), code: status.code(), released, message });
         Ok(())
     }
 
