@@ -3,7 +3,7 @@ use std::{fmt, time::Duration};
 use tenure_dialects::zookeeper::Layout;
 use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
 use tenure_support::tls;
-use zookeeper_client::{Acls, Client, SaslOptions};
+use zookeeper_client::{Acls, Client, Connector, Error, SaslOptions};
 
 use crate::certificates::Certificates;
 
@@ -94,9 +94,18 @@ impl Address {
     }
 
     /// Opens a session of this timeout, or one as near as the servers allow.
-    pub(crate) async fn open(&self, timeout: Duration) -> Result<Client, zookeeper_client::Error> {
-        let mut connector =
-            Client::connector().with_session_timeout(timeout).with_connection_timeout(SILENCE);
+    pub(crate) async fn open(&self, timeout: Duration) -> Result<Client, Error> {
+        self.connect(Client::connector().with_session_timeout(timeout)).await
+    }
+
+    /// Connects to the session of `client`, which has given up, with the current password.
+    pub(crate) async fn resume(&self, client: &Client) -> Result<Client, Error> {
+        let connector = Client::connector().with_session_timeout(client.session_timeout());
+        self.connect(connector.with_session(client.session().clone())).await
+    }
+
+    async fn connect(&self, connector: Connector) -> Result<Client, Error> {
+        let mut connector = connector.with_connection_timeout(SILENCE);
         connector = match &self.login {
             Some(Login { user, password, sasl: true }) => connector.with_sasl(
                 SaslOptions::digest_md5(user.clone(), password.current().expose().to_owned()),

@@ -1,4 +1,12 @@
-use std::{fmt, pin::Pin, sync::Mutex, time::Duration};
+use std::{
+    fmt, iter,
+    pin::Pin,
+    sync::{
+        Mutex, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use tenure_core::Instant;
 use tenure_dialects::zookeeper::{ErrorCode, Layout, Operation, Pulse, Session, Stat};
@@ -9,17 +17,40 @@ use zookeeper_client::{
     Acls, Client, CreateMode, Error, MultiWriteError, OneshotWatcher, SessionState,
 };
 
-use crate::{address::Address, failure::code, nested::without_nested_locks};
+use crate::{
+    address::Address,
+    failure::{code, not_resumed},
+    nested::without_nested_locks,
+};
 
 /// The client of one session, and the times at which the server last answered it.
 pub(crate) struct Connection {
-    client: Client,
+    clients: Clients,
+    /// No further login will be tried.
+    is_abandoned: AtomicBool,
     /// Where it leads, for errors.
     place: String,
     acls: Acls<'static>,
     /// What the nodes say to a person.
     label: Vec<u8>,
     pulse: Mutex<Pulse>,
+}
+
+/// A client of the session, and the one that replaced it after a refused login. The old ones are
+/// kept, because pending responses borrow them.
+struct Clients {
+    client: Client,
+    next: OnceLock<Box<Self>>,
+}
+
+impl Clients {
+    const fn of(client: Client) -> Self {
+        Self { client, next: OnceLock::new() }
+    }
+
+    fn latest(&self) -> &Self {
+        iter::successors(Some(self), |it| it.next.get().map(Box::as_ref)).last().unwrap_or(self)
+    }
 }
 
 /// The server's response to an operation.
@@ -43,15 +74,29 @@ impl Connection {
         let (place, acls) = (address.to_string(), address.acls);
         // What the node of a latch says is its value.
         let label = if address.layout == Layout::Latch { Vec::new() } else { label() };
-        Self { client, place, acls, label, pulse: Mutex::new(pulse) }
+        let (clients, is_abandoned) = (Clients::of(client), AtomicBool::new(false));
+        Self { clients, is_abandoned, place, acls, label, pulse: Mutex::new(pulse) }
     }
 
     pub(crate) fn session(&self) -> Session {
-        Session { id: self.client.session_id().0, term: self.client.session_timeout() }
+        Session {
+            id: self.clients.client.session_id().0,
+            term: self.clients.client.session_timeout(),
+        }
     }
 
-    pub(crate) const fn client(&self) -> &Client {
-        &self.client
+    pub(crate) fn client(&self) -> &Client {
+        &self.clients.latest().client
+    }
+
+    /// Continues the session with `client`. Only one task may call this.
+    pub(crate) fn replace_client(&self, client: Client) {
+        self.clients.latest().next.get_or_init(|| Box::new(Clients::of(client)));
+    }
+
+    /// Declares the session over, although the servers may still know it.
+    pub(crate) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::SeqCst);
     }
 
     pub(crate) const fn acls(&self) -> Acls<'static> {
@@ -68,36 +113,34 @@ impl Connection {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        self.client.state().is_terminated()
+        let state = self.client().state();
+        let has_ended = state.is_terminated() && state != SessionState::AuthFailed;
+        has_ended || self.is_abandoned.load(Ordering::SeqCst)
     }
 
-    /// Waits until the session is over.
-    pub(crate) async fn over(&self) {
-        let mut states = self.client.state_watcher();
-        while !self.is_over() {
-            states.changed().await;
-        }
+    /// Waits until the client has given up, and returns why.
+    pub(crate) async fn terminated(&self) -> SessionState {
+        wait_for(self.client(), SessionState::is_terminated).await
     }
 
     /// Waits until the session has a connection, or is over.
     ///
     /// # Errors
     ///
-    /// It has none in time. Whatever was to be sent has not been.
+    /// It has none in time, or its login is refused. Whatever was to be sent has not been.
     pub(crate) async fn ready(&self, limit: Duration) -> Result<(), StoreError> {
-        let settled = |state: SessionState| state != SessionState::Disconnected;
-        if settled(self.client.state()) {
-            return Ok(());
+        let settled = |state| state != SessionState::Disconnected;
+        let client = self.client();
+        let mut state = client.state();
+        if !settled(state) {
+            state = timeout(limit, wait_for(client, settled)).await.map_err(|_| {
+                StoreError::not_sent(format!("{}: no connection within {limit:?}", self.place))
+            })?;
         }
-        let mut states = self.client.state_watcher();
-        let reconnected = async {
-            while !settled(self.client.state()) {
-                states.changed().await;
-            }
-        };
-        timeout(limit, reconnected).await.map_err(|_| {
-            StoreError::not_sent(format!("{}: no connection within {limit:?}", self.place))
-        })
+        if state == SessionState::AuthFailed && !self.is_over() {
+            return Err(not_resumed(&self.place));
+        }
+        Ok(())
     }
 
     /// Sends an operation: it has left for the server's queue when this returns. What is called for later
@@ -108,7 +151,7 @@ impl Connection {
             Operation::Create(_) => {
                 let (sent, as_of) = self.about_to_write();
                 let options = CreateMode::EphemeralSequential.with_acls(self.acls);
-                let created = self.client.create(path, &self.label, &options);
+                let created = self.client().create(path, &self.label, &options);
                 self.answered(sent, async move {
                     let (stat, sequence) = created.await?;
                     let number = i32::try_from(sequence.into_i64()).unwrap_or(i32::MIN);
@@ -118,34 +161,35 @@ impl Connection {
             // Only this takes several operations, and is of no use to others before it is done.
             Operation::MakeFolder(_) => self.answered(now(), async move {
                 let options = CreateMode::Container.with_acls(self.acls);
-                self.client.mkdir(path, &options).await.map(|()| Response::Done)
+                self.client().mkdir(path, &options).await.map(|()| Response::Done)
             }),
             Operation::List(_) => {
-                let listed = self.client.list_children(path);
+                let listed = self.client().list_children(path);
                 self.answered(now(), async move { self.queue(path, listed.await?).await })
             }
             Operation::SyncAndList(_) => {
-                let (synced, listed) = (self.client.sync(path), self.client.list_children(path));
+                let (synced, listed) =
+                    (self.client().sync(path), self.client().list_children(path));
                 self.answered(now(), async move {
                     synced.await?;
                     self.queue(path, listed.await?).await
                 })
             }
             Operation::Look(_) => {
-                let looked = self.client.check_stat(path);
+                let looked = self.client().check_stat(path);
                 self.answered(now(), async move {
                     Ok(Response::Exists(looked.await?.map(|stat| convert_stat(&stat))))
                 })
             }
             Operation::Watch(_) => {
-                let watched = self.client.check_and_watch_stat(path);
+                let watched = self.client().check_and_watch_stat(path);
                 self.answered(now(), async move {
                     let (stat, watcher) = watched.await?;
                     Ok(Response::Watched(stat.map(|stat| convert_stat(&stat)), watcher))
                 })
             }
             Operation::Delete(_) => {
-                let deleted = self.client.delete(path, None);
+                let deleted = self.client().delete(path, None);
                 self.answered(now(), async move { deleted.await.map(|()| Response::Done) })
             }
             Operation::Check(_) => self.check(&[path]),
@@ -155,7 +199,7 @@ impl Connection {
     /// Checks, as [`send`](Self::send) does, that these nodes are there: in one transaction, which is refused
     /// if any is not.
     pub(crate) fn check<'a>(&'a self, paths: &[&str]) -> PendingResponse<'a> {
-        let mut check = self.client.new_multi_writer();
+        let mut check = self.client().new_multi_writer();
         let added = paths.iter().try_for_each(|path| check.add_check_version(path, -1));
         let (sent, as_of) = self.about_to_write();
         let checked = check.commit();
@@ -177,13 +221,13 @@ impl Connection {
     /// Sends a request that proves the session alive.
     pub(crate) async fn heartbeat(&self) {
         let sent = now();
-        if self.client.check_stat("/").await.is_ok() {
+        if self.client().check_stat("/").await.is_ok() {
             self.note_response(sent);
         }
     }
 
     async fn queue(&self, path: &str, children: Vec<String>) -> Result<Response, Error> {
-        without_nested_locks(&self.client, path, children).await.map(Response::Children)
+        without_nested_locks(self.client(), path, children).await.map(Response::Children)
     }
 
     fn answered<'a>(
@@ -217,6 +261,17 @@ pub(crate) fn now() -> Instant {
     SystemClock::default().now()
 }
 
+async fn wait_for(client: &Client, is_wanted: impl Fn(SessionState) -> bool) -> SessionState {
+    let mut states = client.state_watcher();
+    loop {
+        let state = client.state();
+        if is_wanted(state) {
+            return state;
+        }
+        states.changed().await;
+    }
+}
+
 fn convert_stat(stat: &zookeeper_client::Stat) -> Stat {
     Stat { czxid: stat.czxid, ephemeral_owner: stat.ephemeral_owner }
 }
@@ -234,7 +289,7 @@ impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connection")
             .field("session", &self.session())
-            .field("state", &self.client.state())
+            .field("state", &self.client().state())
             .finish_non_exhaustive()
     }
 }

@@ -58,6 +58,11 @@ pub(crate) fn not_connected(server: &impl Display, error: &Error) -> StoreError 
     }
 }
 
+/// Returns the error for a session whose login is refused, and will be tried again.
+pub(crate) fn not_resumed(server: &impl Display) -> StoreError {
+    from_code(server, ErrorCode(-115), Failure::NotSent)
+}
+
 /// Converts the dialect's error.
 pub(crate) fn from_trouble(server: &impl Display, trouble: Trouble) -> StoreError {
     if let Trouble::Answered(code) | Trouble::Halfway(code) = trouble {

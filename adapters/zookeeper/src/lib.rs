@@ -13,6 +13,7 @@ mod listing;
 mod nested;
 mod open;
 mod read_fence;
+mod resume;
 mod self_check;
 mod session;
 mod sessions;

@@ -78,7 +78,7 @@ impl Sessions {
     pub(crate) fn insert(&self, term: Duration, client: Client, started: Instant) -> Arc<Session> {
         let pulse = Pulse::new(started, self.tick);
         let session = Arc::new(Session::new(Connection::new(client, &self.address, pulse)));
-        upkeep::start(&session, &self.attempts, self.address.layout, Pulse::beat(self.tick));
+        upkeep::start(&session, &self.attempts, &self.address, Pulse::beat(self.tick));
         let mut open = locked(&self.open);
         open.retain(|_, other| !other.connection().is_over() && Arc::strong_count(other) > 1);
         open.insert(term, Arc::clone(&session));

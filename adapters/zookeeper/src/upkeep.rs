@@ -8,10 +8,13 @@ use std::{
 use tenure_core::RequestKind;
 use tenure_dialects::zookeeper::Layout;
 use tokio::time::{MissedTickBehavior, interval};
+use zookeeper_client::SessionState;
 
 use crate::{
+    address::Address,
     attempts::Attempts,
     connection::{Connection, now},
+    resume::resume,
     session::Session,
 };
 
@@ -19,15 +22,21 @@ use crate::{
 pub(crate) fn start(
     session: &Arc<Session>,
     attempts: &Arc<Attempts>,
-    layout: Layout,
+    address: &Address,
     heartbeat: Option<Duration>,
 ) {
-    session.spawn(report_end(Arc::clone(session.connection()), Arc::downgrade(attempts)));
+    let (connection, layout) = (Arc::clone(session.connection()), address.layout);
+    session.spawn(report_end(connection, address.clone(), Arc::downgrade(attempts)));
     session.spawn(maintain(Arc::downgrade(session), Arc::downgrade(attempts), layout, heartbeat));
 }
 
-async fn report_end(connection: Arc<Connection>, attempts: Weak<Attempts>) {
-    connection.over().await;
+async fn report_end(connection: Arc<Connection>, address: Address, attempts: Weak<Attempts>) {
+    while connection.terminated().await == SessionState::AuthFailed
+        && let Some(client) = resume(connection.client(), &address).await
+    {
+        connection.replace_client(client);
+    }
+    connection.abandon();
     if let Some(attempts) = attempts.upgrade() {
         attempts.end_of(connection.session().id);
     }

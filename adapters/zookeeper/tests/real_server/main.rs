@@ -8,6 +8,7 @@ mod interop;
 mod lease;
 mod lock;
 mod login;
+mod new_password;
 mod session;
 mod set_up;
 mod sharing;

@@ -1,0 +1,39 @@
+//! Continues a session after a refused login.
+//!
+//! The client library logs in with the session's first password whenever it reconnects, and gives
+//! up at the first refusal. The servers keep the session until its timeout.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use zookeeper_client::{Client, Error};
+
+use crate::address::Address;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Returns a new client for the session of `refused`, or `None` if the session is gone or the login
+/// is refused for its whole timeout. Each attempt may restart that timeout on the servers, so there
+/// must be a limit.
+pub(crate) async fn resume(refused: &Client, address: &Address) -> Option<Client> {
+    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    while started.elapsed() < refused.session_timeout() {
+        match address.resume(refused).await {
+            Ok(client) => return Some(catch_up(client).await),
+            Err(Error::AuthFailed) => sleep(pause).await,
+            Err(_) => break,
+        }
+        pause = LONGEST_PAUSE.min(2 * pause);
+    }
+    None
+}
+
+/// The new client does not know the last transaction that the old one saw, so its server may be
+/// behind. It is returned in any case: dropping it would close the session and free its locks.
+async fn catch_up(client: Client) -> Client {
+    while client.sync("/").await.is_err() && !client.state().is_terminated() {
+        sleep(FIRST_PAUSE).await;
+    }
+    client
+}
