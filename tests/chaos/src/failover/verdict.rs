@@ -15,6 +15,10 @@ use crate::{
 /// machine's speed, so it is reported and not asserted.
 const AIM: Duration = Duration::from_secs(5);
 
+/// On a busy machine, a restart may take longer than the long job's lease has left. Losing it is
+/// then correct.
+const SURVIVABLE_RESTART: Duration = Duration::from_secs(14);
+
 /// The command's exit codes for a store that refuses it, and for a lost lock.
 const UNAVAILABLE: i32 = 69;
 const LOST: i32 = 70;
@@ -32,6 +36,10 @@ pub(super) struct Period {
 impl Period {
     pub(super) fn quiet(start: u64) -> Self {
         Self { operation: None, start, outage: Duration::ZERO, may_lose: false }
+    }
+
+    fn has_overrun(&self) -> bool {
+        self.operation == Some(Operation::Restart) && self.outage > SURVIVABLE_RESTART
     }
 
     fn name(&self) -> &'static str {
@@ -89,12 +97,17 @@ pub(super) fn table(verdicts: &[Verdict]) -> String {
         let Verdict { period, longest_gap, findings, allowed } = verdict;
         let count =
             |like: fn(&&Finding) -> bool| findings.iter().chain(allowed).filter(like).count();
+        let aim = match *longest_gap <= period.outage + AIM {
+            _ if period.has_overrun() => "OVERRAN",
+            true => "met",
+            false => "MISSED",
+        };
         format!(
             "  {:16} {:5.1} s {:9.1} s {:>7} {:8} {:12} {:13} {:>8}\n",
             period.name(),
             period.outage.as_secs_f64(),
             longest_gap.as_secs_f64(),
-            if *longest_gap <= period.outage + AIM { "met" } else { "MISSED" },
+            aim,
             count(|finding| matches!(finding, Finding::Stopped(_))),
             count(|finding| matches!(finding, Finding::NotStarted(_))),
             count(|finding| matches!(finding, Finding::NotReleased(_))),
@@ -120,6 +133,7 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
     for lock in [Lock::Long, Lock::Short] {
         // The long job's grant was replicated long ago.
         let may_lose = period.may_lose && lock == Lock::Short;
+        let may_expire = may_lose || period.has_overrun();
         let jobs = jobs(runs, lock);
         if let Some(overlap) = overlap(&jobs, &time) {
             add(overlap, may_lose);
@@ -138,9 +152,9 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
             let status = code.map_or_else(|| "a signal".to_owned(), |code| format!("exit {code}"));
             let text = format!("{}, {status}: {message}", lock.name());
             if *code == Some(0) {
-                add(Finding::NotReleased(text), may_lose);
+                add(Finding::NotReleased(text), may_expire);
             } else if run.job.is_some() {
-                add(Finding::Stopped(text), may_lose && *code == Some(LOST));
+                add(Finding::Stopped(text), may_expire && *code == Some(LOST));
             } else {
                 // A run that does not hold the lock yet reports a wrong password at once.
                 let has_old_password = period.operation == Some(Operation::NewPassword)

@@ -30,7 +30,9 @@ impl Pair {
     pub(super) fn start() -> Result<Self> {
         let primary = postgres::start_with(&[("pg_hba.conf", LOGINS)], &[])?;
         let user = format!("CREATE USER app PASSWORD '{FIRST_PASSWORD}'");
-        psql(&primary, &[&user, "GRANT ALL ON SCHEMA public TO app"])?;
+        // A promotion may wait for this interval, which is 5 s by default.
+        let retry = "ALTER SYSTEM SET wal_retrieve_retry_interval = '200ms'";
+        psql(&primary, &[&user, "GRANT ALL ON SCHEMA public TO app", retry])?;
         let servers = [postgres::standby_of(&primary)?, primary];
         let mut pair = Self { servers, primary: 1, has_standby: true, proxy: None };
         pair.recover()?;
