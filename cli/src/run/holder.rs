@@ -50,6 +50,8 @@ pub(crate) struct Holder<'a> {
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
     owes: bool,
+    /// The store answered the last wait with a permanent refusal.
+    was_refused: bool,
 }
 
 /// How a wait ended.
@@ -134,6 +136,7 @@ impl<'a> Holder<'a> {
             signals,
             report,
             owes: false,
+            was_refused: false,
         }))
     }
 
@@ -180,6 +183,8 @@ impl<'a> Holder<'a> {
         };
         self.granted_at = SystemClock::default().now();
         self.owes = !matches!(outcome, Outcome::Granted(_));
+        self.was_refused = matches!(&outcome, Outcome::Denied(AcquireError::Failed(error))
+            if matches!(error.failure(), tenure::Failure::Refused { permanent: true, .. }));
         outcome
     }
 
@@ -286,17 +291,29 @@ impl<'a> Holder<'a> {
     /// Waits until a failed wait has left the store's queue, where it would block others for a TTL.
     /// Another signal ends this.
     async fn leave(self) {
-        let Self { owes: true, targets, mut trouble, mut signals, .. } = self else { return };
+        let Self { owes: true, targets, mut trouble, mut signals, releases, report, .. } = self
+        else {
+            return;
+        };
         let lock = &targets[0].lock;
         // Of several servers, a dead one would be retried for the whole timeout.
         let several = lock.store().nodes().is_some();
         let patience =
             if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
+        // What refused the wait refuses its release too, but a password file may soon be updated.
+        let retry = (self.was_refused && !several).then(|| lock.config().term());
+        let refusal = trouble.borrow().clone();
         drop(targets);
         // The sender belongs to the locks, which live until their last request is answered.
         let answered = async { while trouble.changed().await.is_ok() {} };
+        let left = async {
+            match retry {
+                Some(ttl) => releases.leave_queue(answered, ttl, &refusal, report).await,
+                None => drop(timeout(patience, answered).await),
+            }
+        };
         tokio::select! {
-            _silent = timeout(patience, answered) => {}
+            () = left => {}
             _signal = waiting::fatal(&mut signals) => {}
         }
     }

@@ -60,4 +60,21 @@ impl Releases {
         }
         signal
     }
+
+    /// Waits until a waiter that got this `refusal` has `left` the store's queue, where its entry
+    /// lasts for at most `ttl`.
+    pub(super) async fn leave_queue(
+        &self,
+        left: impl Future<Output = ()>,
+        ttl: Duration,
+        refusal: &Failure,
+        report: &Report,
+    ) {
+        let (limit, mut left) = (self.timeout.min(ttl), pin!(left));
+        let rest = limit.saturating_sub(FIRST_ATTEMPT);
+        if timeout(limit - rest, &mut left).await.is_err() && !rest.is_zero() {
+            report.releasing(rest, refusal);
+            let _expires = timeout(rest, left).await;
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::{io::Write as _, process::Stdio};
 
 use nix::sys::signal::Signal;
-use tenure_servers::{postgres, url};
+use tenure_servers::{etcd, postgres, url};
 
 use crate::{
     redis_server::Server,
@@ -127,4 +127,33 @@ fn a_run_that_was_told_to_end_gives_its_release_one_attempt() {
     run.signal(Signal::SIGTERM);
     assert!(!run.rest_told().concat().contains("releasing"));
     assert_eq!(run.code(), 143);
+}
+
+#[test]
+fn a_waiter_whose_login_is_refused_leaves_the_queue_once_it_can() {
+    let (server, home) = (etcd::start(&["--bcrypt-cost", "4"]).unwrap(), Home::new());
+    let etcdctl = format!("ETCDCTL_API=3 etcdctl --endpoints 127.0.0.1:{}", server.port());
+    let shell = |line: &str| assert!(home.shell(line).output().unwrap().status.success(), "{line}");
+    shell("echo first > password");
+    for line in ["user add root:r", "user add app:first"] {
+        shell(&format!("{etcdctl} {line}"));
+    }
+    for line in ["user grant-role root root", "user grant-role app root", "auth enable"] {
+        shell(&format!("{etcdctl} {line}"));
+    }
+    let root = format!("etcd://root:r@127.0.0.1:{}", server.port());
+    let app = format!("etcd://app@127.0.0.1:{}?password_file=password", server.port());
+    let mut holder = job(&home, &root, &["run", "--ttl", "1h"]);
+    let options = "--json --ttl 1h --release-timeout 1h";
+    let mut waiter =
+        Running::of(&mut home.shell(&format!("tenure run --store '{app}' {options} n true")));
+    waiter.tells(r#""event":"waiting""#);
+
+    shell(&format!("echo second | {etcdctl} --user root:r user passwd app --interactive=false"));
+    end(&mut holder);
+    assert_eq!(holder.code(), 3);
+    assert!(waiter.tells("releasing").contains(r#""kind":"authentication""#));
+    shell("echo second > password");
+    assert_eq!(waiter.code(), 69);
+    assert!(home.output(["run", "--store", &root, "--no-wait", "n", "true"]).status.success());
 }
