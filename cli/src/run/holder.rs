@@ -3,8 +3,8 @@
 use std::{ffi::OsString, time::Duration};
 
 use tenure::{
-    AcquireError, Clock as _, Instant, Lock, LockBuilder, LossReason, MultiLock, ReadToken,
-    Released, SystemClock,
+    AcquireError, Clock as _, ErrorKind, Instant, Lock, LockBuilder, LossReason, MultiLock,
+    ReadToken, Released, SystemClock,
 };
 use tokio::{sync::watch, time::timeout};
 
@@ -50,7 +50,7 @@ pub(crate) struct Holder<'a> {
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
     owes: bool,
-    /// The store answered the last wait with a permanent refusal.
+    /// The last wait ended because the store refused the login or a permission.
     was_refused: bool,
 }
 
@@ -184,7 +184,7 @@ impl<'a> Holder<'a> {
         self.granted_at = SystemClock::default().now();
         self.owes = !matches!(outcome, Outcome::Granted(_));
         self.was_refused = matches!(&outcome, Outcome::Denied(AcquireError::Failed(error))
-            if matches!(error.failure(), tenure::Failure::Refused { permanent: true, .. }));
+            if matches!(error.kind(), ErrorKind::Authentication | ErrorKind::Permission));
         outcome
     }
 
