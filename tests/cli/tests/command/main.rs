@@ -24,6 +24,7 @@ mod operators;
 mod outages;
 mod postgres;
 mod recipes;
+mod record_stores;
 mod redis;
 mod rotation;
 mod server_settings;
