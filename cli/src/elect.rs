@@ -37,7 +37,7 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
             let lost = matches!(ending, Ok(Ending::Lost));
             let code = ending.map(|ending| holder.code_after(ending));
             let signal = holder.release(leadership.remaining(), || leadership.resign()).await;
-            match signal.or(holder.dismissed()) {
+            match signal.or_else(|| holder.dismissed()) {
                 _ if !lost => return code,
                 Some(signal) => return Ok(exit::heard(signal)),
                 None => {}

@@ -11,7 +11,7 @@ use std::{
 
 use tenure::{LockName, Token};
 
-use crate::{home, state};
+use crate::{home, state, timestamp};
 
 /// A file this old is cold. The first file of a name is dated back by this much, so that names that
 /// are used only once do not displace those of regular jobs.
@@ -57,7 +57,7 @@ impl SeenToken {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut file = tempfile::NamedTempFile::new_in(folder)?;
         writeln!(file, "{token}")?;
-        let cold_since = SystemTime::now().checked_sub(COLD).filter(|_| is_first);
+        let cold_since = timestamp::now().checked_sub(COLD).filter(|_| is_first);
         if let Some(time) = cold_since {
             let _stays_warm = file.as_file().set_modified(time);
         }

@@ -101,12 +101,10 @@ fn certificates(config: &Config) -> Vec<Vec<u8>> {
 
 /// The standard output of an `auth-provider`'s command may hold a secret, and is never quoted.
 fn kube_error(error: Error) -> StoreError {
-    login_error(&match error {
-        Error::Auth(AuthError::AuthExecRun { status, out, .. }) => {
-            format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr))
-        }
-        error => error.to_string(),
-    })
+    let Error::Auth(AuthError::AuthExecRun { status, out, .. }) = error else {
+        return login_error(&error.to_string());
+    };
+    login_error(&format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr)))
 }
 
 fn login_error(cause: &str) -> StoreError {
