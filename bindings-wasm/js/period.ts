@@ -78,7 +78,7 @@ export class Period {
 
   async #done(lease: HeldLease): Promise<boolean> {
     try {
-      if (!this.#recordsFirst) await this.#raise(this.#end);
+      if (!this.#recordsFirst) await this.#raise(this.#end, true);
     } finally {
       await lease.release();
     }
@@ -86,7 +86,7 @@ export class Period {
   }
 
   /** Raises the record, or returns it if it is higher. */
-  async #raise(seconds: number): Promise<number | undefined> {
+  async #raise(seconds: number, hasRun = false): Promise<number | undefined> {
     const giveUp = performance.now() + RETRY_FOR;
     for (;;) {
       try {
@@ -94,7 +94,9 @@ export class Period {
         const highest = await this.#raiseFence(`${this.#name}~done`, token, AbortSignal.timeout(TIMEOUT));
         return highest === undefined ? undefined : Number(highest);
       } catch (error) {
-        if (isPermanent(error) || performance.now() >= giveUp) throw error;
+        // Giving up after the job would repeat it, and these are often repaired within seconds.
+        const isFinal = isPermanent(error) && !(hasRun && ["authentication", "permission"].includes(error.kind));
+        if (isFinal || performance.now() >= giveUp) throw error;
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE));
     }

@@ -212,3 +212,18 @@ test("a refused renewal is reported once, and it and a refused release are retri
   clearTimeout(alive);
   assert.equal(await locks.request("job", { ifAvailable: true }, (next) => next !== null), true);
 });
+
+test("a refused login is retried for the record of a job that has run, and not before the job", limit, async () => {
+  const refusal = new StoreError({ kind: "refused", permanent: true }, "no login", { kind: "authentication" });
+  let [refusals, raised] = [1, 0];
+  const store = memory();
+  store.raiseFence = async () => {
+    if (refusals-- > 0) throw refusal;
+    raised++;
+  };
+  const locks = new LockManager(store);
+  const job = () => (refusals = 2);
+  await assert.rejects(locks.request("job", { oncePer: 86_400_000 }, job), refusal);
+  await locks.request("job", { oncePer: 86_400_000 }, job);
+  assert.equal(raised, 2);
+});

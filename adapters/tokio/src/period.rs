@@ -161,7 +161,7 @@ impl Due {
         on_driving_thread(self.background, async move {
             let (start, end) = due.bounds();
             // The fence decides by a write, because a read could come from a replica that lags.
-            if let Some(recorded) = due.raise(start).await? {
+            if let Some(recorded) = due.raise(start, false).await? {
                 return due.done_until(recorded);
             }
             let end = match due.period.rule {
@@ -170,7 +170,7 @@ impl Due {
                 Rule::MinimumInterval if due.period.due.is_some() => end,
                 Rule::MinimumInterval => round_up(due.now().saturating_add(due.period.length)),
             };
-            due.raise(end).await?.map_or(Ok(Begin::Run), |recorded| due.done_until(recorded))
+            due.raise(end, false).await?.map_or(Ok(Begin::Run), |recorded| due.done_until(recorded))
         })
     }
 
@@ -179,13 +179,13 @@ impl Due {
     ///
     /// # Errors
     ///
-    /// [`TurnError::Store`] if the store refuses, or does not answer within 30 s. The job may then
-    /// run again in this period.
+    /// [`TurnError::Store`] if the store refuses, or does not answer within 30 s. A refused login or a
+    /// missing permission is retried for that long too. The job may then run again in this period.
     pub fn finish(&self) -> impl Future<Output = Result<(), TurnError>> + Send + use<> {
         let due = self.clone();
         on_driving_thread(self.background, async move {
             if due.period.rule == Rule::UntilSuccess {
-                due.raise(due.bounds().1).await?;
+                due.raise(due.bounds().1, true).await?;
             }
             Ok(())
         })
@@ -220,7 +220,7 @@ impl Due {
     }
 
     /// Raises the record to `seconds`. Returns the record instead if it is higher.
-    async fn raise(&self, seconds: u64) -> Result<Option<u64>, StoreError> {
+    async fn raise(&self, seconds: u64, has_run: bool) -> Result<Option<u64>, StoreError> {
         let fences = self.store.fences().ok_or_else(no_fences)?;
         let resource = [self.name.as_bytes(), b"~done"].concat();
         let token = Token::new(seconds.max(1)).unwrap_or(Token::MAX);
@@ -233,7 +233,10 @@ impl Due {
                 Err(other) => StoreError::unknown(other),
             };
             let permanent = matches!(error.failure(), Failure::Refused { permanent: true, .. });
-            if permanent || started.elapsed() >= RETRY_FOR {
+            // Giving up after the job would repeat it, and these are often repaired within seconds.
+            let may_pass = has_run
+                && matches!(error.kind(), ErrorKind::Authentication | ErrorKind::Permission);
+            if (permanent && !may_pass) || started.elapsed() >= RETRY_FOR {
                 return Err(error);
             }
             sleep(RETRY_PAUSE).await;
