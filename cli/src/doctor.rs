@@ -2,13 +2,13 @@ use std::{fmt, time::Duration};
 
 use nix::time::{ClockId, clock_getres, clock_gettime};
 use serde_json::json;
-use tenure::{Clock, Finding, LockName, Store, SystemClock};
+use tenure::{Clock, ErrorKind, Finding, LockName, Store, SystemClock};
 use tokio::time::sleep;
 
 use crate::{
     args,
     exit::Failure,
-    output::{json_line, print, visible},
+    output::{json_line, print, say, visible},
     store::Address,
 };
 
@@ -29,6 +29,9 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     // Opening an existing folder creates nothing, and shows whether this user can lock there.
     let is_there = address.is_folder() && address.missing_path().is_none();
     let store = if is_there { address.open().await? } else { address.open_existing().await? };
+    if let Some(path) = address.missing_path() {
+        say(&format!("{} does not exist yet: the first run creates it", path.display()));
+    }
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();
@@ -76,7 +79,12 @@ async fn round_trip(store: &dyn Store) -> Result<Duration, Box<dyn std::error::E
     let mut times = Vec::with_capacity(ROUND_TRIPS);
     for _ in 0..ROUND_TRIPS {
         let sent = clock.now();
-        store.inspect(&name).await?;
+        // A user with the least rights may be denied this name, which is an answer too.
+        if let Err(error) = store.inspect(&name).await
+            && error.kind() != ErrorKind::Permission
+        {
+            return Err(error.into());
+        }
         times.push(clock.now().saturating_since(sent));
     }
     times.sort_unstable();

@@ -4,7 +4,7 @@
 use std::{
     env, fs,
     os::unix::fs::MetadataExt as _,
-    path::{self, Path, PathBuf},
+    path::{self, Component, Path, PathBuf},
 };
 
 use nix::unistd::{Uid, User, geteuid};
@@ -16,7 +16,7 @@ pub(crate) fn foreign_owner(path: &Path) -> Option<Uid> {
     if !geteuid().is_root() {
         return None;
     }
-    let path = path::absolute(path).ok()?;
+    let path = without_detours(&path::absolute(path).ok()?);
     let existing = nearest_existing(&path)?;
     let in_state_folder = state::folder().is_some_and(|state| path.starts_with(state));
     // A symbolic link may lead into a home, or out of one.
@@ -32,6 +32,18 @@ pub(crate) fn foreign_owner(path: &Path) -> Option<Uid> {
             || env::var_os("HOME").is_some_and(|home| is_this(home.into()))
             || User::from_uid(owner).ok().flatten().is_some_and(|user| is_this(user.dir));
         is_home.then_some(owner)
+    })
+}
+
+/// Removes each `missing/..`, behind which the path would look missing too.
+fn without_detours(path: &Path) -> PathBuf {
+    path.components().fold(PathBuf::new(), |mut path, part| {
+        if part == Component::ParentDir && !path.exists() {
+            path.pop();
+        } else {
+            path.push(part);
+        }
+        path
     })
 }
 

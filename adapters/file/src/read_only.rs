@@ -43,8 +43,14 @@ pub(crate) fn open(path: &Path) -> Result<Option<Folder>, Failure> {
             Err(Errno::NOENT) => Ok(None),
             opened => opened.map(Some),
         }
-    })?;
-    let Some(fd) = opened else { return Ok(None) };
+    });
+    let fd = match opened {
+        Ok(Some(fd)) => fd,
+        Ok(None) => return Ok(None),
+        // Root reaches a folder of its own by any path on which it could also lock there.
+        Err(refusal) if is_root => return Folder::open_fit(path).map(Some).map_err(|_| refusal),
+        Err(failure) => return Err(failure),
+    };
     let folder = Folder::from_open(path, File::from(fd));
     let unfit = if is_root { folder.writable_by_others()? } else { folder.unfit()? };
     unfit.map_or(Ok(Some(folder)), |why| Err(Failure::unsafe_folder(why)))

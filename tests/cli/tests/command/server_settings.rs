@@ -220,6 +220,7 @@ fn the_least_rights_on_etcd_serve_everything() {
     }
     let url = format!("etcd://app:password@127.0.0.1:{}", server.port());
     serves_everything(&url, "jobs", true);
+    succeed(&mut Home::new().tenure(["doctor", &url]));
     refusals_name(&url, "plain", ["\"plain~slot~0/", "\"plain~done:fence:1\""]);
 }
 
