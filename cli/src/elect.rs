@@ -23,13 +23,14 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
         let value = value.map_or_else(gethostname, Ok).map_err(Failure::system)?;
         let election = Election::new(holder.lock().clone()).map_err(Failure::usage)?;
         loop {
-            let leadership = match holder.wait(election.campaign(value.as_bytes())).await {
-                Outcome::Granted(leadership) => leadership,
-                Outcome::Denied(error) => return Err(error.into()),
-                Outcome::Failed(failure) => return Err(failure),
-                Outcome::Hopeless => return Ok(exit::BUSY),
-                Outcome::Interrupted(code) => return Ok(code),
-            };
+            let leadership =
+                match holder.wait(async |_| election.campaign(value.as_bytes()).await).await {
+                    Outcome::Granted(leadership) => leadership,
+                    Outcome::Denied(error) => return Err(error.into()),
+                    Outcome::Failed(failure) => return Err(failure),
+                    Outcome::Hopeless => return Ok(exit::BUSY),
+                    Outcome::Interrupted(code) => return Ok(code),
+                };
             holder.report().leading(leadership.token());
             holder.announce(&*leadership);
             // It keeps the command's streams, which the next command needs.

@@ -6,7 +6,10 @@ use std::{fs::File, io, panic, process, thread};
 use nix::{
     errno::Errno,
     libc::c_int,
-    sys::signal::{SigHandler, Signal, signal},
+    sys::{
+        resource::{RLIM_INFINITY, Resource, getrlimit},
+        signal::{SigHandler, Signal, signal},
+    },
 };
 
 use crate::{
@@ -40,9 +43,16 @@ pub(crate) fn prepare() {
     }));
 }
 
-/// Returns a failure if this process has no room to start a command. A store's failure may be due to
-/// that, and waiting for the store would then never end.
-pub(crate) fn reached() -> Option<Failure> {
+/// Returns a failure if a limit of this process may be the cause of the store's `failure`. Waiting for
+/// the store would then never end.
+pub(crate) fn reached(failure: &Failure) -> Option<Failure> {
+    // SQLite does not say which error of the system it met.
+    let limits_files =
+        getrlimit(Resource::RLIMIT_FSIZE).is_ok_and(|(soft, _)| soft != RLIM_INFINITY);
+    if limits_files && failure.text.contains("disk I/O error") {
+        let advice = "raise the limit of a file's size (ulimit -f, LimitFSIZE)";
+        return Some(Failure::system(format_args!("{}; {advice}", failure.text)));
+    }
     let files: io::Result<Vec<_>> = (0..FILES_NEEDED).map(|_| File::open("/dev/null")).collect();
     let error = files.and_then(|_| thread::Builder::new().spawn(|| ())).err()?;
     explain(&error.to_string())

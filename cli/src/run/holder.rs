@@ -151,18 +151,14 @@ impl<'a> Holder<'a> {
         MultiLock::new(members).map_err(Failure::usage)
     }
 
-    pub(super) const fn time_to_wait(&self) -> Option<Duration> {
-        self.wait
-    }
-
     pub(crate) const fn report(&self) -> &'a Report {
         self.report
     }
 
-    /// Awaits `acquire`, and meanwhile reports who holds the lock.
+    /// Calls `acquire` with the time to wait, and meanwhile reports who holds the lock.
     pub(crate) async fn wait<G>(
         &mut self,
-        acquire: impl Future<Output = Result<G, AcquireError>>,
+        acquire: impl AsyncFn(Option<Duration>) -> Result<G, AcquireError>,
     ) -> Outcome<G> {
         // What happened during an earlier lease has been reported.
         self.trouble.mark_unchanged();
@@ -170,6 +166,7 @@ impl<'a> Holder<'a> {
         self.report.start_waiting();
         let Self { targets, place, report, .. } = self;
         let patient = self.wait != Some(Duration::ZERO);
+        let acquire = waiting::outlasting_refused_logins(self.wait, acquire);
         let outcome = tokio::select! {
             biased;
             result = acquire => result.map_or_else(Outcome::Denied, Outcome::Granted),

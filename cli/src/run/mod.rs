@@ -42,8 +42,8 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
     Holder::attend(request, command, async |holder, command| {
         let due = schedule::due(&schedule, started, holder.lock(), holder.report())?;
-        let (locks, wait) = (holder.multi_lock()?, holder.time_to_wait());
-        let guard = match holder.wait(waiting::acquire(&locks, wait)).await {
+        let locks = holder.multi_lock()?;
+        let guard = match holder.wait(async |wait| waiting::acquire(&locks, wait).await).await {
             Outcome::Granted(guard) => guard,
             Outcome::Denied(AcquireError::Busy(_)) => {
                 holder.report_busy().await;

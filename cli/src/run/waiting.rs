@@ -13,11 +13,11 @@ use nix::{
     libc,
     unistd::{getpgrp, getpid, tcgetpgrp},
 };
-use tenure::{AcquireError, Clock as _, MultiGuard, MultiLock, Store, SystemClock};
+use tenure::{AcquireError, Clock as _, ErrorKind, MultiGuard, MultiLock, Store, SystemClock};
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
     sync::watch,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::{
@@ -39,6 +39,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait may end before a working store has answered once.
 const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// For how long a waiter that has connected retries a refused login.
+const REFUSED_LOGINS: Duration = Duration::from_secs(30);
 /// The longest pause between two checks for application data in the way of a waiter.
 const LONGEST_RECHECK: Duration = Duration::from_secs(30);
 
@@ -58,8 +60,8 @@ pub(super) async fn connect(
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
     while error.is_temporary() {
-        limits::reached().map_or(Ok(()), Err)?;
         let mut failure = Failure::from(error);
+        limits::reached(&failure).map_or(Ok(()), Err)?;
         if !left().is_zero() && reported.insert(failure.text.clone()) {
             report.no_answer(&failure);
         }
@@ -78,6 +80,32 @@ pub(super) async fn connect(
         pause = LONGEST_PAUSE.min(pause * 2);
     }
     Err(error.into())
+}
+
+/// Calls `attempt` with what is left of `wait`, and again while the store refuses a login that has
+/// worked before: a new password may reach the server before it reaches its file.
+pub(super) async fn outlasting_refused_logins<G>(
+    wait: Option<Duration>,
+    attempt: impl AsyncFn(Option<Duration>) -> Result<G, AcquireError>,
+) -> Result<G, AcquireError> {
+    let started = Instant::now();
+    let (mut left, mut refused_since) = (wait, None);
+    loop {
+        let asked = Instant::now();
+        let result = attempt(left).await;
+        let is_refused = matches!(&result, Err(error) if error.kind() == ErrorKind::Authentication);
+        if asked.elapsed() > REFUSED_LOGINS {
+            refused_since = None;
+        }
+        let has_time = wait
+            .is_none_or(|wait| started.elapsed() + LONGEST_PAUSE + SHORT_WAIT < wait)
+            && refused_since.get_or_insert_with(Instant::now).elapsed() < REFUSED_LOGINS;
+        if !is_refused || !has_time {
+            return result;
+        }
+        sleep(LONGEST_PAUSE).await;
+        left = wait.map(|wait| wait.saturating_sub(started.elapsed()));
+    }
 }
 
 /// Acquires `locks` within `wait`. A short wait gets one whole attempt, like `--no-wait`, so that it
@@ -165,7 +193,7 @@ pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Re
             if stderr().is_terminal() {
                 erase_line();
             }
-            if let Some(limit) = limits::reached() {
+            if let Some(limit) = limits::reached(&failure) {
                 return limit;
             }
             report.no_answer(&failure);

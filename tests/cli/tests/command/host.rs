@@ -120,6 +120,7 @@ fn root_leaves_nothing_in_the_home_of_another_user() {
         "tenure run --store ./home/locks job true",
         "tenure run --store ./home/out/locks job true",
         "tenure run --store ./in/locks job true",
+        "tenure run --store ./missing/../home/locks job true",
         "tenure run --store sqlite:home/locks.db job true",
         "XDG_STATE_HOME=$HOME/state HOME=/ tenure run job true",
     ] {
@@ -160,6 +161,10 @@ fn root_sees_the_holders_of_a_users_folder_but_follows_none_of_their_links() {
     }
     machine.expect("$AS_USER tenure status --store ./home/theirs/locks job", 75);
     assert_eq!(machine.home(), before);
+    // Root's own store may be behind any link, as in a deployment's `current`.
+    machine.expect("mkdir own && $AS_USER ln -s ../own home/current", 0);
+    let ask = "tenure status --store ./home/current/locks job";
+    machine.expect(&format!("tenure run --store ./own/locks job {ask}"), 75);
 }
 
 #[test]
@@ -207,6 +212,10 @@ fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
         }
         assert!(codes.contains(&0) && codes.contains(&71), "{store}: {codes:?}");
     }
+    let line = "$AS_USER prlimit --fsize=0 tenure run --store sqlite:home/locks.db job true";
+    let mut run = Running::of(&mut machine.shell(line));
+    run.tells("ulimit -f");
+    assert_eq!(run.code(), 71);
     // The file that remembers the token cannot be written. The command gets the signal as usual.
     let line =
         format!("$AS_USER prlimit --fsize=0 tenure run --store {by_name} job -c 'echo >home/x'");

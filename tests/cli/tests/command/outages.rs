@@ -7,6 +7,7 @@ use tenure_servers::{etcd, postgres, url};
 
 use crate::{
     redis_server::Server,
+    sql_clients::psql,
     support::{Home, Running, stderr},
 };
 
@@ -53,17 +54,17 @@ fn a_release_or_a_record_that_is_not_confirmed_is_reported() {
     assert_eq!(run.code(), 0);
 }
 
-/// Starts a run whose command exits with 3 when it reads a line.
+/// Starts a run whose command exits with the code that it reads.
 fn job(home: &Home, store: &str, options: &[&str]) -> Running {
     let arguments =
-        [options, &["--json", "--store", store, "n", "sh", "-c", "echo held; read x; exit 3"]];
+        [options, &["--json", "--store", store, "n", "sh", "-c", "echo held; read x; exit $x"]];
     let mut run = Running::of(home.tenure(arguments.concat()).stdin(Stdio::piped()));
     assert_eq!(run.line(), "held");
     run
 }
 
 fn end(run: &mut Running) {
-    run.child.stdin.take().unwrap().write_all(b"\n").unwrap();
+    run.child.stdin.take().unwrap().write_all(b"3\n").unwrap();
 }
 
 #[test]
@@ -156,4 +157,30 @@ fn a_waiter_whose_login_is_refused_leaves_the_queue_once_it_can() {
     shell("echo second > password");
     assert_eq!(waiter.code(), 69);
     assert!(home.output(["run", "--store", &root, "--no-wait", "n", "true"]).status.success());
+}
+
+#[test]
+fn a_refused_login_neither_repeats_a_period_nor_ends_a_wait() {
+    let (server, home) = (postgres::start(&[]).unwrap(), Home::new());
+    psql(&server, "CREATE USER app SUPERUSER");
+    let store = format!("postgres://app@127.0.0.1:{}/postgres", server.port());
+    assert!(home.output(["store", "init", &store]).status.success());
+    let options = ["run", "--ttl", "1h", "--once-per", "10000w"];
+    let mut holder = job(&home, &store, &options);
+    let start = |options: &[&str]| {
+        let mut run = home.start([options, &["--json", "--store", &store, "n", "true"]].concat());
+        run.tells("waiting");
+        run
+    };
+    let mut waiters = [start(&options), start(&["elect"])];
+    psql(&server, "ALTER USER app NOLOGIN");
+    psql(&server, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'");
+    holder.child.stdin.take().unwrap().write_all(b"0\n").unwrap();
+    for waiter in &mut waiters {
+        assert!(waiter.tells(r#""kind":"authentication""#).contains("no_answer"));
+    }
+    psql(&server, "ALTER USER app LOGIN");
+    holder.tells(r#""event":"recorded""#);
+    waiters[0].tells("skipped");
+    assert_eq!((holder.code(), waiters[0].code(), waiters[1].code()), (0, 0, 0));
 }
