@@ -157,7 +157,11 @@ fn perform(
         workers.note("the outage is over");
         deployment.recover()
     })?;
-    period.may_lose = deployment.is_asynchronous() && deployment.primary()? != primary;
+    // Sentinels may fail over twice, so the same primary does not prove that none was promoted.
+    let promotes =
+        matches!(operation, Operation::Switchover | Operation::Crash | Operation::FrozenPrimary);
+    period.may_lose =
+        deployment.is_asynchronous() && (promotes || deployment.primary()? != primary);
     workers.note("the deployment has recovered");
     workers.wait_for_short_runs()?;
     workers.wait_for_job()?;

@@ -15,9 +15,9 @@ use crate::{
 /// machine's speed, so it is reported and not asserted.
 const AIM: Duration = Duration::from_secs(5);
 
-/// On a busy machine, a restart may take longer than the long job's lease has left. Losing it is
-/// then correct.
-const SURVIVABLE_RESTART: Duration = Duration::from_secs(14);
+/// On a busy machine, a restart may take longer than this. The ZooKeeper client's next attempt to
+/// reconnect then comes after 20 s, which is more than the long job's lease has left.
+const SURVIVABLE_RESTART: Duration = Duration::from_secs(10);
 
 /// The command's exit codes for a store that refuses it, and for a lost lock.
 const UNAVAILABLE: i32 = 69;
