@@ -97,11 +97,13 @@ impl Workers {
         until("a short job starts", || Ok(self.state().runs.iter().any(is_new)))
     }
 
-    /// Waits until the long job's lease is next renewed.
+    /// Waits until the long job's lease is next renewed, and any that lost the lock has exited.
     pub(super) fn wait_for_renewal(&self) -> Result<()> {
         let from = Some(now());
         let is_new = |run: &Run| run.lock == Lock::Long && run.job.is_some() && run.renewed > from;
-        until("the long job's lease is renewed", || Ok(self.state().runs.iter().any(is_new)))
+        until("the long job's lease is renewed", || Ok(self.state().runs.iter().any(is_new)))?;
+        let runs = |run: &&Run| run.lock == Lock::Long && run.job.is_some() && run.exit.is_none();
+        until("one long job runs", || Ok(self.state().runs.iter().filter(runs).count() == 1))
     }
 
     /// Waits until the short runs that have started by now have exited.
@@ -131,13 +133,14 @@ impl Workers {
         state.processes.insert(index, process);
         drop(state);
 
+        let renewal = format!("lock={} request=renew reply=Renewed", lock.name());
         let release = format!("lease released: lock={} ", lock.name());
         let (mut released, mut message) = (false, String::new());
         thread::scope(|scope| {
             scope.spawn(|| lines(stdout).for_each(|line| self.record_heartbeat(index, &line)));
             for line in lines(stderr) {
                 self.note(&format!("{worker} #{index} {line}"));
-                if line.contains("reply=Renewed") {
+                if line.contains(&renewal) {
                     self.state().runs[index].renewed = Some(now());
                 } else if line.contains(&release) {
                     released = line.contains("confirmed=true");
