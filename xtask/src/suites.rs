@@ -167,7 +167,7 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
-    setup::require("long")?;
+    setup::require(if names == ["failover"] { "failover" } else { "long" })?;
     shell::share_one_build();
     report::of(|report| parts.iter().for_each(|steps| steps(report, NORMAL)))
 }
