@@ -295,8 +295,7 @@ impl<'a> Holder<'a> {
         let lock = &targets[0].lock;
         // Of several servers, a dead one would be retried for the whole timeout.
         let several = lock.store().nodes().is_some();
-        let patience =
-            if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
+        let limit = if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
         // What refused the wait refuses its release too, but a password file may soon be updated.
         let retry = (self.was_refused && !several).then(|| lock.config().term());
         let refusal = trouble.borrow().clone();
@@ -306,7 +305,7 @@ impl<'a> Holder<'a> {
         let left = async {
             match retry {
                 Some(ttl) => releases.leave_queue(answered, ttl, &refusal, report).await,
-                None => drop(timeout(patience, answered).await),
+                None => drop(timeout(limit, answered).await),
             }
         };
         tokio::select! {
