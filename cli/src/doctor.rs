@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::{
     args,
     exit::Failure,
-    output::{json_line, print, say, visible},
+    output::{json_line, print, visible},
     store::Address,
 };
 
@@ -29,9 +29,6 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     // Opening an existing folder creates nothing, and shows whether this user can lock there.
     let is_there = address.is_folder() && address.missing_path().is_none();
     let store = if is_there { address.open().await? } else { address.open_existing().await? };
-    if let Some(path) = address.missing_path() {
-        say(&format!("{} does not exist yet: the first run creates it", path.display()));
-    }
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();
