@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 
+mod access;
 mod config;
 mod election;
 mod fence;
@@ -12,11 +13,15 @@ mod micros;
 mod nonce;
 mod op;
 mod output;
+mod period;
 mod quorum;
+mod role;
 mod shared_fence;
 mod time;
+mod time_limit;
 mod token;
 
+pub use access::{Access, AccessPlan, Arrival, Hold, SlotPlan, Turnstile};
 pub use config::{Assurance, ConfigError, LeaseConfig, LeaseConfigBuilder, Waiting, WorstCase};
 pub use election::{
     Election, ElectionInput, ElectionOutput, Leader, QuorumElection, QuorumElectionInput,
@@ -30,7 +35,10 @@ pub use lease::{Held, Lease};
 pub use nonce::Nonce;
 pub use op::OpId;
 pub use output::{Basis, DenyReason, Event, LossReason, Output, RequestKind};
+pub use period::{PeriodCheck, PeriodStep, RecordFailure, Schedule, ScheduleError};
 pub use quorum::{NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput};
+pub use role::Role;
 pub use shared_fence::{ReadNote, ReadToken, SharedFence};
 pub use time::{Drift, Instant};
+pub use time_limit::{LimitTooShort, TimeLimit};
 pub use token::{Token, TokenOutOfRange};

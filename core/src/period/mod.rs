@@ -1,0 +1,209 @@
+//! Running a job once per period.
+
+mod schedule;
+
+use core::time::Duration;
+
+use self::schedule::{Rule, Selected, round_up};
+pub use self::schedule::{Schedule, ScheduleError};
+use crate::Token;
+
+/// The lowest token. Admitting it returns the record and never raises it.
+const PROBE: u64 = 1;
+
+/// The shortest time for which a request for the record is retried, and the pause between attempts.
+const RETRY_FOR: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// How far another machine's clock can be ahead before its minimum interval looks like a longer one.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+
+/// Decides whether one run of a scheduled job is due, and what to record (S40, S42, S43).
+///
+/// The record is the fence named by [`Role::Done`](crate::Role::Done). Its token is a time in Unix
+/// seconds, and means "done until". A run is due if its scheduled time is not before the record.
+///
+/// Create the check *before* waiting for the job's lock, so that a long wait does not move the run
+/// into the next period. While holding the lock, do what [`poll`](Self::poll) returns.
+///
+/// # Examples
+///
+/// ```
+/// use core::time::Duration;
+/// use tenure_core::{PeriodCheck, PeriodStep, Schedule};
+///
+/// let (hour, now) = (Duration::from_secs(3_600), Duration::from_secs(9_000));
+/// let mut check = PeriodCheck::new(Schedule::every(hour), now)?;
+/// assert_eq!(check.poll(), PeriodStep::Raise { seconds: 1 });
+/// check.handle(now, Some(7_200)); // the fence rejects the token: the previous hour is done
+/// assert_eq!(check.poll(), PeriodStep::Run);
+///
+/// check.succeeded();
+/// assert_eq!(check.poll(), PeriodStep::Raise { seconds: 10_800 });
+/// check.handle(now, None);
+/// assert_eq!(check.poll(), PeriodStep::Recorded);
+/// # Ok::<(), tenure_core::ScheduleError>(())
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PeriodCheck {
+    period: Selected,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum State {
+    Probing,
+    /// Recording this time before the run.
+    Claiming(u64),
+    /// Recording the period's end after the run.
+    Recording,
+    Decided(PeriodStep),
+}
+
+/// What the driver of a [`PeriodCheck`] does next. Times are in Unix seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum PeriodStep {
+    /// Admit this token at the record's fence, and pass the result to [`PeriodCheck::handle`]. Use
+    /// the write path even for token 1, because a replica could answer a read.
+    Raise {
+        /// The token.
+        seconds: u64,
+    },
+    /// Check that the lease is still held, and run the job.
+    Run,
+    /// Skip the job: the record is the end of this period, or a minimum interval has not passed.
+    Done {
+        /// The record.
+        until: u64,
+    },
+    /// Skip the job, with a warning. The record does not show that this period has run: it comes
+    /// from a later period, another schedule or an operator.
+    OtherRecord {
+        /// The record.
+        until: u64,
+    },
+    /// Fail. The record is more than two periods ahead of the clock, and for an explicit period
+    /// also more than a year, so a clock is wrong or the period was shortened.
+    RecordAhead {
+        /// The record.
+        until: u64,
+    },
+    /// The run is recorded. Release the lock.
+    Recorded,
+}
+
+/// How a request for the record failed, for [`PeriodCheck::retry`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum RecordFailure {
+    /// No reply came, or the store refused for now.
+    Temporary,
+    /// The store refused the login or a permission.
+    Denied,
+    /// The store refused for another permanent reason.
+    Permanent,
+}
+
+impl PeriodCheck {
+    /// Selects the period of a run that starts at `unix_now`, the time since the Unix epoch.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ScheduleError`] if the schedule is invalid.
+    pub fn new(schedule: Schedule, unix_now: Duration) -> Result<Self, ScheduleError> {
+        Ok(Self { period: schedule.select(unix_now)?, state: State::Probing })
+    }
+
+    /// Returns the start of the period in Unix seconds.
+    #[must_use]
+    pub const fn start(&self) -> u64 {
+        self.period.start
+    }
+
+    /// Returns the end of the period in Unix seconds, which is the start of the next.
+    #[must_use]
+    pub const fn end(&self) -> u64 {
+        self.period.end
+    }
+
+    /// Returns the next step. It stays the same until [`handle`](Self::handle) or
+    /// [`succeeded`](Self::succeeded) is called.
+    #[must_use]
+    pub fn poll(&self) -> PeriodStep {
+        let raise = |seconds: u64| PeriodStep::Raise { seconds: seconds.min(Token::MAX.get()) };
+        match self.state {
+            State::Probing => raise(PROBE),
+            State::Claiming(seconds) => raise(seconds),
+            State::Recording => raise(self.period.end),
+            State::Decided(step) => step,
+        }
+    }
+
+    /// Takes the result of [`PeriodStep::Raise`]: `None` if the fence admitted the token, and its
+    /// higher token if not. At any other step it does nothing.
+    pub fn handle(&mut self, unix_now: Duration, higher: Option<u64>) {
+        let Selected { time, end, rule, .. } = self.period;
+        let now = unix_now.max(time);
+        self.state = match (self.state, higher) {
+            (State::Probing, Some(record)) if time.as_secs() < record => self.skip(now, record),
+            (State::Probing, _) => match rule {
+                Rule::UntilSuccess => State::Decided(PeriodStep::Run),
+                Rule::OneAttempt | Rule::Interval { from_due: true, .. } => State::Claiming(end),
+                Rule::Interval { interval, from_due: false } => {
+                    State::Claiming(round_up(now.saturating_add(interval)))
+                }
+            },
+            (State::Claiming(_), Some(record)) => self.skip(now, record),
+            (State::Claiming(_), None) => State::Decided(PeriodStep::Run),
+            (State::Recording, _) => State::Decided(PeriodStep::Recorded),
+            (decided @ State::Decided(_), _) => decided,
+        };
+    }
+
+    /// Reports that the job ran to its own end, with success. Do not call it for a job that was told
+    /// to stop, whatever that job returned.
+    pub fn succeeded(&mut self) {
+        self.state = match self.period.rule {
+            Rule::UntilSuccess => State::Recording,
+            Rule::OneAttempt | Rule::Interval { .. } => State::Decided(PeriodStep::Recorded),
+        };
+    }
+
+    /// Returns the pause before a failed [`PeriodStep::Raise`] is sent again, or `None` to give up.
+    /// `elapsed` is the time since its first attempt, and `ttl` is that of the job's lock.
+    ///
+    /// A request is retried for the longer of 30 s and one TTL. After the job that includes a refused
+    /// login or permission: giving up would repeat the job, and these are often repaired quickly.
+    #[must_use]
+    pub fn retry(
+        &self,
+        failure: RecordFailure,
+        elapsed: Duration,
+        ttl: Duration,
+    ) -> Option<Duration> {
+        let may_pass = match failure {
+            RecordFailure::Temporary => true,
+            RecordFailure::Denied => self.state == State::Recording,
+            RecordFailure::Permanent => false,
+        };
+        (may_pass && elapsed < RETRY_FOR.max(ttl)).then_some(RETRY_PAUSE)
+    }
+
+    fn skip(&self, now: Duration, until: u64) -> State {
+        let within = |span: Duration| until <= round_up(now.saturating_add(span));
+        let explained = match self.period.rule {
+            Rule::UntilSuccess | Rule::OneAttempt => until == self.period.end,
+            Rule::Interval { interval, .. } => within(interval.saturating_add(CLOCK_TOLERANCE)),
+        };
+        State::Decided(if explained {
+            PeriodStep::Done { until }
+        } else if within(self.period.horizon) {
+            PeriodStep::OtherRecord { until }
+        } else {
+            PeriodStep::RecordAhead { until }
+        })
+    }
+}
