@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Instant, LeaseConfig, Token};
+use tenure_core::{Instant, LeaseConfig, TimeLimit, Token};
 use tenure_store::{Clock, LockName, Store, StoreError, SystemClock};
 
 /// What the store reported about a lock that has another holder.
@@ -53,7 +53,7 @@ pub(crate) struct LockContext {
 pub(crate) struct Options {
     pub(crate) clock: Option<Arc<dyn Clock>>,
     pub(crate) entropy: Option<Arc<dyn Fn() -> [u8; 16] + Send + Sync>>,
-    pub(crate) at_most: Option<Duration>,
+    pub(crate) time_limit: Option<TimeLimit>,
     pub(crate) on_contended: Option<Arc<dyn Fn(Contended) + Send + Sync>>,
     pub(crate) on_failure: Option<Arc<OnFailure>>,
     pub(crate) on_release_failure: Option<Arc<OnFailure>>,
@@ -110,8 +110,8 @@ impl LockContext {
         self.options.as_ref()?.clock.as_deref()
     }
 
-    pub(crate) fn at_most(&self) -> Option<Duration> {
-        self.options.as_ref()?.at_most
+    pub(crate) fn time_limit(&self) -> Option<TimeLimit> {
+        self.options.as_ref()?.time_limit
     }
 
     pub(crate) fn remember(&self, token: Token) {

@@ -1,12 +1,9 @@
 use std::{error::Error, fmt, io, time::Duration};
 
-use tenure_core::{ConfigError, LossReason};
+use tenure_core::{Access, ConfigError, LossReason};
 use tenure_store::{EmptyName, ErrorKind, LockName, StoreError, Unmet};
 
 use crate::context::Contended;
-
-/// The highest limit of a semaphore.
-pub(crate) const MAX_SLOTS: u32 = 64;
 
 /// The error of creating a [`Lock`](crate::Lock), or anything that is made of locks.
 #[derive(Debug)]
@@ -85,7 +82,11 @@ impl fmt::Display for LockError {
                  lock of the same name: accept that with slots_only, or use another store",
             ),
             Self::InvalidLimit { limit } => {
-                write!(f, "a semaphore's limit must be between 1 and {MAX_SLOTS}, not {limit}")
+                write!(
+                    f,
+                    "a semaphore's limit must be between 1 and {}, not {limit}",
+                    Access::MAX_LIMIT
+                )
             }
             Self::NoMembers => f.write_str("a multi-lock needs at least one lock"),
             Self::DuplicateName(name) => {

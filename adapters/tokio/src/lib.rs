@@ -14,6 +14,7 @@ mod error;
 mod guard;
 mod identify;
 mod lock;
+mod lock_request;
 mod machine;
 pub mod metric_names;
 mod observer;
@@ -36,8 +37,9 @@ pub use election::{Election, Leadership};
 pub use error::{AcquireError, LockError, Lost, WithError};
 pub use guard::Guard;
 pub use lock::{Lock, LockBuilder};
+pub use lock_request::{Outcome, Request};
 pub use observer::{Leader, Observer};
-pub use period::{Begin, Due, Period, TurnError};
+pub use period::{Begin, Due, Period, Skip, TurnError};
 pub use process::exit::finish_releases;
 pub use sharing::{
     Holding, Member, MultiGuard, MultiLock, Named, Permit, ReadGuard, RwLock, Semaphore,
@@ -49,8 +51,9 @@ pub use watch::Watch;
 #[cfg(feature = "azure-blob")]
 pub use tenure_azure_blob as azure_blob;
 pub use tenure_core::{
-    Basis, ConfigError, Drift, Failure, Fence, Held, Instant, LeaseConfig, LossReason, OutOfOrder,
-    ReadNote, ReadToken, SharedFence, StaleToken, Token, TokenOutOfRange, WorstCase, WriteRefused,
+    Access, Basis, ConfigError, Drift, Failure, Fence, Held, Instant, LeaseConfig, LossReason,
+    OutOfOrder, ReadNote, ReadToken, SharedFence, StaleToken, Token, TokenOutOfRange, WorstCase,
+    WriteRefused,
 };
 #[cfg(feature = "cosmos")]
 pub use tenure_cosmos as cosmos;

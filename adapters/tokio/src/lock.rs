@@ -1,6 +1,6 @@
 use std::{any::Any, fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Drift, LeaseConfig, LeaseConfigBuilder, Token, Wait};
+use tenure_core::{Drift, LeaseConfig, LeaseConfigBuilder, TimeLimit, Token, Wait};
 use tenure_store::{Clock, LockName, Requirements, Store, StoreError};
 use tracing::Instrument;
 
@@ -46,7 +46,8 @@ impl Lock {
             name: name.as_ref().to_vec(),
             config: LeaseConfig::builder().retry_refusals(true),
             required: Requirements::default(),
-            grace_is_set: false,
+            grace: None,
+            at_most: None,
             options: None,
         }
     }
@@ -186,7 +187,8 @@ pub struct LockBuilder {
     name: Vec<u8>,
     config: LeaseConfigBuilder,
     required: Requirements,
-    grace_is_set: bool,
+    grace: Option<Duration>,
+    at_most: Option<Duration>,
     background: bool,
     options: Option<Box<Options>>,
 }
@@ -215,11 +217,12 @@ impl LockBuilder {
     /// TTL, clamped to between 100 ms and 5 s.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.config = self.config.grace(grace);
-        self.grace_is_set = true;
+        self.grace = Some(grace);
         self
     }
 
-    /// Limits how long each lease is held, counted from its grant. By default, there is no limit.
+    /// Limits how long each lease is held, counted from its grant, or in a multi-lock from that of the
+    /// last member. By default, there is no limit.
     ///
     /// A lease is renewed for as long as its process lives, even if the work hangs. With a limit,
     /// the holder is warned one grace period before it. At the limit, the lease is lost with
@@ -230,7 +233,7 @@ impl LockBuilder {
     /// of the limit if necessary.
     #[doc(alias("max_hold", "time_limit", "lockAtMostFor"))]
     pub fn at_most(mut self, limit: Duration) -> Self {
-        self.options.get_or_insert_default().at_most = Some(limit);
+        self.at_most = Some(limit);
         self
     }
 
@@ -283,7 +286,8 @@ impl LockBuilder {
     }
 
     /// Sets a callback that runs whenever an acquire or renew request fails, at the store or at one
-    /// server of a [quorum](tenure_core::Quorum). By default, there is none.
+    /// server of a [quorum](tenure_core::Quorum), and whenever one for a period's record does. By
+    /// default, there is none.
     ///
     /// Finding the lock held is not a failure. The callback runs in the task that sent the request,
     /// which may be on Tenure's thread. It must not block, or call a method of a [`Guard`] of this
@@ -343,7 +347,7 @@ impl LockBuilder {
     ///
     /// A [`LockError`] if the name is empty, the settings are inconsistent, or the store does not
     /// meet a requirement. The message says what to change.
-    pub fn build(self) -> Result<Lock, LockError> {
+    pub fn build(mut self) -> Result<Lock, LockError> {
         let name = LockName::new(&self.name).map_err(LockError::Name)?;
         let guarantees = self.store.guarantees();
         guarantees.meet(&self.required).map_err(LockError::Unmet)?;
@@ -353,15 +357,12 @@ impl LockBuilder {
             .waiting(profile.waiting)
             .assurance(guarantees.tenancy.into())
             .quantum(profile.quantum);
-        if let Some(limit) = self.options.as_ref().and_then(|options| options.at_most) {
-            let mut grace = config.build().map_err(LockError::Config)?.grace();
-            if !self.grace_is_set {
-                grace = grace.min(limit / 2);
-            }
-            if limit <= grace {
-                return Err(LockError::LimitTooShort { limit, grace });
-            }
-            config = config.grace(grace);
+        if let Some(limit) = self.at_most {
+            let limit =
+                TimeLimit::new(limit, self.grace, &config.build().map_err(LockError::Config)?)
+                    .map_err(|error| LockError::LimitTooShort { limit, grace: error.grace })?;
+            config = config.grace(limit.grace());
+            self.options.get_or_insert_default().time_limit = Some(limit);
         }
         let config = config.build().map_err(LockError::Config)?;
         let context = LockContext::new(self.store, name, config, self.background, self.options);

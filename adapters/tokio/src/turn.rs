@@ -1,11 +1,12 @@
 //! Running a job once per period.
 
-use std::{ops::Deref, sync::Arc, time::Duration};
+use std::{ops::Deref, time::Duration};
 
 use crate::{
     guard::Guard,
     lock::Lock,
-    period::{Begin, Due, Period, TurnError},
+    lock_request::{Outcome, Request},
+    period::{Due, Period, TurnError},
     status::Released,
 };
 
@@ -27,6 +28,9 @@ impl Lock {
     /// has succeeded. A holder that dies between the job's end and [`Turn::done`] causes a second
     /// run; [`Period::no_retry`] rules that out, at the price of the retries.
     ///
+    /// If the record does not show that this period has run, for example after the schedule was
+    /// changed, `None` comes with a warning in the log. [`Request`] returns that reason.
+    ///
     /// ```
     /// # async fn backup(_: tenure::Token) -> std::io::Result<()> { Ok(()) }
     /// # async fn example(lock: tenure::Lock) -> Result<(), Box<dyn std::error::Error>> {
@@ -42,7 +46,7 @@ impl Lock {
     /// # Errors
     ///
     /// [`TurnError::Acquire`] as for [`acquire`](Self::acquire), and the errors of [`Period::current`]
-    /// and [`Due::begin`].
+    /// and [`Due::check`].
     #[doc(alias("cron", "at_least"))]
     pub async fn once_per(&self, period: Period) -> Result<Option<Turn>, TurnError> {
         self.take_turn(period, None).await
@@ -58,7 +62,7 @@ impl Lock {
         self.take_turn(period, Some(Duration::ZERO)).await
     }
 
-    /// Like [`once_per`](Self::once_per), but waits at most `timeout` for the lock.
+    /// Like [`once_per`](Self::once_per), but waits at most `timeout` for the lock and the record.
     ///
     /// # Errors
     ///
@@ -77,30 +81,24 @@ impl Lock {
         period: Period,
         timeout: Option<Duration>,
     ) -> Result<Option<Turn>, TurnError> {
-        let (store, name) = (Arc::clone(self.store()), self.name().clone());
-        let due = period.current_in(store, name, self.context().background)?;
-        let guard = self.acquire_while(self.wait(timeout), None).await?;
-        let outcome = match (due.begin().await, guard.check()) {
-            (Ok(Begin::Run), Ok(())) => return Ok(Some(Turn { guard, due })),
-            (Ok(Begin::Run), Err(lost)) => Err(TurnError::Lost(lost)),
-            (Ok(Begin::Done { .. }), _) => Ok(None),
-            (Err(error), _) => Err(error),
-        };
-        guard.clean_up().await;
-        outcome
+        Ok(match Request::plain(self.clone()).period(period)?.acquire(timeout).await? {
+            Outcome::Granted(guard, due) => {
+                due.map(|due| Turn { guard: guard.into_exclusive(), due })
+            }
+            Outcome::Skipped(_) => None,
+        })
     }
 }
 
 impl Turn {
-    /// Records that the job has succeeded in this period, and releases the lock.
+    /// Records that the job has succeeded in this period, and releases the lock. Both go on if the
+    /// future is dropped after its first poll.
     ///
     /// # Errors
     ///
     /// The same as [`Due::finish`]. The lock is released in any case.
     pub async fn done(self) -> Result<Released, TurnError> {
-        let recorded = self.due.finish().await;
-        let released = self.guard.clean_up().await;
-        recorded.map(|()| released)
+        self.due.finish_and_release(self.guard.into()).await
     }
 
     /// Releases the lock after a failed run, so that the next caller runs the job.

@@ -1,6 +1,6 @@
 use std::{future::pending, mem, sync::Arc, time::Duration};
 
-use tenure_core::{Held, LossReason, Nonce, Token};
+use tenure_core::{Held, Instant, LossReason, Nonce, TimeLimit, Token};
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -51,9 +51,14 @@ impl LeaseView {
         self.with_engine(|engine| engine.grant())?
     }
 
-    /// Counts the time limit, if there is one, from now.
-    pub(crate) fn restart_time_limit(&self) {
-        self.with_engine(Engine::restart_time_limit);
+    /// Starts or pauses the time limit, if there is one.
+    pub(crate) fn adjust_time_limit(&self, adjust: fn(&mut TimeLimit, Instant)) {
+        if self.context().time_limit().is_some()
+            && self.with_engine(|engine| engine.adjust_time_limit(adjust)).is_some()
+        {
+            // The next step sets the timer for the warning.
+            self.0.wake();
+        }
     }
 
     /// Has `token` cancelled together with this lease's own cancellation token.

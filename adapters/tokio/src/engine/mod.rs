@@ -9,8 +9,8 @@ mod telemetry;
 use std::{sync::Arc, task::Context, time::Duration};
 
 use tenure_core::{
-    DenyReason, Event, Held, Input, Instant, LossReason, Nonce, OpId, Reply, RequestKind, Token,
-    Wait,
+    DenyReason, Event, Held, Input, Instant, LossReason, Nonce, OpId, Reply, RequestKind,
+    TimeLimit, Token, Wait,
 };
 use tenure_store::{ErrorKind, Notices, StoreError};
 
@@ -170,14 +170,14 @@ impl Engine {
         self.machine.proclaim(self.context.now(), value);
     }
 
-    /// Counts the time limit from now, unless the holder has been warned of it.
-    pub(crate) fn restart_time_limit(&mut self) {
-        if self.context.at_most().is_some() {
-            let now = self.context.now();
-            self.machine.restart_time_limit(now);
-            if let Some(held) = self.machine.held(now) {
-                self.publisher.publish_basis(held.basis);
-            }
+    /// Starts or pauses the time limit, if there is one.
+    pub(crate) fn adjust_time_limit(&mut self, adjust: fn(&mut TimeLimit, Instant)) {
+        let now = self.context.now();
+        if let Some(limit) = self.machine.time_limit() {
+            adjust(limit, now);
+        }
+        if let Some(held) = self.machine.held(now) {
+            self.publisher.publish_basis(held.basis);
         }
     }
 

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use tenure_core::{Basis, Event, Held, Input, Instant, LossReason, OpId, Token};
+use tenure_core::{Basis, Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token};
 
 use crate::request::{Request, Response};
 
@@ -27,8 +27,10 @@ pub(crate) trait Machine: Send {
     /// Replaces the value that a leader publishes. Other machines have none.
     fn proclaim(&mut self, _now: Instant, _value: Arc<[u8]>) {}
 
-    /// Counts the time limit from `now`. Other machines have none.
-    fn restart_time_limit(&mut self, _now: Instant) {}
+    /// Returns the time limit, if the machine has one.
+    fn time_limit(&mut self) -> Option<&mut TimeLimit> {
+        None
+    }
 
     /// Returns the deadline, if the lease is held and has one.
     fn deadline(&self, now: Instant) -> Option<Instant> {

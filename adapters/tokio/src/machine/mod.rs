@@ -39,8 +39,8 @@ pub(crate) fn new(context: &LockContext, value: Option<Arc<[u8]>>) -> Box<dyn Ma
     if let Some(token) = context.highest_token() {
         machine.remember(token);
     }
-    match context.at_most() {
-        Some(limit) => Box::new(TimeLimited::new(machine, limit, config.grace())),
+    match context.time_limit() {
+        Some(limit) => Box::new(TimeLimited::new(machine, limit)),
         None => machine,
     }
 }

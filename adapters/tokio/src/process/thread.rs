@@ -7,7 +7,7 @@ use std::{
     panic::resume_unwind,
     pin::Pin,
     sync::{Arc, Mutex, OnceLock, Weak, mpsc},
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
     thread,
     time::Duration,
 };
@@ -16,7 +16,7 @@ use tenure_store::{ErrorKind, StoreError};
 use tenure_support::locked;
 use tokio::{
     runtime::{Builder, Handle},
-    task::JoinHandle,
+    task::{JoinError, JoinHandle},
 };
 
 use super::{
@@ -66,7 +66,29 @@ where
     T: Send + 'static,
     E: Send + 'static,
 {
-    Spawned { task: Some(runtime()?.spawn(work)), generation: Generation::current() }.await
+    Spawned::new(work, true)?.await
+}
+
+/// Starts `work` on Tenure's thread. It goes on if the result is dropped, and an exit waits for it as
+/// for a release.
+pub(crate) fn run_to_end<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = Result<T, StoreError>> + Send {
+    let pending = PendingRelease::begin();
+    let work = async move {
+        let _pending = pending;
+        work.await
+    };
+    let spawned = Spawned::new(work, false);
+    async move { spawned?.await }
+}
+
+/// Returns the result of a task, and passes on its panic.
+pub(crate) fn joined<T>(result: Result<T, JoinError>) -> Result<T, StoreError> {
+    result.map_err(|error| match error.try_into_panic() {
+        Ok(panic) => resume_unwind(panic),
+        Err(cancelled) => StoreError::unknown(cancelled),
+    })
 }
 
 /// Like [`run`], for `work` that owns leases. If the result is dropped, an exit waits until Tenure's
@@ -125,10 +147,21 @@ fn start() -> io::Result<Handle> {
     receiver.recv().map_err(io::Error::other)?
 }
 
-/// A task that is aborted when this handle is dropped.
+/// A task on Tenure's thread.
 struct Spawned<T> {
     task: Option<JoinHandle<T>>,
     generation: Generation,
+    abort_on_drop: bool,
+}
+
+impl<T: Send + 'static> Spawned<T> {
+    fn new(
+        work: impl Future<Output = T> + Send + 'static,
+        abort_on_drop: bool,
+    ) -> Result<Self, StoreError> {
+        let task = Some(runtime()?.spawn(work));
+        Ok(Self { task, generation: Generation::current(), abort_on_drop })
+    }
 }
 
 impl<T> Future for Spawned<T> {
@@ -139,18 +172,16 @@ impl<T> Future for Spawned<T> {
         let Some(task) = self.task.as_mut().filter(|_| !inherited) else {
             return Poll::Ready(Err(forked()));
         };
-        Poll::Ready(ready!(Pin::new(task).poll(cx)).map_err(|error| match error.try_into_panic() {
-            Ok(panic) => resume_unwind(panic),
-            Err(cancelled) => StoreError::unknown(cancelled),
-        }))
+        Pin::new(task).poll(cx).map(joined)
     }
 }
 
 impl<T> Drop for Spawned<T> {
     fn drop(&mut self) {
         match self.task.take() {
-            Some(task) if !self.generation.is_inherited() => task.abort(),
-            inherited => mem::forget(inherited),
+            inherited if self.generation.is_inherited() => mem::forget(inherited),
+            Some(task) if self.abort_on_drop => task.abort(),
+            Some(_) | None => {}
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{LeaseConfig, LeaseConfigBuilder, Wait, Waiting};
+use tenure_core::{LeaseConfig, LeaseConfigBuilder, Role, Wait, Waiting};
 use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
@@ -40,18 +40,17 @@ pub(super) async fn is_taken(store: &dyn Store, name: &LockName) -> Result<bool,
     Ok(store.inspect(name).await? != Inspection::Free)
 }
 
-/// Returns `name` with `suffix`, which must not contain `/`: on etcd and ZooKeeper the result would
-/// lie inside the queue of `name`.
-pub(super) fn derived_name(name: &LockName, suffix: &str) -> LockName {
-    LockName::new([name.as_bytes(), suffix.as_bytes()].concat())
+/// Returns the name of the lock that has this `role` for `name`.
+pub(super) fn derived_name(name: &LockName, role: Role) -> LockName {
+    LockName::new([name.as_bytes(), role.to_string().as_bytes()].concat())
         .unwrap_or_else(|_| unreachable!("a name is not empty"))
 }
 
-/// Returns a lock that only orders the waiters of `lock`. It has no time limit and no record of its
-/// holder, and reports no contention.
-pub(super) fn for_ordering(lock: &LockContext, suffix: &str) -> Arc<LockContext> {
-    let options = Options { at_most: None, on_contended: None, identity: None, ..lock.options() };
-    Arc::new(lock.derive(Arc::clone(&lock.store), derived_name(&lock.name, suffix), options))
+/// Returns a lock that only orders the waiters of `lock`. It has no time limit, and reports no
+/// contention.
+pub(super) fn for_ordering(lock: &LockContext, role: Role) -> Arc<LockContext> {
+    let options = Options { time_limit: None, on_contended: None, ..lock.options() };
+    Arc::new(lock.derive(Arc::clone(&lock.store), derived_name(&lock.name, role), options))
 }
 
 /// Returns `config` for a store with this `profile`, and another way of `waiting`.

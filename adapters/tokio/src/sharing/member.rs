@@ -1,16 +1,9 @@
 use std::{fmt, sync::Arc};
 
-use tenure_core::{Token, Wait};
-use tenure_store::LockName;
+use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait, Waiting};
+use tenure_store::{LockName, Sharing};
 
-use super::{
-    holding::Part,
-    lease,
-    named::Named,
-    readers,
-    slots::Slots,
-    writer::{self, Closing},
-};
+use super::{holding::Part, lease, named::Named, readers, slots::Slots, writer};
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
@@ -30,7 +23,7 @@ pub struct Member {
 /// One lease that a member needs.
 pub(super) enum Step {
     Exclusive(Arc<LockContext>),
-    Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, closing: Closing },
+    Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, when: Turnstile },
     Shared(Arc<LockContext>),
     Slot(Slots),
 }
@@ -42,14 +35,14 @@ impl Member {
     ///
     /// [`LockError::NoSharedMode`] if the store has no shared mode.
     pub fn reader(lock: Lock) -> Result<Self, LockError> {
-        Ok(Self { steps: Arc::new([Step::Shared(readers::shared(lock.context())?)]), lock })
+        Self::new(lock, Access::Shared)
     }
 
     /// Describes an exclusive hold on `lock` that new readers cannot overtake, like
     /// [`RwLock::write`](crate::RwLock::write). On a store without readers it is the plain lock.
     #[must_use]
     pub fn writer(lock: Lock) -> Self {
-        Self::with_turnstile(lock, Closing::AtFirstRefusal)
+        Self::exclusive(lock, Access::Writer)
     }
 
     /// Like [`writer`](Self::writer), for a lock that may never have readers. It holds off new readers
@@ -57,13 +50,42 @@ impl Member {
     /// waits. Until then it writes nothing to the store that the plain lock would not.
     #[must_use]
     pub fn lazy_writer(lock: Lock) -> Self {
-        Self::with_turnstile(lock, Closing::WhenReadersHold)
+        Self::exclusive(lock, Access::Exclusive)
     }
 
-    fn with_turnstile(lock: Lock, closing: Closing) -> Self {
-        let Some(turnstile) = writer::turnstile(lock.context()) else { return lock.into() };
-        let step = Step::Writer { lock: Arc::clone(lock.context()), turnstile, closing };
-        Self { lock, steps: Arc::new([step]) }
+    fn exclusive(lock: Lock, access: Access) -> Self {
+        Self::new(lock, access).unwrap_or_else(|_| unreachable!("every store has exclusive locks"))
+    }
+
+    /// Describes the leases that the core plans for `access`.
+    pub(crate) fn new(lock: Lock, access: Access) -> Result<Self, LockError> {
+        let context = lock.context();
+        let needs_turnstile = context.store.guarantees().sharing == Sharing::Turnstile;
+        let plan = access.plan(needs_turnstile, context.config.waiting()).ok_or_else(|| {
+            let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
+            LockError::InvalidLimit { limit }
+        })?;
+        let mut steps = Vec::new();
+        if let Some(slots) = plan.slots {
+            steps.push(Step::Slot(Slots::new(context, slots)?));
+        }
+        steps.extend(match plan.hold {
+            None => None,
+            Some(Hold::Exclusive { turnstile: None }) => Some(Step::Exclusive(Arc::clone(context))),
+            Some(Hold::Exclusive { turnstile: Some(when) }) => {
+                let turnstile = lease::for_ordering(context, Role::Turnstile);
+                Some(Step::Writer { lock: Arc::clone(context), turnstile, when })
+            }
+            Some(Hold::Shared { behind_turnstile }) => {
+                let missing = if plan.slots.is_some() {
+                    LockError::NeedsSlotsOnly
+                } else {
+                    LockError::NoSharedMode
+                };
+                Some(Step::Shared(readers::shared(context, behind_turnstile).ok_or(missing)??))
+            }
+        });
+        Ok(Self { lock, steps: steps.into() })
     }
 
     /// Returns the name.
@@ -78,13 +100,18 @@ impl Member {
         &self.lock
     }
 
-    /// Describes a permit: one slot, and then a shared hold on `lock` unless `slots_only`.
-    pub(super) fn permit(lock: Lock, limit: u32, slots_only: bool) -> Result<Self, LockError> {
-        let mut steps = vec![Step::Slot(Slots::new(lock.context(), limit)?)];
-        if !slots_only {
-            steps.push(Step::Shared(readers::shared(lock.context())?));
+    pub(crate) fn is_exclusive(&self) -> bool {
+        matches!(*self.steps, [Step::Exclusive(_) | Step::Writer { .. }])
+    }
+
+    /// Returns whether its acquire can be polled without tokio's timers, if its store is driven on
+    /// Tenure's thread.
+    pub(super) fn needs_no_timers(&self) -> bool {
+        match &*self.steps {
+            [Step::Exclusive(_)] => true,
+            [Step::Writer { lock, .. }] => lock.config.waiting() != Waiting::Block,
+            _ => false,
         }
-        Ok(Self { lock, steps: steps.into() })
     }
 
     pub(super) fn remember(&self, token: Token) {
@@ -101,8 +128,8 @@ impl Step {
     pub(super) async fn acquire(&self, wait: Wait) -> Result<Part, AcquireError> {
         match self {
             Self::Exclusive(lock) => lease::acquire(lock, wait).await.map(Part::Exclusive),
-            Self::Writer { lock, turnstile, closing } => {
-                writer::acquire(lock, turnstile, *closing, wait).await.map(Part::Exclusive)
+            Self::Writer { lock, turnstile, when } => {
+                writer::acquire(lock, turnstile, *when, wait).await.map(Part::Exclusive)
             }
             Self::Shared(lock) => lease::acquire(lock, wait).await.map(Part::Shared),
             Self::Slot(slots) => {

@@ -195,7 +195,7 @@ impl MultiGuard {
     }
 
     /// Returns the lease of a guard whose only member is exclusive.
-    pub(super) fn into_exclusive(mut self) -> Guard {
+    pub(crate) fn into_exclusive(mut self) -> Guard {
         let guard = self.holdings.pop().and_then(|holding| holding.exclusive);
         guard.unwrap_or_else(|| unreachable!("the member is exclusive"))
     }

@@ -1,13 +1,12 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_core::Wait;
+use tenure_core::{TimeLimit, Wait};
 use tokio::time::{sleep, timeout};
 
 use super::{forms::acquire_forms, lease, member::Member, multi_guard::MultiGuard};
 use crate::{
     context::LockContext,
-    driver::LeaseView,
     error::{AcquireError, LockError},
     identify::identify,
     process::thread,
@@ -81,10 +80,20 @@ impl MultiLock {
     ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
         let once = timeout == Some(Duration::ZERO);
         let wait = |member: &Member| if once { Wait::Once } else { member.lock().wait(timeout) };
-        let waits = self.members.iter().map(wait).collect();
+        let waits: Vec<_> = self.members.iter().map(wait).collect();
         let background = self.members.iter().all(|member| member.lock().context().background);
-        let acquire = Box::pin(self.clone().acquire_all(waits));
+        let locks = self.clone();
         async move {
+            // Without a task of its own, an uncontended lock costs no more than a plain one.
+            if let [member] = &*locks.members
+                && member.needs_no_timers()
+            {
+                let mut guard = MultiGuard::empty([member.name().clone()]);
+                guard.add(0, member.steps[0].acquire(waits[0]).await?);
+                identify_all(&guard).await;
+                return Ok(guard);
+            }
+            let acquire = Box::pin(locks.acquire_all(waits));
             if !background {
                 return acquire.await;
             }
@@ -117,6 +126,10 @@ impl MultiLock {
     async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
         for &position in self.order.iter() {
             for step in self.members[position].steps.iter() {
+                // The time that is spent on waiting for later members is not the work's.
+                if let Some(earlier) = guard.view().0.last() {
+                    earlier.adjust_time_limit(TimeLimit::pause);
+                }
                 let part = tokio::select! {
                     biased;
                     part = step.acquire(waits[position]) => part?,
@@ -126,11 +139,8 @@ impl MultiLock {
             }
         }
         let view = guard.view();
-        // The time that was spent on waiting for later members is not the work's.
-        view.0.iter().for_each(LeaseView::restart_time_limit);
-        let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
-        let records = join_all(identified.map(identify));
-        records.await;
+        view.0.iter().for_each(|lease| lease.adjust_time_limit(TimeLimit::start));
+        identify_all(guard).await;
         Ok(view.0.len() == 1 || view.stopping().is_none())
     }
 }
@@ -140,6 +150,11 @@ impl From<Member> for MultiLock {
     fn from(member: Member) -> Self {
         Self { members: Arc::new([member]), order: Arc::new([0]) }
     }
+}
+
+async fn identify_all(guard: &MultiGuard) {
+    let identified = guard.view().0.iter().filter(|lease| lease.context().identity().is_some());
+    join_all(identified.map(identify)).await;
 }
 
 /// Returns a pause of up to ten shortest polls, which keeps rivals from starting again in step.

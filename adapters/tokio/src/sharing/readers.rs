@@ -2,28 +2,32 @@
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
-use tenure_core::{Failure, Reply, RequestKind};
+use tenure_core::{Failure, Reply, RequestKind, Role};
 use tenure_store::{
     Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Sharing, Store,
     StoreError,
 };
 
-use super::{lease, writer};
+use super::lease;
 use crate::{context::LockContext, error::LockError};
 
-/// Returns the lock whose leases are shared grants of `lock`.
-pub(super) fn shared(lock: &LockContext) -> Result<Arc<LockContext>, LockError> {
-    let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None);
-    let view = view.ok_or(LockError::NoSharedMode)?;
+/// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no readers.
+pub(super) fn shared(
+    lock: &LockContext,
+    behind_turnstile: bool,
+) -> Option<Result<Arc<LockContext>, LockError>> {
+    let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None)?;
     let profile = view.profile();
-    let turnstile = writer::turnstile(lock).map(|turnstile| turnstile.name.clone());
+    let turnstile = behind_turnstile.then(|| lease::derived_name(&lock.name, Role::Turnstile));
     let store = Arc::new(Readers { store: Arc::clone(&lock.store), view, turnstile });
     let mut shared = lock.derive(store, lock.name.clone(), lock.options());
-    shared.config = lease::reconfigured(&lock.config, profile, profile.waiting)?;
     if let Some(token) = lock.highest_token() {
         shared.remember(token);
     }
-    Ok(Arc::new(shared))
+    Some(lease::reconfigured(&lock.config, profile, profile.waiting).map(|config| {
+        shared.config = config;
+        Arc::new(shared)
+    }))
 }
 
 /// A store as the readers of one lock use it: its shared view, behind the writers' turnstile.

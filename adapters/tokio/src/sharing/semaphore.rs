@@ -1,12 +1,13 @@
 use std::time::Duration;
 
+use tenure_core::Access;
 use tenure_store::{LockName, Store};
 
 use super::{
     forms::acquire_forms, member::Member, multi_guard::Permit, multi_lock::MultiLock, named::Named,
 };
 use crate::{
-    error::{AcquireError, LockError, MAX_SLOTS},
+    error::{AcquireError, LockError},
     lock::Lock,
 };
 
@@ -34,7 +35,7 @@ pub struct Semaphore {
 
 impl Semaphore {
     /// The highest limit.
-    pub const MAX_LIMIT: u32 = MAX_SLOTS;
+    pub const MAX_LIMIT: u32 = Access::MAX_LIMIT;
 
     /// Creates the semaphore `name` in `store` for `limit` holders, with the default settings.
     ///
@@ -52,9 +53,7 @@ impl Semaphore {
     /// [`LockError::InvalidLimit`] unless the limit is from 1 to 64, and
     /// [`LockError::NeedsSlotsOnly`] if the store has no shared mode.
     pub fn from_lock(lock: Lock, limit: u32) -> Result<Self, LockError> {
-        Self::create(lock, limit, false).map_err(|error| {
-            if matches!(error, LockError::NoSharedMode) { LockError::NeedsSlotsOnly } else { error }
-        })
+        Self::create(lock, limit, false)
     }
 
     /// Like [`from_lock`](Self::from_lock), but a permit is only a slot. It works on every store and
@@ -103,10 +102,7 @@ impl Semaphore {
     }
 
     fn create(lock: Lock, limit: u32, slots_only: bool) -> Result<Self, LockError> {
-        if !(1..=Self::MAX_LIMIT).contains(&limit) {
-            return Err(LockError::InvalidLimit { limit });
-        }
-        Ok(Self { permit: Member::permit(lock, limit, slots_only)?.into(), limit })
+        Ok(Self { permit: Member::new(lock, Access::Permit { limit, slots_only })?.into(), limit })
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::select_all;
-use tenure_core::{Wait, Waiting};
+use tenure_core::{Arrival, Role, SlotPlan, Wait};
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
@@ -24,9 +24,6 @@ use crate::{
     request,
 };
 
-/// With more slots than this, waiting for all of them is too costly to do without need.
-const FEW: u32 = 8;
-
 /// For how many shortest polls a caller waits at the slots before it joins the queue.
 const BRIEF_POLLS: u32 = 5;
 
@@ -36,8 +33,7 @@ const NO_SLOT: u32 = u32::MAX;
 pub(super) struct Slots {
     lock: Arc<LockContext>,
     slots: Vec<(u32, Arc<LockContext>)>,
-    limit: u32,
-    /// Only its holder waits long for a slot, so the load on the store does not grow with the waiters.
+    plan: SlotPlan,
     queue: Arc<LockContext>,
     /// The slot that was granted last. A caller that acquires in a loop has just freed it.
     last: AtomicU32,
@@ -46,15 +42,10 @@ pub(super) struct Slots {
 type Found = Result<(u32, Guard), AcquireError>;
 
 impl Slots {
-    pub(super) fn new(lock: &Arc<LockContext>, limit: u32) -> Result<Self, LockError> {
-        // Each request that blocks in the store needs a connection of its own.
-        let config = if lock.config.waiting() == Waiting::Block && limit > FEW {
-            lease::reconfigured(&lock.config, lock.store.profile(), Waiting::Poll)?
-        } else {
-            lock.config
-        };
+    pub(super) fn new(lock: &Arc<LockContext>, plan: SlotPlan) -> Result<Self, LockError> {
+        let config = lease::reconfigured(&lock.config, lock.store.profile(), plan.waiting)?;
         let slot = |number| {
-            let name = lease::derived_name(&lock.name, &format!("~slot~{number}"));
+            let name = lease::derived_name(&lock.name, Role::Slot(number));
             let options = Options { on_contended: None, ..lock.options() };
             let mut slot = lock.derive(Arc::clone(&lock.store), name, options);
             slot.config = config;
@@ -62,10 +53,9 @@ impl Slots {
         };
         Ok(Self {
             lock: Arc::clone(lock),
-            slots: (0..limit).map(slot).collect(),
-            limit,
-            // One for each limit, or a waiter with a low limit would keep others from higher slots.
-            queue: lease::for_ordering(lock, &format!("~queue~{limit}")),
+            slots: (0..plan.limit).map(slot).collect(),
+            plan,
+            queue: lease::for_ordering(lock, Role::Queue(plan.limit)),
             last: AtomicU32::new(NO_SLOT),
         })
     }
@@ -73,7 +63,7 @@ impl Slots {
     /// Acquires any one slot.
     pub(super) async fn acquire(&self, wait: Wait) -> Found {
         let first = match self.last.swap(NO_SLOT, Ordering::Relaxed) {
-            NO_SLOT => lease::random_below(&self.lock, self.limit)?,
+            NO_SLOT => lease::random_below(&self.lock, self.plan.limit)?,
             last => last,
         };
         // What a slot or the queue says about its holder is not about the semaphore.
@@ -88,8 +78,7 @@ impl Slots {
     async fn find(&self, first: u32, wait: Wait) -> Found {
         let time_left = lease::time_left(&self.lock, wait);
         let once = time_left == Some(Duration::ZERO);
-        let wakes = matches!(self.lock.config.waiting(), Waiting::PollAndWatch | Waiting::Queue);
-        if wakes && self.limit <= FEW && !once {
+        if self.plan.arrival == Arrival::WaitBriefly && !once {
             return match self.wait_briefly(first, wait).await {
                 Some(found) => found,
                 None => self.wait_in_queue(first, wait).await,
@@ -122,7 +111,7 @@ impl Slots {
             waits.push(Box::pin(async move {
                 let driver = Driver::start(slot, wait, None)?;
                 driver.answered().await;
-                if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.limit {
+                if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.plan.limit {
                     full.notify_one();
                 }
                 let token = driver.granted().await?;
@@ -151,8 +140,7 @@ impl Slots {
 
     /// Tries the slots, unless that would overtake a waiter who has no chance to compete.
     async fn arrive(&self, first: u32, contended: &mut bool) -> Found {
-        // Where a release wakes the waiter, newcomers race with it, as they do for a plain lock.
-        if self.lock.config.waiting() != Waiting::PollAndWatch {
+        if self.plan.arrival == Arrival::InspectQueue {
             let taken = lease::is_taken(&*self.queue.store, &self.queue.name);
             if matches!(timeout(self.lock.config.attempt_timeout(), taken).await, Ok(Ok(true))) {
                 return Err(busy());
@@ -178,8 +166,7 @@ impl Slots {
             turn = lease::acquire(&self.queue, wait) => turn?,
             found = self.try_now_and_then(first) => return Ok(found),
         };
-        // If many slots are free, the waits below would take them all for a moment.
-        if self.limit > FEW {
+        if self.plan.tries_before_waiting {
             let time_left = lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
             if let Ok(Ok(found)) = timeout(time_left, self.try_each(first, &mut false)).await {
                 return Ok(found);

@@ -1,36 +1,27 @@
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
-use tenure_core::{Wait, Waiting};
-use tenure_store::{Inspection, Sharing};
+use futures_util::FutureExt as _;
+use tenure_core::{Turnstile, Wait, Waiting};
+use tenure_store::Inspection;
 use tokio::time::{sleep, timeout};
 
 use super::lease;
-use crate::{context::LockContext, driver::Driver, error::AcquireError, guard::Guard, request};
+use crate::{
+    context::LockContext, driver::Driver, error::AcquireError, guard::Guard, identify::identify,
+    process::thread, request,
+};
 
 /// The pauses between a writer's checks for readers.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// When a waiting writer takes the turnstile.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Closing {
-    AtFirstRefusal,
-    WhenReadersHold,
-}
-
-/// Returns the lock that holds off new readers of `lock`, unless the store does that itself.
-pub(super) fn turnstile(lock: &LockContext) -> Option<Arc<LockContext>> {
-    let needed = lock.store.guarantees().sharing == Sharing::Turnstile;
-    needed.then(|| lease::for_ordering(lock, "~turnstile"))
-}
-
-/// Acquires `lock` exclusively, and holds `turnstile` from the time of `closing` until the grant (L10).
+/// Acquires `lock` exclusively, and holds `turnstile` from the time `when` until the grant (L10).
 ///
 /// It waits for both at once. So the turnstile, even that of a dead writer, never delays a writer.
 pub(super) async fn acquire(
     lock: &Arc<LockContext>,
     turnstile: &Arc<LockContext>,
-    closing: Closing,
+    when: Turnstile,
     wait: Wait,
 ) -> Result<Guard, AcquireError> {
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
@@ -45,13 +36,29 @@ pub(super) async fn acquire(
     let driver = Driver::start(lock, if time_left.is_zero() { Wait::Once } else { wait }, None)?;
     if !blocks {
         driver.answered().await;
+        if let Some(decided) = driver.granted().now_or_never() {
+            return decided.map(|token| Guard::new(driver, token));
+        }
     }
+    let wait = wait_behind_turnstile(driver, Arc::clone(lock), Arc::clone(turnstile), when);
+    if lock.background && !thread::is_current() {
+        return thread::run_with_leases(wait).await.map_err(AcquireError::Failed)?;
+    }
+    Box::pin(wait).await
+}
+
+async fn wait_behind_turnstile(
+    driver: Driver,
+    lock: Arc<LockContext>,
+    turnstile: Arc<LockContext>,
+    when: Turnstile,
+) -> Result<Guard, AcquireError> {
     let mut held = None;
     let keep_readers_out = async {
-        if closing == Closing::WhenReadersHold {
-            until_readers_hold(lock).await;
+        if when == Turnstile::WhenReadersHold {
+            until_readers_hold(&lock).await;
         }
-        hold(turnstile, &mut held).await
+        hold(&turnstile, &mut held).await
     };
     let granted = tokio::select! {
         biased;
@@ -65,12 +72,10 @@ pub(super) async fn acquire(
     granted.map(|token| Guard::new(driver, token))
 }
 
-/// Returns once `lock` has readers, or the store does not say who holds it.
 async fn until_readers_hold(lock: &LockContext) {
     let mut pause = FIRST_PAUSE;
-    while let Ok(Ok(Inspection::Free | Inspection::Held { .. })) =
-        timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name)).await
-    {
+    let inspect = || timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name));
+    while !matches!(inspect().await, Ok(Ok(Inspection::Shared { .. }))) {
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
     }
@@ -79,7 +84,12 @@ async fn until_readers_hold(lock: &LockContext) {
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
     loop {
         match lease::acquire(turnstile, Wait::Forever).await {
-            Ok(guard) => held.insert(guard).lost().await,
+            Ok(guard) => {
+                let guard = held.insert(guard);
+                // So that an operator can see which writer holds off the readers.
+                identify(guard.view()).await;
+                guard.lost().await
+            }
             Err(error) => {
                 tracing::warn!(lock = %turnstile.name, %error, "readers can overtake this writer");
                 return pending().await;

@@ -1,0 +1,170 @@
+use std::time::{Duration, SystemTime};
+
+use futures_util::future::Either;
+use tenure_core::{PeriodCheck, PeriodStep, Wait};
+use tenure_store::StoreError;
+
+use super::{
+    error::TurnError,
+    record::{Record, system_time, time_of_day},
+    skip::Skip,
+};
+use crate::{process::thread, sharing::MultiGuard, status::Released};
+
+/// One period of one job, from [`Period::current`](crate::Period::current) or a
+/// [`Request`](crate::Request).
+#[derive(Clone, Debug)]
+pub struct Due {
+    check: PeriodCheck,
+    record: Record,
+    /// The caller's wait for the lock, which also limits the check before the job.
+    wait: Wait,
+}
+
+/// The result of [`Due::begin`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "the caller either runs the job or does not")]
+#[must_use]
+pub enum Begin {
+    /// The job has to run.
+    Run,
+    /// The period is done, or a later one has begun.
+    Done {
+        /// The earliest time for which the job can run again.
+        until: SystemTime,
+    },
+}
+
+impl Due {
+    pub(super) const fn new(check: PeriodCheck, record: Record, wait: Wait) -> Self {
+        Self { check, record, wait }
+    }
+
+    /// Returns the start of the period.
+    #[must_use]
+    pub fn start(&self) -> SystemTime {
+        system_time(self.check.start())
+    }
+
+    /// Returns the end of the period, which is the start of the next.
+    #[must_use]
+    pub fn end(&self) -> SystemTime {
+        system_time(self.check.end())
+    }
+
+    /// Asks the record whether the job has to run, and returns the reason if not. Call it while
+    /// holding the lock, and after `None` check that the lease is still held.
+    ///
+    /// A failed request is retried for the longer of 30 s and one TTL. If the lock was requested with
+    /// a timeout, the check ends with that timeout, but gets at least a second. With a timeout of
+    /// zero it gets half the TTL, like the acquire.
+    ///
+    /// # Errors
+    ///
+    /// [`TurnError::Store`] if the store refuses, or does not answer in time.
+    /// [`TurnError::RecordAhead`] if the record is more than two periods ahead of the clock.
+    pub fn check(&self) -> impl Future<Output = Result<Option<Skip>, TurnError>> + Send + use<> {
+        let due = self.clone();
+        async move {
+            let Self { check, record, wait } = due.clone();
+            let decide = async move { record.drive(check, wait).await };
+            // It needs tokio's timers, which only Tenure's thread is sure to have.
+            let step =
+                if due.record.background { thread::run(decide).await? } else { decide.await };
+            due.reason_to_skip(step?)
+        }
+    }
+
+    /// Like [`check`](Self::check), but does not say whether a skip is unexpected.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`check`](Self::check).
+    pub fn begin(&self) -> impl Future<Output = Result<Begin, TurnError>> + Send + use<> {
+        let check = self.check();
+        async move { Ok(check.await?.map_or(Begin::Run, |skip| Begin::Done { until: skip.until })) }
+    }
+
+    /// Records that the job has succeeded in this period. Call it before releasing the lock, and not
+    /// for a job that was told to stop. It does nothing if the run was recorded before it began.
+    ///
+    /// A failed request is retried for the longer of 30 s and one TTL, even if the lease is lost, or
+    /// if the future is dropped after its first poll. Each failure is logged, and passed to the
+    /// lock's [`on_failure`](crate::LockBuilder::on_failure).
+    ///
+    /// # Errors
+    ///
+    /// [`TurnError::Store`] if the store refuses, or does not answer in that time. A refused login or
+    /// a missing permission is retried too. The job may then run again in this period.
+    pub fn finish(&self) -> impl Future<Output = Result<(), TurnError>> + Send + use<> {
+        let (record, background) = (self.record_success(), self.record.background);
+        async move { Ok(detached(background, record).await??) }
+    }
+
+    /// Like [`finish`](Self::finish), and then releases `guard`. Both begin with this call, and go on
+    /// whether or not the result is awaited, so the lock is never freed before the record is tried.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`finish`](Self::finish). The lock is released in any case.
+    ///
+    /// # Panics
+    ///
+    /// Panics outside a tokio runtime, unless the store is from [`connect`](crate::connect).
+    pub fn finish_and_release(
+        &self,
+        guard: MultiGuard,
+    ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
+        let record = self.record_success();
+        let both = detached(self.record.background, async move {
+            let recorded = record.await;
+            let released = guard.clean_up().await;
+            recorded.map(|()| released)
+        });
+        async move { Ok(both.await??) }
+    }
+
+    fn record_success(&self) -> impl Future<Output = Result<(), StoreError>> + Send + use<> {
+        let Self { mut check, record, .. } = self.clone();
+        check.succeeded();
+        async move {
+            record.drive(check, Wait::Forever).await.map(drop).inspect_err(|error| {
+                let lock = &record.name;
+                tracing::warn!(%lock, %error, "the period was not recorded, so the job may run again");
+            })
+        }
+    }
+
+    fn reason_to_skip(&self, step: PeriodStep) -> Result<Option<Skip>, TurnError> {
+        let name = self.record.name.clone();
+        let (until, unexpected) = match step {
+            PeriodStep::Done { until } => (until, false),
+            PeriodStep::OtherRecord { until } => (until, true),
+            PeriodStep::RecordAhead { until } => {
+                let ahead = Duration::from_secs(until.saturating_sub(time_of_day().as_secs()));
+                return Err(TurnError::RecordAhead { name, ahead });
+            }
+            PeriodStep::Run => return Ok(None),
+            PeriodStep::Raise { .. } | PeriodStep::Recorded | _ => {
+                unreachable!("the check before a job ends with a decision about it")
+            }
+        };
+        let skip = Skip { name, until: system_time(until), end: self.end(), unexpected };
+        if unexpected {
+            tracing::warn!(lock = %skip.name, "{skip}");
+        }
+        Ok(Some(skip))
+    }
+}
+
+/// Starts `work` on the runtime that drives the store's leases. Dropping the result does not stop it.
+fn detached<T: Send + 'static>(
+    background: bool,
+    work: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = Result<T, StoreError>> + Send {
+    if background {
+        return Either::Left(thread::run_to_end(work));
+    }
+    let task = tokio::spawn(work);
+    Either::Right(async move { thread::joined(task.await) })
+}

@@ -1,0 +1,143 @@
+//! Requests for the fence that records until when a job is done.
+
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use tenure_core::{Failure, PeriodCheck, PeriodStep, RecordFailure, Role, Token, Wait};
+use tenure_store::{ErrorKind, FenceError, LockName, Store, StoreError};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::{context::LockContext, request};
+
+/// The shortest timeout of one request. A fence can take several round trips.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time that the check gets even if the wait for the lock has used up the caller's timeout.
+const SHORTEST_CHECK: Duration = Duration::from_secs(1);
+
+/// The record of one job.
+#[derive(Clone)]
+pub(super) struct Record {
+    store: Arc<dyn Store>,
+    pub(super) name: LockName,
+    pub(super) background: bool,
+    /// The job's lock, unless the caller acquires it by itself.
+    lock: Option<Arc<LockContext>>,
+}
+
+impl Record {
+    pub(super) fn new(
+        store: Arc<dyn Store>,
+        name: LockName,
+        background: bool,
+    ) -> Result<Self, StoreError> {
+        store.fences().ok_or_else(no_fences)?;
+        Ok(Self { store, name, background, lock: None })
+    }
+
+    pub(super) fn of_lock(lock: &Arc<LockContext>) -> Result<Self, StoreError> {
+        let record = Self::new(Arc::clone(&lock.store), lock.name.clone(), lock.background)?;
+        Ok(Self { lock: Some(Arc::clone(lock)), ..record })
+    }
+
+    /// Sends the requests of `check` for no longer than `wait` allows, and returns its decision.
+    pub(super) async fn drive(
+        &self,
+        mut check: PeriodCheck,
+        wait: Wait,
+    ) -> Result<PeriodStep, StoreError> {
+        let (started, limit) = (Instant::now(), self.time_limit(wait));
+        while let PeriodStep::Raise { seconds } = check.poll() {
+            let higher =
+                self.raise(&check, seconds, limit.saturating_sub(started.elapsed())).await?;
+            check.handle(time_of_day(), higher);
+        }
+        Ok(check.poll())
+    }
+
+    fn time_limit(&self, wait: Wait) -> Duration {
+        match (&self.lock, wait) {
+            // As long as the acquire of a try is retried.
+            (Some(lock), Wait::Once) => SHORTEST_CHECK.max(lock.config.term() / 2),
+            (Some(lock), Wait::Until(end)) => SHORTEST_CHECK.max(end.saturating_since(lock.now())),
+            _ => Duration::MAX,
+        }
+    }
+
+    /// Raises the record to `seconds`. Returns the record instead if it is higher.
+    async fn raise(
+        &self,
+        check: &PeriodCheck,
+        seconds: u64,
+        limit: Duration,
+    ) -> Result<Option<u64>, StoreError> {
+        let fences = self.store.fences().ok_or_else(no_fences)?;
+        let resource = [self.name.as_bytes(), Role::Done.to_string().as_bytes()].concat();
+        let token = Token::new(seconds).unwrap_or(Token::MAX);
+        let config = self.lock.as_ref().map(|lock| lock.config);
+        let ttl = config.map(|config| config.term()).unwrap_or_default();
+        let each = config.map(|it| it.attempt_timeout()).unwrap_or_default().max(REQUEST_TIMEOUT);
+        let started = Instant::now();
+        let time_left = || limit.saturating_sub(started.elapsed());
+        let mut logged = None;
+        loop {
+            let error = match timeout(each.min(time_left()), fences.admit(&resource, token)).await {
+                Ok(Ok(())) => return Ok(None),
+                Ok(Err(FenceError::Stale(stale))) => return Ok(Some(stale.highest.get())),
+                Ok(Err(FenceError::Store(error))) => error,
+                Ok(Err(other)) => StoreError::unknown(other),
+                Err(_) => request::timed_out(),
+            };
+            if logged.replace(error.kind()) != Some(error.kind()) {
+                tracing::warn!(lock = %self.name, %error, "a request for the period's record failed");
+            }
+            self.lock.iter().for_each(|lock| lock.notify_failure(&error));
+            match check.retry(classify(&error), started.elapsed(), ttl) {
+                Some(pause) if pause < time_left() => sleep(pause).await,
+                Some(_) | None => return Err(error),
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut record = f.debug_struct("Record");
+        record.field("name", &self.name).field("store", &self.store).finish_non_exhaustive()
+    }
+}
+
+fn classify(error: &StoreError) -> RecordFailure {
+    if !matches!(error.failure(), Failure::Refused { permanent: true, .. }) {
+        RecordFailure::Temporary
+    } else if matches!(error.kind(), ErrorKind::Authentication | ErrorKind::Permission) {
+        RecordFailure::Denied
+    } else {
+        RecordFailure::Permanent
+    }
+}
+
+fn no_fences() -> StoreError {
+    StoreError::unsupported(
+        "this store has no fences, in which the record is kept: use another store, such as a \
+         single Redis server",
+    )
+}
+
+#[expect(clippy::disallowed_methods, reason = "it selects a period, and never times a lease")]
+pub(super) fn time_of_day() -> Duration {
+    since_epoch(SystemTime::now())
+}
+
+pub(super) fn since_epoch(time: SystemTime) -> Duration {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+pub(super) fn system_time(seconds: u64) -> SystemTime {
+    /// The end of the year 9999, which every platform can represent and print.
+    const LATEST: u64 = 253_402_300_799;
+    UNIX_EPOCH + Duration::from_secs(seconds.min(LATEST))
+}
