@@ -96,6 +96,13 @@ impl Shared {
                 )
             }));
         }
+        if holders.first().is_some_and(|first| first.shared) && status.warnings.is_empty() {
+            let waits =
+                |found: &&dialect::KeyValue<'_>| holders.iter().all(|it| it.key != found.key);
+            let waiters: Vec<_> = queue.iter().filter(waits).copied().collect();
+            let is_blocked = admin::holders(lock.as_bytes(), &waiters).next().is_some();
+            status.waiting_writer = is_blocked.then(Grant::default);
+        }
         for holder in holders {
             let mut grant = Grant::new(Some(holder.token), self.remaining(holder.lease).await?);
             grant.holder = holder.nonce.map(|nonce| nonce.to_string());

@@ -208,6 +208,9 @@ impl State {
             status.shared = lease.place.shared;
             status.grants.push(grant);
         }
+        let mut queue = self.locks.get(name).into_iter().flat_map(|lock| &lock.queue);
+        let waits = (status.shared || !status.is_held()) && queue.any(|place| !place.shared);
+        status.waiting_writer = waits.then(Grant::default);
         status
     }
 

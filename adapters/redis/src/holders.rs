@@ -135,6 +135,7 @@ impl Ask for ReadStatus<'_> {
             status.grants.push(grant);
         }
         status.shared = found.is_shared() && status.is_held();
+        status.waiting_writer = found.has_waiting_writer().then(Grant::default);
         Some((status, found.grants().next().and_then(|grant| grant.nonce)))
     }
 }

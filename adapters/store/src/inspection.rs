@@ -67,6 +67,9 @@ pub struct LockStatus {
     /// One sentence for each key that blocks the lock and may be application data. It names the key,
     /// escaped, and never has its value. Such a key is also among the grants if it is first in line.
     pub warnings: Vec<String>,
+    /// A writer that waits for the lock and holds off new readers, while the lock is free or has
+    /// readers. It has no token yet. A listing need not include it.
+    pub waiting_writer: Option<Grant>,
 }
 
 impl LockStatus {
@@ -80,7 +83,7 @@ impl LockStatus {
             }
             Inspection::Shared { readers } => (true, readers),
         };
-        Self { name, shared, grants, warnings: Vec::new() }
+        Self { name, shared, grants, warnings: Vec::new(), waiting_writer: None }
     }
 
     /// Attaches a stored [`HolderInfo`] to the grant with this token. A record of an earlier

@@ -40,7 +40,15 @@ impl Admin for Shared {
     }
 
     fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
-        Box::pin(self.holders(lock))
+        Box::pin(async move {
+            let mut status = self.holders(lock).await?;
+            if status.shared {
+                let (session, path) = (self.any_session().await?, LockPath::of(lock.as_bytes()));
+                let writer = Holder::waiting_writer(session.connection().client(), &path);
+                status.waiting_writer = self.with_timeout(path.as_str(), writer).await?;
+            }
+            Ok(status)
+        })
     }
 
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {

@@ -57,6 +57,20 @@ impl Holder {
         Ok((is_free || !found.is_empty()).then_some(found))
     }
 
+    /// Returns the first writer in the queue of a lock that readers hold.
+    pub(crate) async fn waiting_writer(
+        client: &Client,
+        path: &LockPath,
+    ) -> Result<Option<Grant>, Error> {
+        let mut writers = children(client, path.as_str()).await?;
+        writers.retain(|child| !is_reader(child));
+        let first = Self::among(client, path, &writers).await?.and_then(|mut first| first.pop());
+        Ok(first.map(|writer| writer.grant()).map(|mut grant| {
+            grant.token = None;
+            grant
+        }))
+    }
+
     pub(crate) fn token(&self) -> Option<Token> {
         u64::try_from(self.czxid).ok().and_then(Token::new)
     }

@@ -1,5 +1,6 @@
 -- Does ARGV[1] at the lock KEYS[1]. The key of a holder's record is ARGV[2] and its nonce.
---   status: answers with the mode, and a line for each grant.
+--   status: answers with the mode, and a line for each grant. The mode is followed by ' waiting' if the fair queue,
+--           whose key is ARGV[3] and ARGV[4], holds off readers.
 --   record: stores ARGV[4] for the nonce ARGV[3], if that holds the lock.
 --   forget: deletes the record of the nonce ARGV[3].
 --   break:  frees the grant with the token ARGV[3].
@@ -11,7 +12,12 @@ end
 
 local value = try('GET', lock)
 if failed(value) then return value end
-if not value then return verb == 'status' and 'free' or 'gone' end
+local function with_waiter(mode)
+    if verb ~= 'status' or mode == 'held' or (named or '') == '' then return mode end
+    local read, found = pcall(has_waiter, prefix .. named .. ARGV[4])
+    return read and found and mode .. ' waiting' or mode
+end
+if not value then return verb == 'status' and with_waiter('free') or 'gone' end
 local mode, now, grants, ttl = 'shared', 0, nil, redis.call('PTTL', lock)
 -- Every Tenure lock expires. Without an expiry, only the entries of readers are too specific to be data.
 if ttl < 0 and string.sub(value, 1, 9) ~= 'shared:1 ' then value = '' end
@@ -27,7 +33,7 @@ if not grants then
     grants = {{nonce = nonce or '-', token = token or '-', expiry = now + ttl * 1000}}
 end
 
-local lines = {mode}
+local lines = {with_waiter(mode)}
 for index, grant in ipairs(grants) do
     local key, left = records .. grant.nonce, millis(grant.expiry - now)
     if verb == 'status' then

@@ -10,7 +10,7 @@ use core::time::Duration;
 use tenure_core::{Nonce, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, lock_key, number, time_left};
-use super::{Command, Script, Word, layout::beside};
+use super::{Command, Script, Word, layout::beside, queue};
 
 /// How often a holder must repeat [`record`].
 pub const REFRESH: Duration = Duration::from_secs(30);
@@ -22,7 +22,7 @@ pub const HEAD_LEN: usize = 64;
 /// borrows it.
 #[must_use]
 pub fn status<A: Ask>(lock: &[u8], ask: A) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
-    run(lock, "status", ["".into(), "".into()], ask)
+    run(lock, "status", [queue::key_prefix(lock), Word::given(lock)], ask)
 }
 
 /// Starts storing `record`, which is a token, a space and a text. The reply is `false` if `nonce` does
@@ -78,6 +78,7 @@ fn run<'a, A: Ask>(
 #[derive(Clone, Copy, Debug)]
 pub struct Status<'v> {
     shared: bool,
+    waiting: bool,
     text: &'v [u8],
 }
 
@@ -101,18 +102,26 @@ impl<'v> Status<'v> {
     pub fn read(answer: Answer<'v>) -> Option<Self> {
         let Answer::Text(text) = answer else { return None };
         let mut lines = text.split(|&byte| byte == b'\n');
-        let shared = match lines.next()? {
+        let mode = lines.next()?;
+        let (mode, waiting) = mode.strip_suffix(b" waiting").map_or((mode, false), |it| (it, true));
+        let shared = match mode {
             b"free" | b"held" => false,
             b"shared" => true,
             _ => return None,
         };
-        lines.all(|line| Grant::read(line).is_some()).then_some(Self { shared, text })
+        lines.all(|line| Grant::read(line).is_some()).then_some(Self { shared, waiting, text })
     }
 
     /// Returns whether the grants are readers'.
     #[must_use]
     pub const fn is_shared(&self) -> bool {
         self.shared
+    }
+
+    /// Returns whether a writer in the fair [`queue`] holds off new readers.
+    #[must_use]
+    pub const fn has_waiting_writer(&self) -> bool {
+        self.waiting
     }
 
     /// Returns the grants, of which a free lock has none.

@@ -20,6 +20,19 @@ local function decode(value, now)
     return readers
 end
 
+-- Returns whether a fair queue has a waiter that is alive. A dead one stays in the list until it is first in line, and
+-- the list can outlive it by the TTL of any other waiter. Whatever cannot be read counts as alive.
+local function has_waiter(queue)
+    if redis.call('PTTL', queue) == -2 then return false end
+    local start, tag = string.match(queue, '^(.-__tenure:1:)queue:(.......)')
+    for index = 0, math.huge do
+        local entry = try('LRANGE', queue, index, index)
+        if failed(entry) or not tag then return true end
+        if not entry[1] then return false end
+        if try('PTTL', start .. 'place:' .. tag .. string.sub(entry[1], 1, 32)) ~= -2 then return true end
+    end
+end
+
 -- Writes the list, or frees the lock if it is empty. Returns `reply`, or an error.
 local function store(readers, now, reply)
     local entries, latest = {'shared:1'}, 0

@@ -110,7 +110,7 @@ impl Script {
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "3842211b305f0006f84a4e5197517e2a2c014c4c"
+        "9259bf04fcaf93eaf1a5956ffe7ab6826098d1af"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
@@ -120,7 +120,7 @@ impl Script {
     /// Reads, describes or frees the grants of a lock.
     pub const ADMIN: Self = script!(
         concat!(include_str!("readers.lua"), include_str!("admin.lua")),
-        "d14c645716a4cb30c95d464e6497842db39c97f4"
+        "8641e36a96aca2eaec742f660ae71534c97ec492"
     );
 
     /// Returns every script.

@@ -31,7 +31,7 @@ if #readers >= 128 then
     for _, reader in ipairs(readers) do first = math.min(first, reader.expiry) end
     return 'busy ' .. millis(first - now) .. ' -'
 end
-if redis.call('PTTL', KEYS[3]) ~= -2 then return 'busy -1 -' end
+if has_waiter(KEYS[3]) then return 'busy -1 -' end
 
 -- This writes an exclusive holder, which the list replaces at once.
 local fault, token = grant(lock, KEYS[2], nonce, term, ARGV[4])
