@@ -103,8 +103,16 @@ pub async fn reconnects_after_a_cut(store: &impl Store, proxy: &Proxy) {
 pub async fn reconnects_after_silence(store: &impl Store, proxy: &Proxy) {
     let (lock, timeout) = (name("nightly"), Duration::from_millis(50));
     proxy.swallow(true);
-    let asked = ask_within(store, &lock, acquire(1), Some(timeout));
-    assert!(tokio::time::timeout(timeout, asked).await.is_err(), "the machine gives up first");
+    let heard = proxy.heard();
+    let asked = async {
+        // The caller's timeout starts after the store's, which may therefore pass first.
+        tokio::select! {
+            biased;
+            reply = ask_within(store, &lock, acquire(1), Some(timeout)) => drop(reply.unwrap_err()),
+            () = async { tokio::time::sleep(timeout).await } => {}
+        }
+    };
+    tokio::join!(soon(heard), asked);
     proxy.swallow(false);
     assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
