@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use tenure_core::Token;
+use tenure_core::{Failure, Role, Token};
 pub use tenure_store::BreakOutcome;
-use tenure_store::{Admin, ConnectError, LockName, LockStatus, Store, StoreError};
+use tenure_store::{Admin, ConnectError, LockName, LockStatus, Sharing, Store, StoreError};
 
-use crate::{client::Client, registry};
+use crate::{client::Client, registry, sharing::derived_name};
 
 /// Like [`connect`](crate::connect), for a client that only calls this module's functions or observes
 /// an election.
@@ -30,12 +30,35 @@ pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
     .await
 }
 
-/// Returns the holders of the lock `name`.
+/// Returns the holders of the lock `name`, and a waiting writer that holds off new readers.
 ///
 /// # Errors
 ///
 /// The store does not answer, or refuses the request.
 pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
+    let mut status = holders(store, name).await?;
+    // In a store with a queue, a writer takes the turnstile only to say who it is.
+    let may_have_turnstile = status.waiting_writer.is_some()
+        || (store.guarantees().sharing == Sharing::Turnstile
+            && (status.shared || !status.is_held())
+            && !matches!(Role::split(name.as_bytes()).1, Role::Slot(_)));
+    if may_have_turnstile {
+        match holders(store, &derived_name(name, Role::Turnstile)).await {
+            Ok(turnstile) => {
+                if let Some(mut writer) = turnstile.grants.into_iter().next() {
+                    writer.token = None;
+                    status.waiting_writer = Some(writer);
+                }
+            }
+            // The store accepts no such name, or the caller may read only the lock itself.
+            Err(error) if matches!(error.failure(), Failure::Refused { permanent: true, .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(status)
+}
+
+async fn holders(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
     match store.admin() {
         Some(admin) => admin.status(name).await,
         None => Ok(LockStatus::new(name.clone(), store.inspect(name).await?)),

@@ -52,8 +52,8 @@ pub use watch::Watch;
 pub use tenure_azure_blob as azure_blob;
 pub use tenure_core::{
     Access, Basis, ConfigError, Drift, Failure, Fence, Held, Instant, LeaseConfig, LossReason,
-    OutOfOrder, ReadNote, ReadToken, SharedFence, StaleToken, Token, TokenOutOfRange, WorstCase,
-    WriteRefused,
+    OutOfOrder, ReadNote, ReadToken, Role, SharedFence, StaleToken, Token, TokenOutOfRange,
+    WorstCase, WriteRefused,
 };
 #[cfg(feature = "cosmos")]
 pub use tenure_cosmos as cosmos;

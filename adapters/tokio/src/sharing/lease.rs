@@ -41,7 +41,7 @@ pub(super) async fn is_taken(store: &dyn Store, name: &LockName) -> Result<bool,
 }
 
 /// Returns the name of the lock that has this `role` for `name`.
-pub(super) fn derived_name(name: &LockName, role: Role) -> LockName {
+pub(crate) fn derived_name(name: &LockName, role: Role) -> LockName {
     LockName::new([name.as_bytes(), role.to_string().as_bytes()].concat())
         .unwrap_or_else(|_| unreachable!("a name is not empty"))
 }

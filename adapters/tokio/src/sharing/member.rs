@@ -60,11 +60,18 @@ impl Member {
     /// Describes the leases that the core plans for `access`.
     pub(crate) fn new(lock: Lock, access: Access) -> Result<Self, LockError> {
         let context = lock.context();
-        let needs_turnstile = context.store.guarantees().sharing == Sharing::Turnstile;
-        let plan = access.plan(needs_turnstile, context.config.waiting()).ok_or_else(|| {
-            let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
-            LockError::InvalidLimit { limit }
-        })?;
+        let sharing = context.store.guarantees().sharing;
+        // A store's own queue holds off the readers, but cannot say who the writer is.
+        let as_label = sharing == Sharing::Queued
+            && context.identity().is_some()
+            && matches!(access, Access::Exclusive | Access::Writer);
+        let access = if as_label { Access::Exclusive } else { access };
+        let plan = access
+            .plan(sharing == Sharing::Turnstile || as_label, context.config.waiting())
+            .ok_or_else(|| {
+                let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
+                LockError::InvalidLimit { limit }
+            })?;
         let mut steps = Vec::new();
         if let Some(slots) = plan.slots {
             steps.push(Step::Slot(Slots::new(context, slots)?));

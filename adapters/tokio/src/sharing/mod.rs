@@ -16,6 +16,7 @@ mod semaphore;
 mod slots;
 mod writer;
 
+pub(crate) use self::lease::derived_name;
 pub use self::{
     holding::Holding,
     member::Member,

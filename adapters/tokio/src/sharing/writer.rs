@@ -2,7 +2,7 @@ use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tenure_core::{Turnstile, Wait, Waiting};
-use tenure_store::Inspection;
+use tenure_store::{Inspection, Sharing};
 use tokio::time::{sleep, timeout};
 
 use super::lease;
@@ -14,6 +14,8 @@ use crate::{
 /// The pauses between a writer's checks for readers.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// In a store's own queue the check only serves `status`, and many waiters must not cause much load.
+const LONGEST_PAUSE_IN_QUEUE: Duration = Duration::from_secs(30);
 
 /// Acquires `lock` exclusively, and holds `turnstile` from the time `when` until the grant (L10).
 ///
@@ -73,11 +75,13 @@ async fn wait_behind_turnstile(
 }
 
 async fn until_readers_hold(lock: &LockContext) {
+    let in_queue = lock.store.guarantees().sharing == Sharing::Queued;
+    let longest = if in_queue { LONGEST_PAUSE_IN_QUEUE } else { LONGEST_PAUSE };
     let mut pause = FIRST_PAUSE;
     let inspect = || timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name));
     while !matches!(inspect().await, Ok(Ok(Inspection::Shared { .. }))) {
         sleep(pause).await;
-        pause = LONGEST_PAUSE.min(pause * 2);
+        pause = longest.min(pause * 2);
     }
 }
 

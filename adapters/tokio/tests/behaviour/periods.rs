@@ -1,19 +1,26 @@
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU32, Ordering},
+    },
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use tenure::{
-    ErrorKind, Fence, Lock, Period, TurnError, blocking,
+    Access, ErrorKind, Fence, Lock, Outcome, Period, Request, Skip, TurnError, blocking,
     store::{
         Admitting, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Store,
         StoreError, Token,
     },
 };
 
-use crate::{store::TestStore, time::VirtualClock};
+use crate::{
+    store::TestStore,
+    time::{VirtualClock, eventually},
+};
 
+const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A store with fences, whose next replies can be lost or refused.
@@ -162,7 +169,10 @@ async fn a_record_far_ahead_is_an_error() {
     assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR * 5)).await);
     let error = lock.once_per(hourly).await.unwrap_err();
     assert!(matches!(error, TurnError::RecordAhead { .. }), "{error}");
-    assert!(error.to_string().contains("job~done") && store.locks.is_free(), "{error}");
+    assert!(
+        error.to_string().contains("`tenure period reset`") && store.locks.is_free(),
+        "{error}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,7 +185,7 @@ async fn recording_is_retried_for_a_bounded_time() {
         store.state.lock().unwrap().lost_requests = lost_requests;
         store.state.lock().unwrap().refusing = refusing;
         assert_eq!(turn.done().await.is_ok(), recorded);
-        assert_eq!(store.record(), if recorded { 10_800 } else { 7_200 });
+        assert_eq!(store.record(), if recorded { 10_800 } else { 1 });
         assert!(store.locks.is_free());
     }
 }
@@ -183,9 +193,9 @@ async fn recording_is_retried_for_a_bounded_time() {
 #[tokio::test(start_paused = true)]
 async fn no_run_starts_after_the_lease_is_lost() {
     let store = Fenced::new();
-    store.state.lock().unwrap().delay = HOUR;
+    store.state.lock().unwrap().delay = 4 * SECOND;
     let builder = Lock::builder(store, "job").clock(VirtualClock::new());
-    let lock = builder.at_most(HOUR / 2).build().unwrap();
+    let lock = builder.at_most(2 * SECOND).build().unwrap();
     assert_eq!(lock.once_per(Period::of(HOUR)).await.unwrap_err().kind(), ErrorKind::LeaseLost);
 }
 
@@ -203,6 +213,85 @@ async fn bad_periods_and_stores_without_fences_are_refused() {
         unfenced.once_per(Period::of(HOUR)).await.unwrap_err().kind(),
         ErrorKind::Unsupported
     );
+}
+
+async fn skipped(lock: &Lock, period: Period) -> Skip {
+    let request = Request::new([(lock.clone(), Access::Exclusive)]).unwrap().period(period);
+    match request.unwrap().acquire(None).await.unwrap() {
+        Outcome::Skipped(skip) => skip,
+        granted => panic!("{granted:?}"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_after_the_record_is_due_whatever_its_period() {
+    let lock = Fenced::new().lock();
+    assert!(runs(&lock, Period::of(HOUR).due(at(7_300))).await);
+    assert!(runs(&lock, Period::of(HOUR).offset(600 * SECOND).due(at(10_900))).await);
+    assert!(runs(&lock, Period::of(24 * HOUR).due(at(11_400))).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_run_does_not_mark_earlier_periods_as_done() {
+    let (lock, hourly) = (Fenced::new().lock(), |time| Period::of(HOUR).due(at(time)));
+    lock.once_per(hourly(10_800)).await.unwrap().unwrap().release().await;
+    assert!(runs(&lock, hourly(7_200)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_skip_is_unexpected_unless_the_record_is_the_end_of_the_period() {
+    let store = Fenced::new();
+    let (lock, hourly) = (store.lock(), |time| Period::of(HOUR).due(at(time)));
+    assert!(runs(&lock, hourly(10_800)).await);
+    let done = skipped(&lock, hourly(10_900)).await;
+    assert_eq!((done.unexpected, done.until), (false, at(14_400)));
+    assert!(done.to_string().contains("has already run") && store.locks.is_free());
+    for (period, gap) in
+        [(hourly(7_200), "60 minutes after"), (Period::of(6 * HOUR).due(at(0)), "2 hours before")]
+    {
+        let skip = skipped(&lock, period).await;
+        let text = skip.to_string();
+        assert!(skip.unexpected && text.contains(gap) && !text.contains("already"), "{text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn explicit_periods_run_once_each() {
+    let (lock, between) = (Fenced::new().lock(), |start, end| Period::between(at(start), at(end)));
+    assert!(runs(&lock, between(100, 130)).await && !runs(&lock, between(100, 130)).await);
+    assert!(runs(&lock, between(130, 900)).await);
+    for invalid in [between(900, 900), between(901, 900), between(900, 950).due(at(950))] {
+        assert!(matches!(lock.once_per(invalid).await, Err(TurnError::InvalidBounds)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_before_the_job_obeys_the_timeout() {
+    for (timeout, takes) in [(3 * SECOND, 3), (SECOND / 10, 1), (Duration::ZERO, 15), (HOUR, 30)] {
+        let store = Fenced::new();
+        store.state.lock().unwrap().delay = HOUR;
+        let started = tokio::time::Instant::now();
+        let error = store.lock().once_per_timeout(Period::of(HOUR), timeout).await.unwrap_err();
+        assert!(matches!(error, TurnError::Store(_)) && store.locks.is_free(), "{error}");
+        assert!(started.elapsed().abs_diff(takes * SECOND) <= takes * SECOND / 20, "{timeout:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures() {
+    let (store, failures) = (Fenced::new(), Arc::new(AtomicU32::new(0)));
+    let count = Arc::clone(&failures);
+    let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new()).term(90 * SECOND);
+    let builder = builder.on_failure(move |_| _ = count.fetch_add(1, Ordering::Relaxed));
+    let turn = builder.build().unwrap().once_per(Period::of(HOUR).due(at(7_200))).await;
+    // They last for 80 s.
+    store.state.lock().unwrap().lost_requests = 320;
+    assert!(tokio::time::timeout(SECOND, turn.unwrap().unwrap().done()).await.is_err());
+    tokio::time::sleep(70 * SECOND).await;
+    assert!(!store.locks.is_free(), "a waiter would repeat the job");
+    tokio::time::sleep(10 * SECOND).await;
+    eventually("released", || store.locks.is_free()).await;
+    assert_eq!((store.record(), failures.load(Ordering::Relaxed)), (10_800, 320));
 }
 
 #[test]

@@ -3,75 +3,17 @@
 use std::{future::pending, time::Duration};
 
 use tenure::{
-    AcquireError, Basis, ErrorKind, Inspection, Lock, LockBuilder, LockError, LockName, LossReason,
-    Member, MultiLock, RwLock, Semaphore, Status, Store, WithError,
+    AcquireError, Basis, ErrorKind, Inspection, Lock, LockError, LossReason, Member, MultiLock,
+    RwLock, Semaphore, Status, Store, WithError,
 };
-use tenure_core::{Assurance, Waiting};
+use tenure_core::Waiting;
 use tenure_memory::{Fault, Kind, MemoryStore};
 use tokio::{task::JoinSet, time::sleep};
 
-use crate::time::{VirtualClock, eventually, on_time, soon};
-
-const TERM: Duration = Duration::from_secs(30);
-const SECOND: Duration = Duration::from_secs(1);
-const MS: Duration = Duration::from_millis(1);
-
-/// The kinds of store in which a release wakes a waiter.
-const WAKING: [Waiting; 3] = [Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
-const ALL: [Waiting; 4] = [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
-
-struct World {
-    store: MemoryStore,
-    clock: VirtualClock,
-}
-
-impl World {
-    fn new(waiting: Waiting) -> Self {
-        let clock = VirtualClock::new();
-        let assurance =
-            if waiting == Waiting::Block { Assurance::Session } else { Assurance::Term };
-        let store = MemoryStore::builder().waiting(waiting).assurance(assurance);
-        Self { store: store.clock(clock.clone()).build(), clock }
-    }
-
-    fn builder(&self, name: &str) -> LockBuilder {
-        Lock::builder(self.store.clone(), name).term(TERM).clock(self.clock.clone())
-    }
-
-    fn lock(&self, name: &str) -> Lock {
-        self.builder(name).build().unwrap()
-    }
-
-    fn rw_lock(&self) -> RwLock {
-        RwLock::from_lock(self.lock("a")).unwrap()
-    }
-
-    fn semaphore(&self, limit: u32) -> Semaphore {
-        Semaphore::from_lock(self.lock("a"), limit).unwrap()
-    }
-
-    fn multi(&self, names: [&str; 2]) -> MultiLock {
-        MultiLock::new(names.map(|name| self.lock(name))).unwrap()
-    }
-
-    fn is_held(&self, lock: &str) -> bool {
-        self.store.holder(&name(lock)).is_some()
-    }
-
-    async fn is_left_empty(&self) {
-        let before = self.clock.elapsed();
-        eventually("nothing is left in the store", || self.store.is_empty()).await;
-        assert!(self.clock.elapsed() - before < SECOND, "something was left to expire");
-    }
-}
-
-fn name(name: &str) -> LockName {
-    LockName::new(name).unwrap()
-}
-
-fn is_busy<G>(result: Result<G, AcquireError>) -> bool {
-    matches!(result, Err(AcquireError::Busy(_)))
-}
+use crate::{
+    time::{on_time, soon},
+    world::{ALL, MS, SECOND, TERM, WAKING, World, is_busy, name},
+};
 
 #[tokio::test(start_paused = true)]
 async fn a_writer_waits_only_for_the_readers_before_it() {

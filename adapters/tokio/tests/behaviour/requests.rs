@@ -1,0 +1,161 @@
+//! `Request`, through which the command, Python and the C client acquire.
+
+use std::{future::pending, time::Duration};
+
+use tenure::{Access, ErrorKind, Lock, LockError, MultiGuard, Outcome, Period, Request, admin};
+use tenure_core::Waiting;
+use tenure_memory::{Fault, Kind, MemoryStore};
+use tokio::{task::JoinHandle, time::sleep};
+
+use crate::{
+    time::{on_time, soon},
+    world::{ALL, MS, SECOND, TERM, World, name},
+};
+
+async fn granted(locks: impl IntoIterator<Item = (Lock, Access)>, timeout: Duration) -> MultiGuard {
+    match Request::new(locks).unwrap().acquire(Some(timeout)).await.unwrap() {
+        Outcome::Granted(guard, None) => guard,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Starts a reader of `a` twice a second. Each holds the lock for two seconds.
+async fn stream_of_readers(world: &World) -> JoinHandle<()> {
+    let lock = world.rw_lock();
+    let stream = tokio::spawn(async move {
+        loop {
+            let lock = lock.clone();
+            tokio::spawn(async move { lock.with_read(async |_| sleep(2 * SECOND).await).await });
+            sleep(SECOND / 2).await;
+        }
+    });
+    sleep(SECOND).await;
+    stream
+}
+
+#[tokio::test(start_paused = true)]
+async fn readers_do_not_starve_a_writer() {
+    for waiting in ALL {
+        for names in [&["a"][..], &["a", "0"]] {
+            let world = World::new(waiting);
+            let stream = stream_of_readers(&world).await;
+            drop(
+                granted(names.iter().map(|it| (world.lock(it), Access::Exclusive)), 5 * SECOND)
+                    .await,
+            );
+            stream.abort();
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_writer_is_not_starved() {
+    let world = World::new(Waiting::PollAndWatch);
+    let reader = world.rw_lock().read().await.unwrap();
+    let writer = granted([(world.lock("a"), Access::Exclusive)], 2 * TERM);
+    let (_guard, stream) = tokio::join!(writer, async {
+        sleep(SECOND).await;
+        // To the writer, a pause of a TTL looks like this.
+        assert!(world.store.break_lease(&name("a~turnstile")).is_some());
+        let stream = stream_of_readers(&world).await;
+        reader.release().await;
+        stream
+    });
+    stream.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_turnstile_without_readers() {
+    for waiting in ALL {
+        let world = World::new(waiting);
+        let holder = world.lock("a").acquire().await.unwrap();
+        // A failed inspection shows no reader.
+        world.store.fail_next_of(Kind::Other, Fault::LoseRequest);
+        let writer = world.builder("a").identify(None).build().unwrap();
+        let (guard, _) = tokio::join!(granted([(writer, Access::Exclusive)], TERM), async {
+            sleep(10 * SECOND).await;
+            holder.release().await
+        });
+        guard.release().await;
+        let first = world.lock("a~turnstile").try_acquire().await.unwrap();
+        assert_eq!(first.token().get(), 1, "{waiting:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_writer_notices_readers_that_come_after_a_long_wait() {
+    let world = World::new(Waiting::Poll);
+    let (holder, lock) = (world.lock("a").acquire().await.unwrap(), world.rw_lock());
+    let writer = world.builder("a").poll_pause(4 * TERM, 4 * TERM).term(20 * TERM).build().unwrap();
+    tokio::select! {
+        _ = granted([(writer, Access::Exclusive)], 10 * TERM) => panic!("it has not polled yet"),
+        () = async {
+            sleep(5 * SECOND).await;
+            assert!(world.store.requests(Kind::Other) < 20, "the checks slow down");
+            holder.release().await;
+            let _reader = lock.read().await.unwrap();
+            sleep(SECOND + MS).await;
+            assert!(world.is_held("a~turnstile"));
+        } => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_a_waiting_writer_and_who_it_is() {
+    for waiting in ALL {
+        for identifies in [false, true] {
+            let world = World::new(waiting);
+            let status = async || admin::status(&world.store, &name("a")).await.unwrap();
+            let reader = world.rw_lock().read().await.unwrap();
+            assert_eq!(status().await.waiting_writer, None);
+            let builder = world.builder("a");
+            let writer = if identifies { builder.identify(Some("migration")) } else { builder };
+            let writer = granted([(writer.build().unwrap(), Access::Writer)], TERM);
+            let (guard, _) = tokio::join!(writer, async {
+                sleep(SECOND).await;
+                let writer = status().await.waiting_writer.unwrap();
+                let label = writer.info.and_then(|info| info.label);
+                assert_eq!((writer.token, label.is_some()), (None, identifies), "{waiting:?}");
+                reader.release().await
+            });
+            assert_eq!(status().await.waiting_writer, None);
+            guard.release().await;
+            world.is_left_empty().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn at_most_starts_at_the_last_grant() {
+    let world = World::new(Waiting::Queue);
+    let rival = world.lock("b").acquire().await.unwrap();
+    let limited =
+        |name| (world.builder(name).at_most(4 * SECOND).build().unwrap(), Access::Exclusive);
+    // Only the first has a limit, so nothing else sets a timer for it.
+    let locks = [limited("a"), (world.lock("b"), Access::Exclusive)];
+    let (guard, _) = tokio::join!(granted(locks, TERM), async {
+        sleep(11 * SECOND).await;
+        rival.release().await
+    });
+    assert_eq!(guard.token("a").get(), 1, "it was not acquired again");
+    soon(guard.stopping()).await;
+    assert!(on_time(world.clock.elapsed(), 13 * SECOND), "{:?}", world.clock.elapsed());
+    assert!(soon(guard.run(pending::<()>())).await.is_err());
+    assert!(on_time(world.clock.elapsed(), 15 * SECOND), "{:?}", world.clock.elapsed());
+}
+
+#[test]
+fn what_cannot_work_is_refused_with_its_cause() {
+    let lock = || Lock::new(MemoryStore::builder().exclusive_only().build(), "a").unwrap();
+    let permit = |limit, slots_only| Access::Permit { limit, slots_only };
+    let refusal = |access| Request::new([(lock(), access)]).unwrap_err();
+    assert!(matches!(refusal(Access::Shared), LockError::NoSharedMode));
+    assert!(matches!(refusal(permit(2, false)), LockError::NeedsSlotsOnly));
+    assert!(matches!(refusal(permit(65, true)), LockError::InvalidLimit { limit: 65 }));
+    for access in [Access::Shared, permit(2, true)] {
+        let request = Request::new([(Lock::new(MemoryStore::new(), "a").unwrap(), access)]);
+        let error = request.unwrap().period(Period::of(SECOND)).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidArgument);
+        assert!(error.to_string().contains("exclusive"), "{error}");
+    }
+}
