@@ -1,6 +1,6 @@
 use std::{fmt, sync::Arc};
 
-use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait, Waiting};
+use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait};
 use tenure_store::{LockName, Sharing};
 
 use super::{holding::Part, lease, named::Named, readers, slots::Slots, writer};
@@ -111,14 +111,9 @@ impl Member {
         matches!(*self.steps, [Step::Exclusive(_) | Step::Writer { .. }])
     }
 
-    /// Returns whether its acquire can be polled without tokio's timers, if its store is driven on
-    /// Tenure's thread.
-    pub(super) fn needs_no_timers(&self) -> bool {
-        match &*self.steps {
-            [Step::Exclusive(_)] => true,
-            [Step::Writer { lock, .. }] => lock.config.waiting() != Waiting::Block,
-            _ => false,
-        }
+    /// Returns whether it is one ordinary lease, whose driver does all the waiting.
+    pub(super) fn is_plain(&self) -> bool {
+        matches!(*self.steps, [Step::Exclusive(_)])
     }
 
     pub(super) fn remember(&self, token: Token) {

@@ -84,14 +84,11 @@ impl MultiLock {
         let background = self.members.iter().all(|member| member.lock().context().background);
         let locks = self.clone();
         async move {
-            // Without a task of its own, an uncontended lock costs no more than a plain one.
+            // A plain lock needs no task of its own.
             if let [member] = &*locks.members
-                && member.needs_no_timers()
+                && member.is_plain()
             {
-                let mut guard = MultiGuard::empty([member.name().clone()]);
-                guard.add(0, member.steps[0].acquire(waits[0]).await?);
-                identify_all(&guard).await;
-                return Ok(guard);
+                return member.lock().acquire_while(waits[0], None).await.map(MultiGuard::from);
             }
             let acquire = Box::pin(locks.acquire_all(waits));
             if !background {
@@ -140,7 +137,9 @@ impl MultiLock {
         }
         let view = guard.view();
         view.0.iter().for_each(|lease| lease.adjust_time_limit(TimeLimit::start));
-        identify_all(guard).await;
+        let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
+        let records = join_all(identified.map(identify));
+        records.await;
         Ok(view.0.len() == 1 || view.stopping().is_none())
     }
 }
@@ -150,11 +149,6 @@ impl From<Member> for MultiLock {
     fn from(member: Member) -> Self {
         Self { members: Arc::new([member]), order: Arc::new([0]) }
     }
-}
-
-async fn identify_all(guard: &MultiGuard) {
-    let identified = guard.view().0.iter().filter(|lease| lease.context().identity().is_some());
-    join_all(identified.map(identify)).await;
 }
 
 /// Returns a pause of up to ten shortest polls, which keeps rivals from starting again in step.

@@ -1,6 +1,5 @@
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
-use futures_util::FutureExt as _;
 use tenure_core::{Turnstile, Wait, Waiting};
 use tenure_store::{Inspection, Sharing};
 use tokio::time::{sleep, timeout};
@@ -8,7 +7,7 @@ use tokio::time::{sleep, timeout};
 use super::lease;
 use crate::{
     context::LockContext, driver::Driver, error::AcquireError, guard::Guard, identify::identify,
-    process::thread, request,
+    request,
 };
 
 /// The pauses between a writer's checks for readers.
@@ -38,29 +37,13 @@ pub(super) async fn acquire(
     let driver = Driver::start(lock, if time_left.is_zero() { Wait::Once } else { wait }, None)?;
     if !blocks {
         driver.answered().await;
-        if let Some(decided) = driver.granted().now_or_never() {
-            return decided.map(|token| Guard::new(driver, token));
-        }
     }
-    let wait = wait_behind_turnstile(driver, Arc::clone(lock), Arc::clone(turnstile), when);
-    if lock.background && !thread::is_current() {
-        return thread::run_with_leases(wait).await.map_err(AcquireError::Failed)?;
-    }
-    Box::pin(wait).await
-}
-
-async fn wait_behind_turnstile(
-    driver: Driver,
-    lock: Arc<LockContext>,
-    turnstile: Arc<LockContext>,
-    when: Turnstile,
-) -> Result<Guard, AcquireError> {
     let mut held = None;
     let keep_readers_out = async {
         if when == Turnstile::WhenReadersHold {
-            until_readers_hold(&lock).await;
+            until_readers_hold(lock).await;
         }
-        hold(&turnstile, &mut held).await
+        hold(turnstile, &mut held).await
     };
     let granted = tokio::select! {
         biased;
