@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, sync::Arc};
 
 use serde_json::{Value, json};
-use tenure::{Grant, HolderInfo, LockName, LockStatus, Store, StoreError, Token, admin};
+use tenure::{Grant, HolderInfo, LockName, LockStatus, Role, Store, StoreError, Token, admin};
 use tokio::task::JoinSet;
 
 use crate::{
@@ -11,8 +11,6 @@ use crate::{
     timestamp,
 };
 
-/// What separates a semaphore's name from the number of one of its slots.
-const SLOT: &str = "~slot~";
 const CONCURRENT_READS: usize = 8;
 /// How many holders a one-line summary names.
 const NAMED: usize = 3;
@@ -23,6 +21,8 @@ pub(crate) struct Holders {
     pub(crate) all: Vec<Holder>,
     /// The keys that block the lock and may be application data.
     pub(crate) warnings: Vec<String>,
+    /// A writer that holds off new readers.
+    pub(crate) waiting_writer: Option<Holder>,
 }
 
 #[derive(Debug)]
@@ -53,11 +53,11 @@ impl Holders {
 
     /// Describes a lock of a listing, whose name may be derived from another lock's.
     pub(crate) fn listed(status: LockStatus) -> Self {
-        let name = String::from_utf8_lossy(status.name.as_bytes());
-        let numbered = |mark| name.rsplit_once(mark)?.1.parse::<u8>().ok();
-        let waits = name.ends_with("~turnstile") || numbered("~queue~").is_some();
-        let other = if waits { Mode::Waiting } else { Mode::Exclusive };
-        let mode = numbered(SLOT).map_or(other, Mode::Permit);
+        let mode = match Role::split(status.name.as_bytes()).1 {
+            Role::Turnstile | Role::Queue(_) => Mode::Waiting,
+            Role::Slot(slot) => u8::try_from(slot).map_or(Mode::Exclusive, Mode::Permit),
+            Role::Lock | Role::Done | _ => Mode::Exclusive,
+        };
         Self::of(status, mode)
     }
 
@@ -66,7 +66,9 @@ impl Holders {
         let holder = |grant| Holder { mode, grant, read_token: None };
         let mut holders: Vec<_> = status.grants.into_iter().map(holder).collect();
         holders.sort_by_key(|holder| holder.grant.token);
-        Self { all: holders, warnings: status.warnings }
+        let waiting = |grant| Holder { mode: Mode::Waiting, grant, read_token: None };
+        let waiting_writer = status.waiting_writer.map(waiting);
+        Self { all: holders, warnings: status.warnings, waiting_writer }
     }
 
     /// Adds the holders of the first `limit` slots of `name`.
@@ -132,16 +134,28 @@ impl Holders {
         self.all.iter().any(|holder| holder.mode == Mode::Shared)
     }
 
-    /// Returns `free`, or `held by …` with a line for each of several holders.
+    /// Returns `free`, or `held by …` with a line for each of several holders, and one for a waiting
+    /// writer.
     pub(crate) fn lines(&self) -> Vec<String> {
-        match self.headline() {
+        let mut lines = match self.headline() {
             Some(headline) => {
                 let holders = self.all.iter().map(|holder| format!("  {}", holder.details()));
                 let warnings = self.warnings.iter().map(|text| format!("warning: {text}"));
                 [format!("{headline}:")].into_iter().chain(holders).chain(warnings).collect()
             }
             None => vec![self.summary()],
-        }
+        };
+        let writer = self.writer();
+        lines
+            .extend(writer.map(|it| format!("a writer is waiting{it}, and holds off new readers")));
+        lines
+    }
+
+    /// Returns ` (pid 7 on web-1)` if a writer waits, or an empty text if its identity is unknown.
+    pub(crate) fn writer(&self) -> Option<String> {
+        let writer = self.waiting_writer.as_ref()?;
+        let is_known = writer.grant.info.is_some() || writer.grant.holder.is_some();
+        Some(writer.who().filter(|_| is_known).map(|who| format!(" ({who})")).unwrap_or_default())
     }
 
     /// Returns `free`, or `held by …` in one line, with the first warning.
@@ -183,6 +197,7 @@ impl Holders {
             }
         }
         object["holders"] = holders.into();
+        object["waiting_writer"] = self.waiting_writer.as_ref().map(Holder::fields).into();
         object
     }
 
@@ -192,6 +207,7 @@ impl Holders {
         object["held"] = (!self.is_empty()).into();
         object["holders"] = self.all.iter().map(Holder::fields).collect();
         object["warnings"] = self.warnings.as_slice().into();
+        object["waiting_writer"] = self.waiting_writer.as_ref().map(Holder::fields).into();
         object["name"] = String::from_utf8_lossy(name.as_bytes()).into();
         object["store"] = store.into();
         object
@@ -289,7 +305,7 @@ impl Mode {
 
 /// Returns the name of a semaphore's slot, or of the fence for that slot.
 pub(crate) fn slot_name(name: &[u8], slot: u8) -> Vec<u8> {
-    [name, format!("{SLOT}{slot}").as_bytes()].concat()
+    [name, Role::Slot(slot.into()).to_string().as_bytes()].concat()
 }
 
 fn process(info: &HolderInfo) -> String {

@@ -35,6 +35,8 @@ const MAX_DEPTH: usize = 1_000;
 pub(super) enum Obstacle {
     /// An enclosing run holds the lock until the caller has ended.
     EnclosingRun(Pid),
+    /// An enclosing run is a reader, and a writer that waits for it holds off the caller.
+    WaitingWriter(Pid),
     /// The caller has inherited a descriptor that holds the lock's file.
     Descriptor(i32),
     /// An enclosing run holds the lock, but the wait may still end.
@@ -75,9 +77,15 @@ impl Place {
         format!("{}:{}:{mode}", self.key, name_key(target))
     }
 
-    /// Checks a lock that the store has refused, and whose `holders` it has named.
-    pub(super) fn obstacle(&self, target: &Target, holders: &Holders) -> Option<Obstacle> {
-        if let Some(descriptor) = self.inherited_descriptor(target) {
+    /// Checks a lock that the store has refused, and whose `holders` it has named. `again` says that
+    /// the caller has been kept out since an earlier check.
+    pub(super) fn obstacle(
+        &self,
+        target: &Target,
+        holders: &Holders,
+        again: bool,
+    ) -> Option<Obstacle> {
+        if let Some(descriptor) = self.inherited_descriptor(target, holders) {
             return Some(Obstacle::Descriptor(descriptor));
         }
         let (name, host) = (name_key(target), store::host_name());
@@ -103,13 +111,19 @@ impl Place {
             if conflicts && waits {
                 return Some(Obstacle::EnclosingRun(holder));
             }
+            // Hardly anything else keeps a reader out for long, even if the store shows no writer.
+            let is_held_off =
+                holders.waiting_writer.is_some() || (again && target.access == Access::Shared);
+            if is_held_off && mode.starts_with('s') && waits {
+                return Some(Obstacle::WaitingWriter(holder));
+            }
             possible = Some(Obstacle::Possible(holder));
         }
         possible
     }
 
     /// Finds the descriptor that `flock FOLDER/NAME.lock tenure run NAME` has passed on.
-    fn inherited_descriptor(&self, target: &Target) -> Option<i32> {
+    fn inherited_descriptor(&self, target: &Target, holders: &Holders) -> Option<i32> {
         let mut file = OsString::from(&target.name);
         file.push(".lock");
         let file = self.folder.as_ref()?.canonicalize().ok()?.join(file);
@@ -120,7 +134,9 @@ impl Place {
             let field = |name| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
             let inherited = i32::from_str_radix(field("flags:")?, 8).ok()? & libc::O_CLOEXEC == 0;
             let lock = field("lock:").filter(|lock| lock.contains("FLOCK"))?;
-            let conflicts = lock.contains("WRITE") || target.access == Access::Exclusive;
+            let conflicts = lock.contains("WRITE")
+                || target.access == Access::Exclusive
+                || holders.waiting_writer.is_some();
             (inherited && conflicts).then_some(descriptor)
         })
     }

@@ -81,7 +81,12 @@ impl Report {
         let mut fields = about(lock, holders);
         fields["kind"] = ErrorKind::Busy.as_str().into();
         self.notice("busy", fields, || {
-            if holders.is_empty() {
+            if let Some(writer) = holders.writer() {
+                format!(
+                    "{lock:?} has a writer waiting for it{writer}, and is {}",
+                    holders.summary()
+                )
+            } else if holders.is_empty() {
                 // It has become free since it was refused, or the store did not say.
                 format!("{lock:?} is held by another client")
             } else if behind_writer && holders.warnings.is_empty() {
@@ -98,6 +103,11 @@ impl Report {
                 "{lock:?} is held by the tenure that started this one (pid {pid}), which keeps it \
                  until this process ends, so the wait would never end: locks are not re-entrant; \
                  remove the inner lock, or give it another name"
+            ),
+            Obstacle::WaitingWriter(pid) => format!(
+                "{lock:?} has a writer waiting for the tenure that started this one (pid {pid}), which \
+                 keeps the lock until this process ends, so the wait would never end: the lock is \
+                 already held for reading, so remove the inner lock"
             ),
             Obstacle::Descriptor(descriptor) => format!(
                 "{lock:?} is held through descriptor {descriptor}, which this process inherited from \
@@ -357,7 +367,9 @@ impl Report {
 
 /// Returns `waiting for NAME: held by …`.
 pub(super) fn waiting_line(lock: &OsStr, holders: &Holders) -> String {
-    if holders.is_empty() {
+    if let Some(writer) = holders.writer() {
+        format!("waiting for {lock:?}: {}; a writer is waiting{writer}", holders.summary())
+    } else if holders.is_empty() {
         format!("waiting for {lock:?}")
     } else {
         format!("waiting for {lock:?}: {}", holders.summary())

@@ -101,6 +101,8 @@ impl Target {
             if let Access::Permit { limit, .. } = self.access {
                 holders.add_permits(store, name, limit).await.ok()?;
             }
+            // A writer is not held off by another, and may find itself there.
+            holders.waiting_writer.take_if(|_| self.access == Access::Exclusive);
             Some(holders)
         };
         timeout(self.lock.config().attempt_timeout(), read).await.ok().flatten().unwrap_or_default()

@@ -160,7 +160,9 @@ pub(super) async fn narrate(
         if !live {
             pause = LONGEST_RECHECK.min(pause * 2);
         }
-        if let Some(obstacle) = is_new.then(|| place.obstacle(target, &holders)).flatten() {
+        let obstacle = place.obstacle(target, &holders, !is_new);
+        if let Some(obstacle) = obstacle.filter(|it| is_new || !matches!(it, Obstacle::Possible(_)))
+        {
             line = StatusLine::default();
             report.obstacle(&target.name, &holders, obstacle);
             if !matches!(obstacle, Obstacle::Possible(_)) {

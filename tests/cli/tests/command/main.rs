@@ -32,3 +32,4 @@ mod signals;
 mod sqlserver;
 mod stores;
 mod terminal;
+mod writers;

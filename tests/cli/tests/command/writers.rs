@@ -1,0 +1,90 @@
+//! Writers that wait behind readers, on stores with a turnstile and with a queue.
+
+use std::{thread::sleep, time::Duration};
+
+use nix::sys::signal::Signal;
+use tenure_catalogue::find;
+
+use crate::{
+    redis_server::Server,
+    support::{Home, Running, stderr, stdout},
+};
+
+/// Calls `test` with a home and the address of each kind of store that has readers.
+fn on_each_store(test: impl Fn(&Home, &str)) {
+    for store in ["file", "redis", "redis-queue", "postgres", "etcd", "zookeeper"] {
+        let deployment = find(store).unwrap().start().unwrap();
+        let (home, url) = (Home::new(), deployment.url());
+        assert!(home.output(["store", "init", &url]).status.success(), "{store}");
+        test(&home, &url);
+    }
+}
+
+fn until(what: &str, mut is_true: impl FnMut() -> bool) {
+    let came = (0..1_200).any(|_| {
+        is_true() || {
+            sleep(Duration::from_millis(50));
+            false
+        }
+    });
+    assert!(came, "{what}");
+}
+
+fn waiting_pid(home: &Home, url: &str) -> Option<i64> {
+    home.objects(&["status", "--json", "--store", url, "n"])[0]["waiting_writer"]["pid"].as_i64()
+}
+
+#[test]
+fn a_waiting_writer_is_shown_and_fails_a_nested_reader() {
+    on_each_store(|home, url| {
+        let inner = format!("tenure run --store \"{url}\" --shared n echo inner; echo $?");
+        let job = format!("{inner}; until [ -e go ]; do sleep 0.05; done; {inner}");
+        let line = format!("tenure run --store '{url}' --shared n -- sh -c '{job}'");
+        let mut reader = Running::of(&mut home.shell(&line));
+        assert_eq!([reader.line(), reader.line()], ["inner", "0"], "{url}");
+        assert_eq!(waiting_pid(home, url), None);
+
+        let mut writer = home.start(["run", "--store", url, "n", "echo", "wrote"]);
+        until(url, || waiting_pid(home, url) == Some(writer.pid().as_raw().into()));
+        let named = format!("(pid {} on ", writer.pid());
+        let status = stdout(&home.output(["status", "--store", url, "n"]));
+        assert!(status.contains(&format!("\na writer is waiting {named}")), "{url}: {status}");
+        let refused = stderr(&home.output(["run", "--store", url, "-n", "-s", "n", "true"]));
+        assert!(refused.contains(&named), "{url}: {refused}");
+
+        std::fs::write(home.folder.path().join("go"), "").unwrap();
+        reader.tells("the wait would never end");
+        assert_eq!((reader.rest(), writer.rest()), (vec!["75".into()], vec!["wrote".into()]));
+    });
+}
+
+#[test]
+fn a_paused_writer_is_not_starved() {
+    let (server, home) = (Server::start(&[]), Home::new());
+    let url = server.url();
+    let mut reader = home.hold(&["--store", &url, "--ttl", "1h", "--shared", "n"]);
+    let mut writer = home.start(["run", "--store", &url, "--ttl", "3s", "n", "echo", "wrote"]);
+    until("it takes the turnstile", || waiting_pid(&home, &url).is_some());
+    writer.signal(Signal::SIGSTOP);
+    until("the turnstile expires", || server.time_to_live("n~turnstile") == -2);
+    writer.signal(Signal::SIGCONT);
+    until("it takes the turnstile again", || waiting_pid(&home, &url).is_some());
+    reader.stop();
+    assert_eq!(writer.rest(), ["wrote"]);
+}
+
+#[test]
+fn a_dead_waiter_in_the_fair_queue_holds_off_readers_only_for_its_own_ttl() {
+    let (server, home) = (Server::start(&[]), Home::new());
+    let url = format!("{}?queue=fair", server.url());
+    let _reader = home.hold(&["--store", &url, "--ttl", "1h", "--shared", "n"]);
+    let mut dead = home.start(["run", "--store", &url, "--ttl", "3s", "n", "true"]);
+    dead.tells("waiting for");
+    // This one extends the life of the list.
+    let mut gone = home.start(["run", "--store", &url, "--ttl", "1h", "n", "true"]);
+    gone.tells("waiting for");
+    dead.signal(Signal::SIGKILL);
+    gone.stop();
+    let next = home.output(["run", "--store", &url, "--shared", "-w", "60s", "n", "true"]);
+    assert!(next.status.success(), "{}", stderr(&next));
+}
