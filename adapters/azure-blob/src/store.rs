@@ -5,14 +5,11 @@ use tenure_azure::{Identity, service_error};
 use tenure_core::{Token, Waiting};
 use tenure_dialects::{
     azure_blob::{BlobName, LONGEST_TERM, LeaseId, SHORTEST_TERM, Sight, inspect, mark},
-    record::{
-        Step,
-        fence::{self, Offer, Verdict},
-    },
+    record::{Answer, Step, fence},
 };
 use tenure_store::{
-    Admin, Admitting, Call, ConnectError, Executing, FenceError, Fences, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, Profile, Store, StoreError,
+    Admin, AdminFuture, Admitting, Call, ConnectError, Executing, Fences, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, Profile, Store, StoreError, period_fence,
 };
 
 use crate::{
@@ -96,11 +93,12 @@ impl AzureBlobStore {
         container.decode(&answer, Sight::read)
     }
 
-    async fn mark(
+    async fn mark<T>(
         &self,
         resource: &[u8],
-        (mut offer, mut step): (Offer, Step<Verdict>),
-    ) -> Result<(), FenceError> {
+        mut step: Step<T>,
+        mut next: impl FnMut(Answer) -> Step<T>,
+    ) -> Result<T, StoreError> {
         let (container, blob) = (self.container(), BlobName::of_fence(resource));
         let verdict = container.background(async {
             let mut last = None;
@@ -109,7 +107,7 @@ impl AzureBlobStore {
                     Step::Send(operation) => {
                         let asked = mark::ask(operation);
                         let answer = container.send(&blob, &asked, Bytes::new()).await?;
-                        step = offer.next(mark::read(operation, read(&answer)));
+                        step = next(mark::read(operation, read(&answer)));
                         last = Some(answer);
                     }
                     Step::Done(verdict) => {
@@ -124,7 +122,7 @@ impl AzureBlobStore {
                 }
             }
         });
-        Ok(verdict.await??)
+        verdict.await
     }
 
     pub(crate) fn container(&self) -> &Container {
@@ -185,6 +183,17 @@ fn unknown_state() -> StoreError {
 
 impl Fences for AzureBlobStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        Box::pin(self.mark(resource, fence::install(token)))
+        let (mut offer, step) = fence::install(token);
+        Box::pin(async move { Ok(self.mark(resource, step, |answer| offer.next(answer)).await??) })
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        let (resource, (reset, step)) = (period_fence(lock), fence::reset(expected, new));
+        Box::pin(async move { self.mark(&resource, step, |answer| reset.next(answer)).await })
     }
 }

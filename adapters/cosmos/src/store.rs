@@ -2,7 +2,9 @@ use std::sync::Arc;
 
 use tenure_azure::Identity;
 use tenure_core::{Leader, Token};
-use tenure_store::{Admitting, ConnectError, Fences, Leaders, LockName, Looking, Proclaiming};
+use tenure_store::{
+    AdminFuture, Admitting, ConnectError, Fences, Leaders, LockName, Looking, Proclaiming,
+};
 use tenure_support::record;
 
 use crate::{collection::Collection, self_check::self_check};
@@ -57,6 +59,15 @@ tenure_support::delegate_record_store!(RecordStore);
 impl Fences for RecordStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
         self.0.install(resource, token)
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        self.0.reset_period(lock, expected, new)
     }
 }
 

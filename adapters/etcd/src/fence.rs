@@ -4,7 +4,9 @@ use tenure_dialects::etcd::{
     fence::{self, Offer, Verdict},
     read_fence,
 };
-use tenure_store::{Admitting, FenceError, Fences, LockName, StoreError};
+use tenure_store::{
+    AdminFuture, Admitting, FenceError, Fences, LockName, StoreError, period_fence,
+};
 
 use crate::{client::deadline, store::EtcdStore};
 
@@ -84,5 +86,18 @@ impl Fences for EtcdStore {
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
         let (mut offer, step) = read_fence::admit(resource, token);
         Box::pin(async move { Ok(self.0.run(step, |answer| offer.next(answer)).await??) })
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        Box::pin(async move {
+            let resource = period_fence(lock);
+            let (reset, step) = fence::reset(&resource, expected, new);
+            self.0.run(step, |answer| reset.next(answer)).await
+        })
     }
 }

@@ -143,6 +143,16 @@ impl FileFence {
         Ok(self.enter(&folder)?.shared_fence()?.admit_read(token)?)
     }
 
+    /// Durably sets the fence to `new` if its token is `expected`, and returns whether it was.
+    pub(crate) fn reset(&self, expected: Token, new: Token) -> Result<bool, Failure> {
+        let folder = Folder::open(&self.folder)?;
+        let bar = self.enter(&folder)?;
+        if bar.highest()? != Some(expected) {
+            return Ok(false);
+        }
+        bar.replace("fence", &encode(new)).map(|()| true)
+    }
+
     /// Waits for its turn at the bar.
     fn enter<'a>(&'a self, folder: &'a Folder) -> Result<Bar<'a>, Failure> {
         let _guard = Guard::lock(folder, &format!("{}.fence.guard", self.file))?;

@@ -2,15 +2,16 @@ use std::{
     fmt,
     os::fd::OwnedFd,
     path::{Path, PathBuf},
+    pin::Pin,
     sync::Arc,
     time::Duration,
 };
 
 use tenure_core::{Promise, ReadToken, Reply, RequestKind, Token, Waiting};
 use tenure_store::{
-    Admin, Admitting, Answer, Call, ConnectError, ErrorKind, Executing, Failover, Fairness,
-    FenceError, Fences, Fencing, Finding, Guarantees, HolderInfo, Inspecting, Inspection, Leaders,
-    LockName, Notices, Profile, Pruner, Sharing, Store, StoreError, Tenancy,
+    Admin, AdminFuture, Admitting, Answer, Call, ConnectError, ErrorKind, Executing, Failover,
+    Fairness, Fences, Fencing, Finding, Guarantees, HolderInfo, Inspecting, Inspection, Leaders,
+    LockName, Notices, Profile, Pruner, Sharing, Store, StoreError, Tenancy, period_fence,
 };
 
 use crate::{
@@ -298,14 +299,23 @@ impl Fences for FileStore {
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
         self.at_fence(resource, move |fence| fence.admit_read(token))
     }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        self.at_fence(&period_fence(lock), move |fence| Ok(fence.reset(expected, new)?))
+    }
 }
 
 impl FileStore {
-    fn at_fence(
+    fn at_fence<T: Send + 'static, E: From<StoreError> + From<Failure> + Send + 'static>(
         &self,
         resource: &[u8],
-        check: impl FnOnce(FileFence) -> Result<(), FenceError> + Send + 'static,
-    ) -> Admitting<'_> {
+        check: impl FnOnce(FileFence) -> Result<T, E> + Send + 'static,
+    ) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + '_>> {
         let inner = Arc::clone(&self.inner);
         let resource = LockName::new(resource);
         Box::pin(async move {

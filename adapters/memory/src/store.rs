@@ -14,7 +14,7 @@ use tenure_store::{
     Admin, AdminFuture, Admitting, Answer, BreakOutcome, Call, Clock, Executing, Failover,
     Fairness, Fences, Fencing, Guarantees, HolderInfo, Inspecting, Inspection, Leaders, LockName,
     LockStatus, Looking, Notices, Page, Proclaiming, Profile, Sharing, Store, StoreError,
-    SystemClock, Tenancy,
+    SystemClock, Tenancy, period_fence,
 };
 
 use crate::{
@@ -324,6 +324,21 @@ impl Fences for MemoryStore {
 
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
         self.with_fence(resource, move |fence| fence.admit_read(token))
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let (mut state, _) = self.shared.state();
+            let fence = state.fences.get_mut(&period_fence(lock));
+            let fence = fence.filter(|fence| fence.highest() == Some(expected));
+            Ok(fence.map(|fence| *fence = SharedFence::restored(Some(new), None)).is_some())
+        })
     }
 }
 

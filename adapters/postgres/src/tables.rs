@@ -28,6 +28,16 @@ macro_rules! delegate_tables {
                 let $this = self;
                 $tables.admit_read(resource, token)
             }
+
+            fn reset_period<'a>(
+                &'a self,
+                lock: &'a tenure_store::LockName,
+                expected: tenure_core::Token,
+                new: tenure_core::Token,
+            ) -> tenure_store::AdminFuture<'a, bool> {
+                let $this = self;
+                $tables.reset_period(lock, expected, new)
+            }
         }
 
         impl tenure_store::Leaders for $store {

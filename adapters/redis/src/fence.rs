@@ -1,6 +1,6 @@
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::redis::fence::{self, Offer};
-use tenure_store::{Admitting, FenceError, Fences};
+use tenure_store::{AdminFuture, Admitting, FenceError, Fences, LockName, period_fence};
 
 use crate::{conversation::Started, store::RedisStore};
 
@@ -74,6 +74,16 @@ impl Fences for RedisStore {
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
         let (fence, note) = (Self::fence_key(resource), note_key(resource));
         Box::pin(async move { self.offer(fence::admit_read(&fence, &note, token)).await })
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        let fence = Self::fence_key(&period_fence(lock));
+        Box::pin(async move { self.client().run_once(fence::reset(&fence, expected, new)).await })
     }
 }
 

@@ -1,8 +1,8 @@
 use std::{error::Error, fmt, pin::Pin, time::Duration};
 
-use tenure_core::{Failure, ReadToken, StaleToken, Token};
+use tenure_core::{Failure, ReadToken, Role, StaleToken, Token};
 
-use crate::{Clock as _, ErrorKind, LockName, StoreError, SystemClock};
+use crate::{AdminFuture, Clock as _, ErrorKind, LockName, StoreError, SystemClock};
 
 /// The holder of a lock, such as a `tenure::Guard`.
 ///
@@ -60,6 +60,34 @@ pub trait Fences: Send + Sync {
     fn admit_read<'a>(&'a self, _resource: &'a [u8], _token: ReadToken) -> Admitting<'a> {
         Box::pin(async { Err(no_read_fences()) })
     }
+
+    /// Sets the fence [`period_fence`] of `lock` to `new` if its token is `expected`, in one atomic
+    /// step that is as durable as [`install`](Self::install). Returns whether it did. It never creates
+    /// the fence.
+    ///
+    /// This is the only way to lower a fence, which is why it takes a lock and not a resource.
+    ///
+    /// # Errors
+    ///
+    /// The request failed; the error says whether it may have been executed. By default it fails with
+    /// [`ErrorKind::Unsupported`].
+    fn reset_period<'a>(
+        &'a self,
+        _lock: &'a LockName,
+        _expected: Token,
+        _new: Token,
+    ) -> AdminFuture<'a, bool> {
+        Box::pin(async {
+            Err(StoreError::unsupported("this store cannot reset a period's record"))
+        })
+    }
+}
+
+/// Returns the resource whose fence records until when the scheduled job of `lock` is done. Its token
+/// is a time in Unix seconds.
+#[must_use]
+pub fn period_fence(lock: &LockName) -> Vec<u8> {
+    [lock.as_bytes(), Role::Done.to_string().as_bytes()].concat()
 }
 
 fn no_read_fences() -> FenceError {

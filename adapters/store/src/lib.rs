@@ -29,7 +29,7 @@ pub use clock::{Clock, SystemClock};
 pub use credential_file::CredentialFile;
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
-pub use fences::{Admitting, FenceError, Fences, Holder, until_committed};
+pub use fences::{Admitting, FenceError, Fences, Holder, period_fence, until_committed};
 pub use guarantees::{
     Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Sharing, Tenancy, Unmet,
 };

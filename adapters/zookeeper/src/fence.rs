@@ -3,7 +3,9 @@ use tenure_dialects::zookeeper::{
     LockPath,
     fence::{Entry, Refusal, judge},
 };
-use tenure_store::{Admitting, FenceError, Fences, StoreError};
+use tenure_store::{
+    AdminFuture, Admitting, FenceError, Fences, LockName, StoreError, period_fence,
+};
 use zookeeper_client::{CreateMode, Error, MultiWriter};
 
 use crate::{connection::Connection, failure::failed, read_fence, store::ZooKeeperStore};
@@ -90,10 +92,14 @@ fn refused(place: &str, refusal: Refusal) -> FenceError {
     if let Refusal::Stale(stale) = refusal {
         return stale.into();
     }
+    no_fence(place).into()
+}
+
+fn no_fence(place: &str) -> StoreError {
     let text = format!(
         "{place}: this node holds no token, so it is not a fence; use another resource name"
     );
-    StoreError::refused(text).into()
+    StoreError::refused(text)
 }
 
 impl Fences for ZooKeeperStore {
@@ -107,6 +113,21 @@ impl Fences for ZooKeeperStore {
 
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
         Box::pin(self.offer_read(resource, token, false))
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        Box::pin(async move {
+            let path = LockPath::of(&period_fence(lock)).fence().to_string();
+            let session = self.session().await?;
+            let connection = session.connection();
+            let reset = self.0.with_timeout(&path, reset(connection, &path, expected, new)).await?;
+            reset.ok_or_else(|| no_fence(&format!("{}: fence {path}", connection.place())))
+        })
     }
 }
 
@@ -161,6 +182,30 @@ async fn attempt(
         }
     }
     commit(transaction).await
+}
+
+/// Sets the fence to `new` if its token is `expected`, and returns whether it was. Returns `None` if
+/// the node holds no token.
+async fn reset(
+    connection: &Connection,
+    path: &str,
+    expected: Token,
+    new: Token,
+) -> Result<Option<bool>, Error> {
+    let client = connection.client();
+    let (data, stat) = match client.get_data(path).await {
+        Err(Error::NoNode) => return Ok(Some(false)),
+        read => read?,
+    };
+    match judge(Some(&data), expected) {
+        Ok(Entry::Keep) => {}
+        Err(Refusal::NoFence) => return Ok(None),
+        Ok(_) | Err(_) => return Ok(Some(false)),
+    }
+    match client.set_data(path, new.to_string().as_bytes(), Some(stat.version)).await {
+        Err(Error::BadVersion | Error::NoNode) => Ok(Some(false)),
+        written => written.map(|_| Some(true)),
+    }
 }
 
 async fn commit(mut transaction: MultiWriter<'_>) -> Result<(), Trouble> {

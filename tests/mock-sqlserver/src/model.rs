@@ -426,6 +426,14 @@ impl State {
                     return one(left).ok();
                 }
             }
+            [Value::Integer(new), Value::Bytes(fence), Value::Integer(expected)]
+                if is(admin::LEASES.reset_fence(key, token, token)) =>
+            {
+                if self.fences.get(fence) == Some(expected) {
+                    self.keep(format_args!("fence {} {new}", Hex(fence)));
+                    return one(*new).ok();
+                }
+            }
             [Value::Bytes(lock), Value::Integer(held), Value::Bytes(info)] => {
                 let kind = kind(&|all| all.record_holder(key, token, b""))?;
                 self.holders.insert((lock.clone(), kind, *held), info.clone());

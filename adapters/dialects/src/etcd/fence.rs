@@ -104,6 +104,38 @@ impl Offer {
     }
 }
 
+/// Starts setting the fence of `resource` to `new` if its token is `expected`. The result is whether it
+/// was.
+///
+/// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
+/// former holders again.
+#[must_use]
+pub fn reset(resource: &[u8], expected: Token, new: Token) -> (Reset, Step<'_, bool>) {
+    let unchanged =
+        Compare::new(key(resource), Relation::Equal, Property::Value(digits(expected.get())));
+    let current = Act::Range(Range::of_key(key(resource)));
+    let txn = Txn::when(unchanged, [Some(raise(resource, new)), None], [Some(current), None]);
+    (Reset, Step::Send(Operation::Txn(txn)))
+}
+
+/// A [`reset`] in progress.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Reset;
+
+impl Reset {
+    /// Handles etcd's response.
+    #[must_use]
+    pub fn next<'a>(self, answer: Answer<'_>) -> Step<'a, bool> {
+        Step::Done(found(answer).and_then(|(written, found)| match found {
+            _ if written => Ok(true),
+            [[]] => Ok(false),
+            [[fence]] => read(fence.value).map(|_| false).ok_or(Trouble::NoToken),
+            _ => Err(Trouble::Garbled),
+        }))
+    }
+}
+
 /// Starts a search for the key of `lock` that was created with `token`, for use with [`held`].
 #[must_use]
 pub fn find(lock: &[u8], token: Token) -> (Find, Step<'_, ()>) {
@@ -185,6 +217,20 @@ mod tests {
         for value in [&b"34"[..], b"x", b"", b"000000000000000003x", b"9999999999999999999"] {
             assert_eq!(verdict(33, true, value), Err(Trouble::NoToken));
         }
+    }
+
+    #[test]
+    fn a_reset_tells_another_token_from_other_data() {
+        let refused = |value| {
+            let key = b"job~done:fence:1";
+            let fence = [KeyValue { key, value, create_revision: 1, mod_revision: 1, lease: 0 }];
+            match Reset.next(Answer::Txn { succeeded: false, revision: 9, found: &[&fence] }) {
+                Step::Done(result) => result,
+                Step::Send(_) => panic!("not done"),
+            }
+        };
+        assert_eq!(refused(b"0000000000000000034"), Ok(false));
+        assert_eq!(refused(b"34"), Err(Trouble::NoToken));
     }
 
     #[test]

@@ -29,6 +29,7 @@ pub const LEASES: AdminStatements = AdminStatements {
     locks: Ok(include_str!("list.sql")),
     readers: Some(include_str!("list_readers.sql")),
     break_lock: Ok(include_str!("break.sql")),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("lease", "tenure_v1_lease"),
 };
 
@@ -42,5 +43,6 @@ pub const GET_LOCK: AdminStatements = AdminStatements {
                      connection: stop the holder, or end the connection and all its locks with KILL \
                      CONNECTION_ID",
     ),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("get_lock", "tenure_v1_counter"),
 };

@@ -35,6 +35,7 @@ pub const LEASES: AdminStatements = AdminStatements {
     locks: Ok(include_str!("list.sql")),
     readers: Some(include_str!("list_readers.sql")),
     break_lock: Ok(include_str!("break.sql")),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("lease", "NOT EXISTS (SELECT FROM tenure_v1_lease WHERE key = holder.key)"),
 };
 
@@ -50,6 +51,7 @@ pub const ADVISORY: AdminStatements = AdminStatements {
                      session: stop the holder, or end the session and all its locks with SELECT \
                      pg_terminate_backend(BACKEND)",
     ),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!(
         "advisory",
         "('x' || encode(substr(key, 1, 8), 'hex'))::bit(64)::bigint NOT IN (

@@ -60,6 +60,39 @@ impl Offer {
     }
 }
 
+/// Starts setting the fence to `new` if its token is `expected`. The result is whether it was.
+///
+/// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
+/// former holders again.
+#[must_use]
+pub const fn reset(expected: Token, new: Token) -> (Reset, Step<bool>) {
+    (Reset { expected, new }, Step::Send(Operation::Read))
+}
+
+/// A [`reset`] in progress.
+#[derive(Clone, Copy, Debug)]
+pub struct Reset {
+    expected: Token,
+    new: Token,
+}
+
+impl Reset {
+    /// Handles the response. If another client wrote first, the record is read again.
+    #[must_use]
+    pub fn next(self, answer: Answer) -> Step<bool> {
+        match answer {
+            Answer::Found(record, version, _) if record.token == Some(self.expected) => {
+                let reset = Record { token: Some(self.new), holder: None };
+                Step::Send(Operation::Replace(reset, version))
+            }
+            Answer::Found(..) | Answer::Missing => Step::Done(Ok(false)),
+            Answer::Written(_) => Step::Done(Ok(true)),
+            Answer::Changed => Step::Send(Operation::Read),
+            Answer::Failed(trouble) => Step::Done(Err(trouble)),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use core::time::Duration;
@@ -88,5 +121,16 @@ mod tests {
         let stale = Fence::restored(token(35)).admit(token(34));
         assert_eq!(offer.next(found(35)), Step::Done(Ok(stale)));
         assert_eq!(offer.next(Answer::Failed(Trouble::Denied)), Step::Done(Err(Trouble::Denied)));
+    }
+
+    #[test]
+    fn a_reset_that_another_write_overtakes_compares_again() {
+        let version = Version::read("7").unwrap();
+        let at = |number| Record { token: Some(token(number)), holder: None };
+        let found = |number| Answer::Found(at(number), version, Duration::ZERO);
+        let (reset, _) = reset(token(34), token(5));
+        assert_eq!(reset.next(found(34)), Step::Send(Operation::Replace(at(5), version)));
+        assert_eq!(reset.next(Answer::Changed), Step::Send(Operation::Read));
+        assert_eq!(reset.next(found(35)), Step::Done(Ok(false)));
     }
 }

@@ -48,6 +48,34 @@ pub fn write<'a>(
     Conversation::run(command, Offer { token, accepted: b"written" })
 }
 
+/// Starts setting `fence` to `new` if its token is `expected`. The result is whether it was.
+///
+/// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
+/// former holders again.
+#[must_use]
+pub fn reset(
+    fence: &[u8],
+    expected: Token,
+    new: Token,
+) -> (Conversation<'_, Reset>, Step<'_, bool>) {
+    let args = [expected, new].map(|token| Word::number(token.get()));
+    Conversation::run(Command::run(Script::RESET, [Word::given(fence)], args), Reset)
+}
+
+/// The request that [`reset`] starts.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Reset;
+
+impl Ask for Reset {
+    type Reply = bool;
+
+    fn read(&self, answer: Answer<'_>) -> Option<bool> {
+        let Answer::Text(text @ (b"reset" | b"other")) = answer else { return None };
+        Some(text == b"reset")
+    }
+}
+
 /// Returns the prefix of the key of the readers' note. Append `resource` to get the key.
 #[must_use]
 pub fn note_prefix(resource: &[u8]) -> Word<'static> {

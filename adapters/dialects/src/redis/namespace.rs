@@ -148,7 +148,8 @@ impl<'p> Namespace<'p> {
             applied.set_arg(command.keys().len(), Word::given(channel));
         }
         let is_read = runs(Script::READ.sha1);
-        let is_fence = is_read || runs(Script::INSTALL.sha1) || runs(Script::WRITE.sha1);
+        let is_fence = is_read
+            || [Script::INSTALL.sha1, Script::WRITE.sha1, Script::RESET.sha1].into_iter().any(runs);
         let is_membership =
             [Script::CENSUS.sha1, Script::FORM.sha1, Script::SEAT.sha1, Script::UNSEAT.sha1]
                 .into_iter()

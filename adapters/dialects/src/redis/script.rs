@@ -123,9 +123,13 @@ impl Script {
         "d14c645716a4cb30c95d464e6497842db39c97f4"
     );
 
+    /// Overwrites a fence that has the expected token.
+    pub const RESET: Self =
+        script!(include_str!("reset.lua"), "5043036a7b958d3570f3b53b60f89fff26159024");
+
     /// Returns every script.
     pub fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::SHARED, Self::READ, Self::ADMIN])
+        Self::ALL.into_iter().chain([Self::SHARED, Self::READ, Self::ADMIN, Self::RESET])
     }
 
     /// The scripts of exclusive locks, their fences, elections and quorums. See also

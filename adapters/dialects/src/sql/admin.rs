@@ -2,7 +2,7 @@ use tenure_core::Token;
 
 use super::{Key, Statement};
 
-/// The statements that list one kind of lock, record its holders, and break it.
+/// The statements that list one kind of lock, record its holders, break it, and reset its period.
 ///
 /// Unlike the statements of a [`Conversation`](super::Conversation), they can return many rows. A
 /// range of keys includes both of its ends. Times are in microseconds.
@@ -13,6 +13,7 @@ pub struct AdminStatements {
     pub(crate) readers: Option<&'static str>,
     /// The statement, or what to do instead.
     pub(crate) break_lock: Result<&'static str, &'static str>,
+    pub(crate) reset_fence: &'static str,
     pub(crate) holders: HolderTexts,
 }
 
@@ -56,6 +57,16 @@ impl AdminStatements {
     /// The reason why these locks cannot be broken, and what to do instead.
     pub fn break_lock(&self, lock: Key, token: Token) -> Result<Statement<'static>, &'static str> {
         self.break_lock.map(|text| Statement::new(text, [lock.into(), token.into()]))
+    }
+
+    /// Sets a fence to `new` if its token is `expected`. It then returns `new`, which on MySQL is the
+    /// last insert ID.
+    ///
+    /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
+    /// former holders again.
+    #[must_use]
+    pub fn reset_fence(&self, fence: Key, expected: Token, new: Token) -> Statement<'static> {
+        Statement::new(self.reset_fence, [new.into(), fence.into(), expected.into()])
     }
 
     /// Selects the key, token and text of each holder record in a range. Records can outlast their

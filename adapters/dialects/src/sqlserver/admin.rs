@@ -36,6 +36,7 @@ pub const LEASES: AdminStatements = AdminStatements {
     locks: Ok(include_str!("list.sql")),
     readers: None,
     break_lock: Ok(include_str!("break.sql")),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("lease", "dbo.tenure_v1_lease"),
 };
 
@@ -49,5 +50,6 @@ pub const APPLOCKS: AdminStatements = AdminStatements {
                      its session: stop the holder, or find the session in sys.dm_tran_locks, and \
                      end it and all its locks with KILL",
     ),
+    reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("applock", "dbo.tenure_v1_counter"),
 };

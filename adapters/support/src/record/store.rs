@@ -6,8 +6,9 @@ use std::{
 use tenure_core::{Instant, Nonce, Reply, Token};
 use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, Version, fence};
 use tenure_store::{
-    Admin, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
+    Admin, AdminFuture, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees,
+    Inspecting, Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
+    period_fence,
 };
 use tokio::{sync::Mutex, time::timeout};
 
@@ -142,6 +143,26 @@ impl<B: Backend> RecordStore<B> {
         Ok(answer)
     }
 
+    /// Runs an operation on the fence of `resource`.
+    async fn at_fence<T>(
+        &self,
+        resource: &[u8],
+        mut step: Step<T>,
+        mut next: impl FnMut(Answer) -> Step<T>,
+    ) -> Result<T, StoreError> {
+        // Taking turns only saves conflicts, so a check that waits too long goes ahead.
+        let _turn = timeout(FENCE_QUEUE_TIMEOUT, self.fence_turn(resource).lock()).await;
+        loop {
+            step = match step {
+                Step::Send(operation) => {
+                    let request = || self.send(Key::Fence(resource), operation);
+                    next(retry_throttled(|| self.backend.background(request())).await?)
+                }
+                Step::Done(result) => return result.map_err(|it| self.error(it)),
+            };
+        }
+    }
+
     fn fence_turn(&self, resource: &[u8]) -> &Mutex<()> {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(resource);
         &self.fence_turns[hash as usize % FENCE_QUEUES]
@@ -224,19 +245,19 @@ impl<B: Backend> Store for RecordStore<B> {
 
 impl<B: Backend> Fences for RecordStore<B> {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        Box::pin(async move {
-            // Taking turns only saves conflicts, so a check that waits too long goes ahead.
-            let _turn = timeout(FENCE_QUEUE_TIMEOUT, self.fence_turn(resource).lock()).await;
-            let (mut check, mut step) = fence::install(token);
-            loop {
-                step = match step {
-                    Step::Send(operation) => {
-                        let request = || self.send(Key::Fence(resource), operation);
-                        check.next(retry_throttled(|| self.backend.background(request())).await?)
-                    }
-                    Step::Done(verdict) => return Ok(verdict.map_err(|it| self.error(it))??),
-                };
-            }
-        })
+        let (mut check, step) = fence::install(token);
+        Box::pin(
+            async move { Ok(self.at_fence(resource, step, |answer| check.next(answer)).await??) },
+        )
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        let (resource, (reset, step)) = (period_fence(lock), fence::reset(expected, new));
+        Box::pin(async move { self.at_fence(&resource, step, |answer| reset.next(answer)).await })
     }
 }

@@ -3,8 +3,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use tenure_core::{Failure, Leader, ReadToken, StaleToken, Token};
 use tenure_dialects::sql::{AdminStatements, Key, Statement};
 use tenure_store::{
-    Admitting, ErrorKind, Fences, Leaders, LockName, Looking, Proclaiming, Pruner, Pruning, Shown,
-    StoreError, until_committed,
+    AdminFuture, Admitting, ErrorKind, Fences, Leaders, LockName, Looking, Proclaiming, Pruner,
+    Pruning, Shown, StoreError, period_fence, until_committed,
 };
 use tokio::time::sleep;
 
@@ -119,6 +119,17 @@ impl<B: Tables> Fences for TableService<B> {
             Ok(timeouts::reply(&*self.0, self.0.admit_read(resource, token)).await??)
         };
         Box::pin(until_committed(attempt, sleep))
+    }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        let (backend, fence) = (&*self.0, Key::of(&period_fence(lock)));
+        let statement = backend.admin_statements().reset_fence(fence, expected, new);
+        Box::pin(async move { Ok(!retry(backend, || backend.rows(&statement)).await?.is_empty()) })
     }
 }
 

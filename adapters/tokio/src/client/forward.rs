@@ -161,6 +161,18 @@ impl Fences for Connection {
             supported(store.fences())?.admit_read(&resource, token).await
         }))
     }
+
+    fn reset_period<'a>(
+        &'a self,
+        lock: &'a LockName,
+        expected: Token,
+        new: Token,
+    ) -> AdminFuture<'a, bool> {
+        let lock = lock.clone();
+        Box::pin(self.run(None, move |store| async move {
+            supported(store.fences())?.reset_period(&lock, expected, new).await
+        }))
+    }
 }
 
 impl Leaders for Connection {
