@@ -1,9 +1,10 @@
 //! Each way in which a request can fail, and what it leaves in the store.
 
 use crate::support::*;
-use tenure_core::{Assurance, Failure, Reply, RequestKind, Waiting};
+use futures_lite::future::block_on;
+use tenure_core::{Assurance, Failure, Reply, RequestKind, Token, Waiting};
 use tenure_memory::{Fault, Gate, Kind, MemoryStore};
-use tenure_store::StoreError;
+use tenure_store::{Fences as _, StoreError, period_fence};
 
 #[test]
 fn what_was_not_executed_leaves_nothing() {
@@ -117,7 +118,7 @@ fn an_answer_is_held_up_but_not_what_it_answers() {
     let gate = Gate::new();
     store.fail_next(Fault::HoldAnswer(gate.clone()));
     let mut asking = client.begin(RequestKind::Release { nonce: client.nonce });
-    futures_lite::future::block_on(gate.arrived(1));
+    block_on(gate.arrived(1));
     assert!(store.is_empty());
     assert!(poll(&mut asking).is_none());
     gate.open();
@@ -153,4 +154,14 @@ fn nothing_happens_before_the_first_poll() {
     drop(client.clone().execute(client.acquire_request()));
     assert_eq!(store.requests(Kind::Acquire), 0);
     assert_eq!(client.acquire().unwrap_err().failure(), Failure::NotSent, "not used up");
+}
+
+#[test]
+fn a_failed_reset_of_a_period_changes_nothing() {
+    let (store, lock) = (MemoryStore::new(), nightly());
+    block_on(store.install(&period_fence(&lock), Token::MAX)).unwrap();
+    let reset = || block_on(store.reset_period(&lock, Token::MAX, Token::MIN));
+    store.fail_next(Fault::LoseRequest);
+    reset().unwrap_err();
+    assert_eq!([reset().unwrap(), reset().unwrap()], [true, false]);
 }

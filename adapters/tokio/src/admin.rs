@@ -1,4 +1,4 @@
-//! Finding out who holds a lock, listing locks, and freeing one.
+//! Finding out who holds a lock, listing locks, freeing one, and repairing a period's record.
 //!
 //! What these functions return may be out of date when it arrives. It is for people and monitoring;
 //! never base a locking decision on it. A holder is named only if it opted in with
@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use tenure_core::Token;
 pub use tenure_store::BreakOutcome;
-use tenure_store::{Admin, ConnectError, LockName, LockStatus, Store, StoreError};
+use tenure_store::{
+    Admin, ConnectError, FenceError, Fences, LockName, LockStatus, Store, StoreError, period_fence,
+};
 
 use crate::{client::Client, registry};
 
@@ -79,6 +81,48 @@ pub async fn break_lock(
     admin(store, refusal)?.break_lock(name, token).await
 }
 
+/// Returns until when the scheduled job of the lock `name` is recorded as done, in Unix seconds, or
+/// `None` if it has no record. A machine with a wrong clock can have recorded any time up to
+/// [`i64::MAX`].
+///
+/// It asks as a job does, with a write that changes no record, so that no replica can answer. It
+/// therefore needs a job's permissions, and a client from [`tenure::connect`](crate::connect).
+///
+/// # Errors
+///
+/// The store does not answer, or refuses the request. The kind is
+/// [`Unsupported`](crate::ErrorKind::Unsupported) if it has no fences.
+pub async fn period_record(store: &dyn Store, name: &LockName) -> Result<Option<u64>, StoreError> {
+    match fences(store)?.admit(&period_fence(name), Token::MIN).await {
+        Ok(()) => Ok(None),
+        Err(FenceError::Stale(stale)) => Ok(Some(stale.highest.get())),
+        Err(FenceError::Store(error)) => Err(error),
+        Err(other) => Err(StoreError::unknown(other)),
+    }
+}
+
+/// Overwrites the record of the lock `name` with `until`, in Unix seconds, if it is still `expected`,
+/// the result of [`period_record`]. Returns whether the record is now `until`. A time of 0 or 1 means
+/// that there is no record.
+///
+/// Hold the lock from before the read until this returns, so that the job does not run meanwhile.
+///
+/// # Errors
+///
+/// As for [`period_record`], or `until` is above [`i64::MAX`]. If the outcome is unknown, call it again
+/// with the same arguments.
+pub async fn reset_period(
+    store: &dyn Store,
+    name: &LockName,
+    expected: Option<u64>,
+    until: u64,
+) -> Result<bool, StoreError> {
+    let token = |seconds: u64| Token::try_from(seconds.max(1)).map_err(StoreError::refused);
+    let (fences, old, new) = (fences(store)?, token(expected.unwrap_or_default())?, token(until)?);
+    // If an earlier call has written the record, writing it again confirms that it is durable.
+    Ok(fences.reset_period(name, old, new).await? || fences.reset_period(name, new, new).await?)
+}
+
 /// The held locks of a store, read in pages of bounded size and in no particular order.
 ///
 /// A lock that is held during the whole listing appears at least once.
@@ -115,4 +159,9 @@ impl Listing<'_> {
 
 fn admin<'a>(store: &'a dyn Store, refusal: &'static str) -> Result<&'a dyn Admin, StoreError> {
     store.admin().ok_or_else(|| StoreError::unsupported(refusal))
+}
+
+fn fences(store: &dyn Store) -> Result<&dyn Fences, StoreError> {
+    let refusal = "this store has no fences, so it keeps no record of periods";
+    store.fences().ok_or_else(|| StoreError::unsupported(refusal))
 }

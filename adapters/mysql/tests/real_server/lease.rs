@@ -279,6 +279,9 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     // Each request has its own connection, since a refused one would reconnect and be refused again.
     let connect = async || MySqlStore::connect(&url).await.unwrap();
     let stores = [connect().await, connect().await, connect().await];
+    let operator = connect().await;
+    let fences = operator.fences().unwrap();
+    fences.install(b"nightly~done", token(9)).await.unwrap();
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     for (store, request) in stores.iter().zip([renew(2), acquire(3), release(2)]) {
         let error = ask(store, &lock, request).await.unwrap_err();
@@ -286,6 +289,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     }
     let error = store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap_err();
     assert_eq!(error.failure(), LATER, "{error}");
+    fences.reset_period(&lock, token(9), token(5)).await.unwrap_err();
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
     fence::install(&mut tx, b"orders", token(3)).await.unwrap_err();
     // The server's name may lead to its successor by now.

@@ -183,6 +183,18 @@ async fn fences_and_leader_values_wait_for_the_standby() {
 }
 
 #[tokio::test]
+async fn a_reset_of_a_period_waits_for_the_standby() {
+    let mut cluster = Cluster::start().await;
+    let (store, lock) = (cluster.store().await, name("a"));
+    let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
+    store.install(b"a~done", token(9)).await.unwrap();
+    cluster.standby.kill();
+    cluster.assert_unknown(store.reset_period(&lock, token(9), token(5))).await;
+    // This is how a retry confirms the first attempt.
+    cluster.assert_unknown(advisory.reset_period(&lock, token(5), token(5))).await;
+}
+
+#[tokio::test]
 async fn no_advisory_token_comes_from_an_unreplicated_block() {
     let mut cluster = Cluster::start().await;
     let (store, lock) = (PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap(), name("a"));

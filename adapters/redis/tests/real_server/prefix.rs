@@ -3,7 +3,7 @@
 use tenure::Lock;
 use tenure_core::{Leader, Reply, Token};
 use tenure_redis::{RedisStore, Redlock};
-use tenure_store::{Fences as _, Inspection, Leaders as _, Renewal, Store as _};
+use tenure_store::{Fences as _, Inspection, Leaders as _, Renewal, Store as _, period_fence};
 
 use crate::{asking::*, support::Server};
 
@@ -31,6 +31,8 @@ pub(crate) async fn use_every_feature(plain: &RedisStore, fair: &RedisStore, loc
     assert_eq!(&plain.look(&lock).await.unwrap().unwrap().value[..], b"here");
     plain.install(b"orders", Token::MAX).await.unwrap();
     plain.install(b"orders", token).await.unwrap_err();
+    plain.install(&period_fence(&lock), Token::MAX).await.unwrap();
+    assert!(plain.reset_period(&lock, Token::MAX, token).await.unwrap());
     ask_with(plain, &lock, watch(2), &notices).await;
     assert_eq!(ask(plain, &lock, release(1)).await.unwrap(), Reply::Released);
     hinted(&mut hints).await;

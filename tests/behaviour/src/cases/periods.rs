@@ -1,16 +1,18 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
-use tenure::{ErrorKind, Period};
+use tenure::{ErrorKind, FenceError, LockName, Period, Store as _, Token, admin};
 
 use crate::{
     case::cases,
-    ground::{Ground, within},
+    ground::{Ground, give_back, take, within},
 };
 
 cases![
     #[needs(Fence)]
     a_job_is_retried_until_it_succeeds_and_then_skipped,
+    #[needs(Fence)]
+    a_reset_overwrites_the_expected_record_and_nothing_else,
     #[needs(NoFence)]
     a_store_without_fences_refuses_periods,
 ];
@@ -32,6 +34,55 @@ async fn a_job_is_retried_until_it_succeeds_and_then_skipped(ground: &Ground) ->
     next.done().await?;
     ensure!(within("a skip", other.once_per(hourly(30))).await??.is_none(), "ran again late");
     Ok(())
+}
+
+async fn a_reset_overwrites_the_expected_record_and_nothing_else(ground: &Ground) -> Result<()> {
+    const MAX: u64 = Token::MAX.get();
+    let (client, name) = (ground.client().await?, LockName::new(ground.name())?);
+    let fences = client.fences().context("there is no fence")?;
+    match fences.reset_period(&name, Token::MIN, Token::MAX).await {
+        // The method is optional, but every built-in store has it.
+        Err(error) if error.kind() == ErrorKind::Unsupported && !ground.traits().registered => {
+            return Ok(());
+        }
+        result => ensure!(!result?, "a missing record was created"),
+    }
+    let neighbours = ["", "~done~done"].map(|suffix| format!("{}{suffix}", ground.name()));
+    for fence in &neighbours {
+        fences.install(fence.as_bytes(), Token::try_from(900)?).await?;
+    }
+    let lock = ground.lock().await?;
+    let guard = take(&lock).await?;
+    let token = guard.token();
+
+    let reader = ground.client().await?;
+    ensure!(admin::period_record(&reader, &name).await?.is_none(), "there is a record at first");
+    for (what, expected, until, record) in [
+        ("no record", None, 900, Some(900)),
+        ("lower", Some(900), 50, Some(50)),
+        ("a repeated request", Some(900), 50, Some(50)),
+        ("too low an expectation", Some(49), 7, Some(50)),
+        ("too high an expectation", Some(900), 7, Some(50)),
+        ("no record expected", None, 70, Some(50)),
+        ("raise", Some(50), MAX, Some(MAX)),
+        ("almost the highest token", Some(MAX - 1), 7, Some(MAX)),
+        ("clear", Some(MAX), 0, None),
+    ] {
+        let is_reset = admin::reset_period(&client, &name, expected, until).await?;
+        let found = admin::period_record(&reader, &name).await?;
+        ensure!(found == record, "{what}: the record is {found:?}");
+        ensure!(is_reset == (record.unwrap_or(0) == until), "{what}: the result is {is_reset}");
+    }
+
+    for fence in &neighbours {
+        let verdict = fences.admit(fence.as_bytes(), Token::MIN).await;
+        let is_kept = matches!(&verdict, Err(FenceError::Stale(it)) if it.highest.get() == 900);
+        ensure!(is_kept, "the fence {fence} has changed: {verdict:?}");
+    }
+    give_back(guard).await?;
+    let next = take(&lock).await?;
+    ensure!(token < next.token() && next.token().get() < MAX, "{token}, then {}", next.token());
+    give_back(next).await
 }
 
 async fn a_store_without_fences_refuses_periods(ground: &Ground) -> Result<()> {
