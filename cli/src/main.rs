@@ -18,6 +18,7 @@ mod list;
 mod manual;
 mod notes;
 mod output;
+mod period;
 mod run;
 mod secrets;
 mod seen;
@@ -89,6 +90,7 @@ fn obey(cli: Cli) -> Result<u8, Failure> {
         Command::Status(args) => block_on(status::main(args)),
         Command::List(args) => block_on(list::main(args)),
         Command::Break(args) => block_on(break_lock::main(args)),
+        Command::Period(command) => block_on(period::main(command)),
         Command::Doctor(args) => block_on(doctor::main(args)),
         Command::Fence(command) => block_on(fence::main(command)),
         Command::Store(command) => block_on(admin::main(command)),

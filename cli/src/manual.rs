@@ -29,6 +29,7 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
         Some("elect") => notes::ELECT,
         Some("list") => notes::LIST,
         Some("break") => notes::BREAK,
+        Some("period") => notes::PERIOD,
         Some(_) | None => &[],
     };
     let mut text = Vec::new();

@@ -240,6 +240,43 @@ slot counts its own tokens.",
     ),
 ];
 
+pub(crate) const PERIOD: &[Section] = &[
+    (
+        "A record that is too far ahead",
+        "\
+Check the clocks first: a machine whose clock is ahead writes such a
+record again. Then reset the record to the start of the current period,
+or to its end if the job has run in it:
+
+tenure period show nightly
+tenure period reset nightly --until 2030-01-31T00:00:00Z
+
+A time within a period is ambiguous: older releases skip that period.",
+    ),
+    (
+        "Repeating a finished period",
+        "\
+Reset the record to the start of the period, and run the job with its
+usual options and with --due:
+
+tenure period reset nightly --until 2030-01-31T00:00:00Z
+tenure run --once-per 1d --due 2030-01-31T00:00:00Z nightly -- ./job
+
+The periods after that one become due again too. If they have run, end
+with a reset to the old time, which the first reset printed.",
+    ),
+    (
+        "Exit status",
+        "\
+\x20 0  the record was shown, or reset
+ 64  invalid arguments, or the store keeps no records
+ 69  the store is unreachable, or refused the request
+ 70  the lock was lost; the record may have been reset
+ 75  the lock is held, and nothing was changed
+ 77  another client changed the record meanwhile, and its value stays",
+    ),
+];
+
 const ENVIRONMENT: Section = (
     "Environment",
     "\

@@ -124,6 +124,7 @@ fn man_pages_and_completions_are_printed() {
     let page = stdout(&home.output(["man", "elect"]));
     assert!(page.contains("resigns") && page.contains(".SH SIGNALS"), "{page}");
     assert!(stdout(&home.output(["man", "break"])).contains(".SH RISK"));
+    assert!(stdout(&home.output(["man", "period"])).contains("REPEATING A FINISHED PERIOD"));
     assert_eq!(home.output(["man", "watchdog"]).status.code(), Some(64));
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = stdout(&home.output(["completions", shell]));

@@ -1,5 +1,6 @@
 //! The command line. These types have no `Debug`: any argument may contain a password.
 
+mod period;
 mod run;
 mod store;
 
@@ -9,6 +10,7 @@ use clap::{Args, Parser, Subcommand, ValueHint, value_parser};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    period::{Job, PeriodCommand},
     run::{Elect, Lease, MAX_LIMIT, Mode, Run, Schedule},
     store::{StoreArgs, StoreOperand},
 };
@@ -73,6 +75,12 @@ pub(crate) enum Command {
     /// ran `tenure status`, it stays held. The next holder gets a higher token.
     #[command(after_long_help = notes::text(notes::BREAK))]
     Break(Break),
+    /// Show or repair the record of a scheduled job
+    ///
+    /// The scheduling options of `tenure run`, such as --once-per, keep one time for each lock: the job is
+    /// done until then. A run whose scheduled time is before it is skipped.
+    #[command(subcommand)]
+    Period(PeriodCommand),
     /// Check a store and show its guarantees
     ///
     /// Prints the store's scope, its guarantees, warnings about its settings, the round-trip time, and

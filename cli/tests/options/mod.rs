@@ -4,6 +4,7 @@
 
 mod holders;
 mod nesting;
+mod period_record;
 mod periods;
 mod sharing;
 mod stopping;

@@ -18,7 +18,7 @@ pub fn passwords() -> Vec<String> {
 }
 
 /// Every subcommand that takes a store, with `url` as the store.
-pub fn with_store(url: &str) -> [Vec<&str>; 12] {
+pub fn with_store(url: &str) -> [Vec<&str>; 14] {
     [
         vec!["run", "-v", "--store", url, "-n", "n", "--", "env"],
         vec!["elect", "--json", "--store", url, "n", "--", "env"],
@@ -26,6 +26,8 @@ pub fn with_store(url: &str) -> [Vec<&str>; 12] {
         vec!["status", "--json", "--store", url, "n"],
         vec!["list", "-v", "--store", url],
         vec!["break", "--json", "--store", url, "n", "--token", "1"],
+        vec!["period", "show", "--store", url, "n"],
+        vec!["period", "reset", "--json", "--store", url, "n", "--until", "@0"],
         vec!["fence", "install", "--store", url, "r", "1"],
         vec!["fence", "admit", "--store", url, "r", "1"],
         vec!["doctor", url],

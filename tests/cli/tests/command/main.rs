@@ -22,6 +22,7 @@ mod long;
 mod new_clients;
 mod operators;
 mod outages;
+mod period_reset;
 mod postgres;
 mod recipes;
 mod record_stores;

@@ -137,6 +137,8 @@ fn a_store_without_a_feature_says_so() {
         ("tenure run --limit 2 n true", "--slots-only"),
         ("tenure run --once-per 1d n true", "--once-per"),
         ("tenure break n --token 1", "RedLock"),
+        ("tenure period show n", "keeps no record"),
+        ("tenure period reset n --until @0", "keeps no record"),
     ] {
         let output = tenure(line);
         assert_eq!(output.status.code(), Some(64), "{line}: {}", stderr(&output));
