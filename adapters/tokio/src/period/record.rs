@@ -6,8 +6,8 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use tenure_core::{Failure, PeriodCheck, PeriodStep, RecordFailure, Role, Token, Wait};
-use tenure_store::{ErrorKind, FenceError, LockName, Store, StoreError};
+use tenure_core::{Failure, PeriodCheck, PeriodStep, RecordFailure, Token, Wait};
+use tenure_store::{ErrorKind, FenceError, LockName, Store, StoreError, period_fence};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{context::LockContext, request};
@@ -75,7 +75,7 @@ impl Record {
         limit: Duration,
     ) -> Result<Option<u64>, StoreError> {
         let fences = self.store.fences().ok_or_else(no_fences)?;
-        let resource = [self.name.as_bytes(), Role::Done.to_string().as_bytes()].concat();
+        let resource = period_fence(&self.name);
         let token = Token::new(seconds).unwrap_or(Token::MAX);
         let config = self.lock.as_ref().map(|lock| lock.config);
         let ttl = config.map(|config| config.term()).unwrap_or_default();
