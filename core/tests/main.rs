@@ -9,6 +9,7 @@
     reason = "a test may panic"
 )]
 
+mod access;
 mod any_input;
 mod common;
 mod config;
@@ -16,6 +17,7 @@ mod deadlines;
 mod election;
 mod fences;
 mod outcomes;
+mod period;
 mod queue;
 mod quorum;
 mod quorum_renewal;
@@ -23,6 +25,7 @@ mod quorum_waiting;
 mod renewal;
 mod shared_fence;
 mod sizes;
+mod time_limit;
 mod traces;
 mod vocabulary;
 mod waiting;

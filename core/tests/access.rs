@@ -1,0 +1,82 @@
+//! The plan for each access (S33, S38, L10), and the names of its locks.
+
+use tenure_core::{Access, Arrival, Hold, Role, Turnstile, Waiting};
+
+const WAYS: [Waiting; 4] = [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
+
+const fn permit(limit: u32, slots_only: bool) -> Access {
+    Access::Permit { limit, slots_only }
+}
+
+#[test]
+fn readers_wait_behind_the_turnstile_exactly_where_writers_take_it() {
+    for (needed, waiting) in WAYS.into_iter().flat_map(|way| [(false, way), (true, way)]) {
+        let exclusive = |when| Some(Hold::Exclusive { turnstile: needed.then_some(when) });
+        let shared = Some(Hold::Shared { behind_turnstile: needed });
+        for (access, has_slots, hold) in [
+            (Access::Exclusive, false, exclusive(Turnstile::WhenReadersHold)),
+            (Access::Writer, false, exclusive(Turnstile::AtFirstRefusal)),
+            (Access::Shared, false, shared),
+            (permit(3, false), true, shared),
+            (permit(3, true), true, None),
+        ] {
+            let plan = access.plan(needed, waiting).unwrap();
+            assert_eq!((plan.slots.is_some(), plan.hold), (has_slots, hold), "{access:?}");
+        }
+    }
+}
+
+#[test]
+fn a_semaphore_has_from_one_to_sixty_four_slots() {
+    for limit in (0..70).chain([u32::MAX]) {
+        let plan = permit(limit, false).plan(true, Waiting::Poll);
+        let slots = plan.map(|plan| plan.slots.unwrap().limit);
+        assert_eq!(slots, (1..=64).contains(&limit).then_some(limit));
+    }
+}
+
+#[test]
+fn a_newcomer_overtakes_no_waiter_that_cannot_compete() {
+    for (waiting, limit, arrival, waits_by) in [
+        (Waiting::Poll, 8, Arrival::InspectQueue, Waiting::Poll),
+        (Waiting::Poll, 9, Arrival::InspectQueue, Waiting::Poll),
+        (Waiting::PollAndWatch, 8, Arrival::WaitBriefly, Waiting::PollAndWatch),
+        (Waiting::PollAndWatch, 9, Arrival::TryEach, Waiting::PollAndWatch),
+        (Waiting::Queue, 8, Arrival::WaitBriefly, Waiting::Queue),
+        (Waiting::Queue, 9, Arrival::InspectQueue, Waiting::Queue),
+        (Waiting::Block, 8, Arrival::InspectQueue, Waiting::Block),
+        (Waiting::Block, 9, Arrival::InspectQueue, Waiting::Poll),
+    ] {
+        let slots = permit(limit, false).plan(true, waiting).unwrap().slots.unwrap();
+        let planned = (slots.arrival, slots.waiting, slots.tries_before_waiting);
+        assert_eq!(planned, (arrival, waits_by, limit > 8), "{waiting:?}, {limit} slots");
+    }
+}
+
+#[test]
+fn each_role_has_its_stored_suffix_and_is_read_back() {
+    for (role, suffix) in [
+        (Role::Turnstile, "~turnstile"),
+        (Role::Done, "~done"),
+        (Role::Slot(0), "~slot~0"),
+        (Role::Slot(10), "~slot~10"),
+        (Role::Queue(64), "~queue~64"),
+        (Role::Queue(u32::MAX), "~queue~4294967295"),
+    ] {
+        assert_eq!(role.to_string(), suffix);
+        for name in [&b"a"[..], b"7", b"\xff\0", b"a~done", b"a~slot~1"] {
+            assert_eq!(Role::split(&[name, suffix.as_bytes()].concat()), (name, role));
+        }
+    }
+    assert_eq!(Role::Lock.to_string(), "");
+}
+
+#[test]
+fn a_name_that_no_role_writes_is_a_lock() {
+    let without_owner = ["", "12", "~done", "~slot~1"];
+    let bad_numbers = ["a~slot~", "a~slot~01", "a~slot~+1", "a~queue~-1", "a~queue~4294967296"];
+    let other_suffixes = ["a", "a1", "a~done1", "a~slot1", "a~Turnstile", "a~slot~1x"];
+    for name in [&without_owner[..], &bad_numbers, &other_suffixes].concat() {
+        assert_eq!(Role::split(name.as_bytes()), (name.as_bytes(), Role::Lock), "{name}");
+    }
+}

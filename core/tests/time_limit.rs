@@ -1,0 +1,144 @@
+//! `TimeLimit`: S44.
+
+use core::time::Duration;
+
+use tenure_core::{Basis, DenyReason, Event, Instant, LossReason, TimeLimit};
+
+use crate::common::{config, ms, span, token};
+
+const REACHED: Event = Event::Lost { reason: LossReason::TimeLimit };
+
+fn term(until: u64) -> Basis {
+    Basis::Term { until: ms(until) }
+}
+
+fn stopping(until: u64) -> Event {
+    Event::Stopping { until: ms(until) }
+}
+
+fn acquired(until: u64) -> Event {
+    Event::Acquired { token: token(7), basis: term(until) }
+}
+
+/// A limit of 10 s that was granted at 1 s. It warns at 9 s, and ends at 11 s.
+fn counting() -> TimeLimit {
+    let mut limit = TimeLimit::new(span(10_000), None, &config().build().unwrap()).unwrap();
+    assert_eq!((limit.due(), limit.end()), (None, Instant::NEVER));
+    assert_eq!(limit.filter(ms(1_000), acquired(13_000)), Some(acquired(11_000)));
+    limit
+}
+
+#[test]
+fn the_grace_period_is_shorter_than_the_limit() {
+    let config = config().build().unwrap();
+    let grace = |limit, grace: Option<u64>| {
+        TimeLimit::new(span(limit), grace.map(span), &config).map(|limit| limit.grace())
+    };
+    assert_eq!(grace(60_000, None), Ok(span(2_000)));
+    assert_eq!(grace(3_000, None), Ok(span(1_500)));
+    assert_eq!(grace(3_000, Some(2_999)), Ok(span(2_999)));
+    assert!(grace(0, None).is_err());
+    assert!(grace(3_000, Some(3_000)).is_err());
+
+    let error = grace(3_000, Some(4_000)).unwrap_err();
+    assert_eq!((error.limit, error.grace), (span(3_000), span(4_000)));
+    let message = "the time limit of 3s must be longer than the grace period of 4s";
+    assert_eq!(error.to_string(), message);
+}
+
+#[test]
+fn it_warns_once_and_ends_once() {
+    let mut limit = counting();
+    assert_eq!((limit.due(), limit.poll(ms(8_999))), (Some(ms(9_000)), None));
+    assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
+    assert_eq!((limit.due(), limit.poll(ms(10_999))), (Some(ms(11_000)), None));
+    assert_eq!(limit.poll(ms(11_000)), Some(REACHED));
+    assert_eq!((limit.due(), limit.poll(ms(99_000)), limit.end()), (None, None, ms(11_000)));
+
+    assert_eq!(counting().poll(ms(11_000)), Some(REACHED), "a late poll skips the warning");
+}
+
+#[test]
+fn it_only_shortens_a_validity() {
+    let mut limit = counting();
+    assert_eq!((limit.cap(term(10_999)), limit.cap(term(11_001))), (term(10_999), term(11_000)));
+    let session = Basis::Session { last_ok: ms(12_000) };
+    assert_eq!(limit.cap(session), session);
+
+    let recovered = |until| Event::Recovered { basis: term(until) };
+    assert_eq!(limit.filter(ms(5_000), Event::AtRisk), Some(Event::AtRisk));
+    assert_eq!(limit.filter(ms(6_000), recovered(18_000)), Some(recovered(11_000)));
+    assert_eq!(limit.filter(ms(7_000), stopping(12_000)), Some(stopping(11_000)));
+}
+
+#[test]
+fn it_counts_from_the_last_grant() {
+    let mut limit = counting();
+    limit.pause(ms(8_999));
+    assert_eq!((limit.due(), limit.poll(ms(50_000))), (None, None));
+    assert_eq!(limit.cap(term(60_000)), term(60_000));
+    limit.start(ms(50_000));
+    assert_eq!((limit.due(), limit.end()), (Some(ms(58_000)), ms(60_000)));
+}
+
+#[test]
+fn a_warning_that_is_due_cannot_be_postponed() {
+    let mut warned_by_lease = counting();
+    assert_eq!(warned_by_lease.filter(ms(2_000), stopping(4_000)), Some(stopping(4_000)));
+    let mut cancelled = counting();
+    cancelled.cancel();
+    for (mut limit, now) in [(counting(), 9_000), (warned_by_lease, 3_000), (cancelled, 3_000)] {
+        limit.start(ms(now));
+        assert_eq!(limit.end(), ms(11_000));
+        limit.pause(ms(now));
+        assert_eq!(limit.end(), ms(11_000));
+    }
+    assert_eq!(warned_by_lease.poll(ms(9_000)), None, "the holder has been warned");
+}
+
+#[test]
+fn after_the_warning_only_an_earlier_deadline_is_reported() {
+    let mut limit = counting();
+    assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
+    for event in [Event::AtRisk, Event::Recovered { basis: term(20_000) }, stopping(11_000)] {
+        assert_eq!(limit.filter(ms(9_100), event), None);
+    }
+    assert_eq!(limit.filter(ms(9_100), stopping(10_999)), Some(stopping(10_999)));
+    assert_eq!(limit.poll(ms(11_000)), Some(REACHED));
+    assert_eq!(limit.filter(ms(11_000), stopping(10_999)), None);
+}
+
+#[test]
+fn it_ends_with_the_lease_and_starts_again_with_the_next_grant() {
+    for end in [Event::Lost { reason: LossReason::Gone }, Event::Released { confirmed: true }] {
+        let mut limit = counting();
+        assert_eq!(limit.filter(ms(2_000), end), Some(end));
+        assert_eq!((limit.due(), limit.poll(ms(20_000))), (None, None));
+        assert_eq!(limit.filter(ms(30_000), acquired(35_000)), Some(acquired(35_000)));
+        assert_eq!(limit.due(), Some(ms(38_000)));
+    }
+    for event in [Event::Denied { reason: DenyReason::InUse }, Event::Closed] {
+        let mut limit = counting();
+        assert_eq!((limit.filter(ms(2_000), event), limit), (Some(event), counting()));
+    }
+}
+
+#[test]
+fn extreme_limits_do_not_wrap() {
+    let config = config().build().unwrap();
+    let micros = [0, 1, 2, u64::MAX / 2, u64::MAX - 1, u64::MAX];
+    let spans = [&micros.map(Duration::from_micros)[..], &[Duration::MAX]].concat();
+    for (length, now) in spans.iter().flat_map(|length| micros.map(|now| (*length, now))) {
+        for grace in spans.iter().copied().map(Some).chain([None]) {
+            let Ok(mut limit) = TimeLimit::new(length, grace, &config) else {
+                assert!(grace.unwrap_or_default() >= length.min(Duration::from_micros(u64::MAX)));
+                continue;
+            };
+            let now = Instant::from_micros(now);
+            limit.start(now);
+            assert_eq!(limit.end(), now.checked_add(length).unwrap_or(Instant::NEVER));
+            assert!(limit.due().is_none_or(|due| now < due && due <= limit.end()), "{limit:?}");
+            assert_eq!(limit.poll(now), None);
+        }
+    }
+}
