@@ -19,6 +19,14 @@ pub(crate) fn step(report: &mut Report, seeds: u32) {
         .step(&format!("simulation: {seeds} seeds"), || run_with(&["--seeds", &seeds.to_string()]));
 }
 
+/// Runs that many seeds of the simulations of periods and of time limits.
+pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
+    for flag in ["--periods", "--time-limits"] {
+        let name = format!("simulation: {flag}, {seeds} seeds");
+        report.step(&name, || run_with(&[flag, "--seeds", &seeds.to_string()]));
+    }
+}
+
 /// Passes the arguments on to the simulator of shared locks, semaphores and multi-locks.
 pub(crate) fn sharing_with(args: &[&str]) -> Result<()> {
     build(&["tenure-sim-sharing"])?;

@@ -91,7 +91,7 @@ pub(crate) fn part(name: &str) -> Result<()> {
             let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
             report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
             sim::step(report, NORMAL.seeds);
-            protocol(report);
+            protocol(report, NORMAL);
         }),
         "c" => Box::new(|report| {
             let crates = ["--package=tenure-c", "--package=tenure-c-client"];
@@ -133,7 +133,7 @@ const LONG: [(&str, Steps); 20] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", |report, length| ci::steps(report, false, length.seeds)),
     ("features", |report, _| check::features(report)),
-    ("protocol", |report, _| protocol(report)),
+    ("protocol", protocol),
     ("servers", |report, _| {
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
@@ -184,9 +184,10 @@ pub(crate) fn soak() -> Result<()> {
     })
 }
 
-fn protocol(report: &mut Report) {
+fn protocol(report: &mut Report, length: Length) {
     let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];
     report.tests("tests: the core without features", &mut cargo(core));
+    sim::rule_steps(report, 5 * length.seeds);
     sabotage::steps(report);
     model::step(report);
 }

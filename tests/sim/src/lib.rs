@@ -16,6 +16,7 @@
     reason = "the core's enums may grow, and most judgements are about one or two of their cases"
 )]
 
+mod agenda;
 mod app;
 mod bounds;
 mod calls;
@@ -32,6 +33,7 @@ mod machine;
 mod network;
 mod obligations;
 mod oracles;
+mod periods;
 mod random;
 mod record;
 mod records;
@@ -40,14 +42,18 @@ mod run;
 mod scenario;
 mod settings;
 mod shrink;
+mod single_lock;
 mod site;
 mod store;
 mod summary;
+mod tally;
+mod time_limits;
 mod trace;
 mod violation;
 mod world;
 
 pub use coverage::Coverage;
+pub use periods::run_periods;
 pub use record::replay_trace;
 pub use records::{RecordCoverage, run_records};
 pub use run::{Failure, Replay, replay, run, run_all, survey};
@@ -55,3 +61,5 @@ pub use scenario::Kind;
 pub use settings::{Settings, Weather, Without};
 pub use shrink::shrink;
 pub use summary::Summary;
+pub use tally::Tally;
+pub use time_limits::run_time_limits;

@@ -3,12 +3,14 @@
 use std::{
     collections::BTreeMap,
     fs, io,
+    ops::Range,
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
 use tenure_sim::{
-    Failure, Settings, Summary, Weather, Without, replay, run, run_all, run_records, shrink, survey,
+    Failure, Settings, Summary, Tally, Weather, Without, replay, run, run_all, run_periods,
+    run_records, run_time_limits, shrink, survey,
 };
 
 const USAGE: &str = "\
@@ -24,6 +26,8 @@ usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [WORLD]
   --trace FILE       store what every machine was told and said, with postcard
   --html FILE        draw it
   --records          run the record dialect, on a store whose versions are hashes of the content
+  --periods          run a scheduled job on several machines, old clients among them
+  --time-limits      run a time limit around a lease
 
 the world:
   --drift-at-bound   clocks as slow as the bound allows, and nothing to hide it
@@ -62,6 +66,8 @@ struct Options {
     expect_failure: bool,
     survey: bool,
     records: bool,
+    periods: bool,
+    time_limits: bool,
     shrink: bool,
     trace: Option<PathBuf>,
     html: Option<PathBuf>,
@@ -78,6 +84,8 @@ impl Options {
             expect_failure: false,
             survey: false,
             records: false,
+            periods: false,
+            time_limits: false,
             shrink: false,
             trace: None,
             html: None,
@@ -97,6 +105,8 @@ impl Options {
                 "--first" => options.first = number(value()?)?,
                 "--seed" => options.seed = Some(number(value()?)?),
                 "--records" => options.records = true,
+                "--periods" => options.periods = true,
+                "--time-limits" => options.time_limits = true,
                 "--survey" => options.survey = true,
                 "--expect-failure" => options.expect_failure = true,
                 "--shrink" => options.shrink = true,
@@ -121,6 +131,10 @@ impl Options {
     fn run(&self) -> ExitCode {
         match self.seed {
             _ if self.records => self.records(),
+            _ if self.periods => {
+                self.tallied(run_periods(self.range(), self.settings.by_harm_alone))
+            }
+            _ if self.time_limits => self.tallied(run_time_limits(self.range())),
             Some(seed) if self.shrink => shrunk(seed, self.settings),
             Some(seed) => self.one(seed),
             None if self.survey => self.survey(),
@@ -129,9 +143,29 @@ impl Options {
         }
     }
 
-    fn records(&self) -> ExitCode {
+    fn range(&self) -> Range<u64> {
         let (first, seeds) = self.seed.map_or((self.first, self.seeds), |seed| (seed, 1));
-        let outcome = run_records(first..first.saturating_add(seeds), self.settings.by_harm_alone);
+        first..first.saturating_add(seeds)
+    }
+
+    fn tallied(&self, outcome: Result<Tally, String>) -> ExitCode {
+        let passed = match outcome {
+            Ok(tally) => {
+                println!("{tally}");
+                // A long run must reach every situation.
+                let complete = self.range().count() < 2_000 || tally.missing().is_empty();
+                complete && !self.expect_failure
+            }
+            Err(failure) => {
+                println!("{failure}");
+                self.expect_failure
+            }
+        };
+        if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    }
+
+    fn records(&self) -> ExitCode {
+        let outcome = run_records(self.range(), self.settings.by_harm_alone);
         match &outcome {
             Ok(coverage) => println!("{coverage:?}\nevery invariant held"),
             Err(failure) => println!("{failure}"),

@@ -3,6 +3,7 @@
 mod configuration;
 mod crowd;
 mod negative;
+mod periods;
 mod records;
 mod seeds;
 mod shrinking;

@@ -1,0 +1,381 @@
+//! Several machines that start one scheduled job (S40, S42, S43).
+//!
+//! Each start is a process with a real `Lease` and a real `PeriodCheck`, or the check of an old
+//! client. The record is a real `Fence`. Clocks are skewed, processes crash and pause, jobs fail or
+//! are told to stop, requests fail, and the schedule is edited on one machine after another.
+
+mod check;
+mod network;
+mod oracle;
+mod seen;
+mod timetable;
+
+use std::time::Duration;
+
+use tenure_core::{
+    Event, Failure, Fence, Input, Instant, Lease, LeaseConfig, OpId, Output, PeriodCheck,
+    PeriodStep, RecordFailure, RequestKind, Token, Wait,
+};
+
+use self::{
+    check::{Check, OldCheck},
+    network::Network,
+    oracle::{Job, Oracle},
+    timetable::Timetable,
+};
+use crate::{
+    agenda::Agenda,
+    clock::{Clock, MILLIS, Micros, SECONDS},
+    random::{Ppm, Random},
+    single_lock::SingleLock,
+    tally::Tally,
+    violation::{Violation, require},
+};
+
+/// For how long jobs are started, and the Unix time at which that begins.
+const LENGTH: Micros = 400 * SECONDS;
+const EPOCH: Micros = 1_800_000_000 * SECONDS;
+
+const REQUEST_TIMEOUT: Micros = 5 * SECONDS;
+
+/// Runs these seeds of the simulation of periods. `by_harm_alone` judges only which jobs run and
+/// which skips are silent.
+///
+/// # Errors
+///
+/// The first failure, as `INVARIANT broken by seed N` and lines with the reason.
+pub fn run_periods(seeds: impl Iterator<Item = u64>, by_harm_alone: bool) -> Result<Tally, String> {
+    Tally::of(seen::ALL, seeds, |seed, tally| {
+        World::new(seed, Oracle::new(by_harm_alone, tally)).run()
+    })
+}
+
+/// What happens to a process, or to one of its requests.
+enum Happening {
+    Lease(Input),
+    /// Sends the request for the record, if this is still the current attempt.
+    Send(u32),
+    /// The result of an attempt: the fence's higher token, and for the oracle the record before it.
+    Answer(u32, Result<(Option<u64>, Micros), RecordFailure>),
+    JobExits {
+        success: bool,
+    },
+    Terminate,
+    Pause,
+    Crash,
+    LockExecutes(OpId, RequestKind),
+    FenceExecutes(u32, u64),
+}
+
+struct Process {
+    clock: Clock,
+    lease: Lease,
+    check: Check,
+    /// Whether it has been granted the lock and has not released it, even if it has lost it since.
+    busy: bool,
+    crashed: bool,
+    paused_until: Micros,
+    alarm: Option<Instant>,
+    /// The number of the current attempt at the record, and the first attempt of its request.
+    attempt: u32,
+    first_attempt: (u32, Micros),
+}
+
+struct World<'t> {
+    random: Random,
+    now: Micros,
+    agenda: Agenda<(usize, Happening)>,
+    processes: Vec<Process>,
+    network: Network,
+    ttl: Micros,
+    /// The chance of each of a crash, a pause and a termination signal, at each step of a process.
+    mishaps: Ppm,
+    lock: SingleLock,
+    fence: Fence,
+    oracle: Oracle<'t>,
+}
+
+impl<'t> World<'t> {
+    fn new(seed: u64, oracle: Oracle<'t>) -> Self {
+        let mut random = Random::new(seed);
+        let mut world = Self {
+            network: Network::new(&mut random, LENGTH),
+            ttl: random.pick(&[9, 9, 45]) * SECONDS,
+            mishaps: random.pick(&[0, 30_000, 100_000]),
+            random,
+            now: 0,
+            agenda: Agenda::new(),
+            processes: Vec::new(),
+            lock: SingleLock::default(),
+            fence: Fence::new(),
+            oracle,
+        };
+        let before = Timetable::random(&mut world.random);
+        let after = if world.random.coin() { before } else { Timetable::random(&mut world.random) };
+        let skew = world.random.pick(&[0, 2, 2, 30, 300]) * SECONDS;
+        let old_clients = world.random.pick(&[0, 400_000]);
+        for _ in 0..world.random.between(2, 4) {
+            let rate = world.random.between(0, 800) as i32 - 400;
+            let clock = Clock::new(EPOCH + world.random.between(0, skew), rate);
+            let old = world.random.chance(old_clients);
+            world.add_machine(&clock, old, [before, after]);
+        }
+        world
+    }
+
+    /// Plans each start on one machine: at the boundaries of its periods, or at any time.
+    fn add_machine(&mut self, clock: &Clock, old: bool, [before, after]: [Timetable; 2]) {
+        let edited = self.random.between(LENGTH / 3, LENGTH / 2);
+        let (punctual, mut at) = (self.random.coin(), 0);
+        while at < LENGTH {
+            let timetable = if at < edited { before } else { after };
+            let timetable = if old { timetable.without_explicit_periods() } else { timetable };
+            let meant = match clock.read(at) {
+                now if punctual => timetable.period(now).1,
+                now => now + self.random.between(1, timetable.length),
+            };
+            at = clock.when(at, meant);
+            let lateness = self.random.pick(&[0, SECONDS, SECONDS, timetable.length]);
+            let start = at + self.random.between(0, lateness);
+            self.add_process(clock, old, timetable, meant, start);
+        }
+    }
+
+    fn add_process(
+        &mut self,
+        clock: &Clock,
+        old: bool,
+        timetable: Timetable,
+        meant: Micros,
+        start: Micros,
+    ) {
+        let (id, now) = (self.processes.len(), clock.read(start));
+        let scheduled = timetable.scheduled(meant, now);
+        self.oracle.launched(old, timetable, scheduled);
+        let check = if old {
+            Check::Old(OldCheck::new(timetable, scheduled))
+        } else {
+            let check = PeriodCheck::new(timetable.schedule(scheduled), Duration::from_micros(now));
+            Check::New(check.unwrap_or_else(|error| unreachable!("{timetable:?}: {error}")))
+        };
+        let pause = Duration::from_secs(1);
+        let config = LeaseConfig::builder().term(Duration::from_micros(self.ttl));
+        let config = config.poll_pause(pause, 3 * pause).build();
+        self.processes.push(Process {
+            clock: clock.clone(),
+            lease: Lease::new(config.unwrap_or_else(|error| unreachable!("{error}")), id as u32),
+            check,
+            busy: false,
+            crashed: false,
+            paused_until: 0,
+            alarm: None,
+            attempt: 0,
+            first_attempt: (0, 0),
+        });
+        let wait = Wait::Until(Instant::from_micros(now + self.random.between(0, 90 * SECONDS)));
+        let acquire = Input::Acquire { entropy: self.random.bytes(), wait };
+        self.agenda.add(start, (id, Happening::Lease(acquire)));
+    }
+
+    fn run(mut self) -> Result<(), Violation> {
+        while let Some((now, (id, happening))) = self.agenda.pop() {
+            self.now = now;
+            // Every wait, job and retry is bounded, so every process ends.
+            require(now < 4 * LENGTH, "C6", || format!("process {id} does not end"))?;
+            self.happen(id, happening)?;
+        }
+        Ok(())
+    }
+
+    fn happen(&mut self, id: usize, happening: Happening) -> Result<(), Violation> {
+        let process = &mut self.processes[id];
+        match happening {
+            // A request outlives its sender.
+            Happening::LockExecutes(op, kind) => {
+                let reply = self.lock.execute(self.now, kind);
+                self.transmit(id, Happening::Lease(Input::Reply { op, reply, as_of: None }));
+            }
+            Happening::FenceExecutes(attempt, seconds) => {
+                let abandoned = process.crashed || !process.busy;
+                let before = self.oracle.executed(id, seconds, abandoned);
+                let stale = self.fence.admit(Token::new(seconds).unwrap_or(Token::MAX)).err();
+                let higher = stale.map(|stale| stale.highest.get());
+                self.transmit(id, Happening::Answer(attempt, Ok((higher, before))));
+            }
+            _ if process.crashed => {}
+            _ if self.now < process.paused_until => {
+                self.agenda.add(process.paused_until, (id, happening));
+            }
+            Happening::Crash => {
+                process.crashed = true;
+                if std::mem::take(&mut process.busy) {
+                    self.oracle.job_ends(id, Job::Failed);
+                    self.oracle.excuse(id, seen::TWICE_CRASH);
+                }
+            }
+            Happening::Pause => {
+                process.paused_until = self.now + self.random.between(1, 2 * self.ttl);
+            }
+            Happening::Lease(input) => self.drive(id, input)?,
+            Happening::Send(attempt) if attempt == process.attempt => self.send(id)?,
+            Happening::Answer(attempt, result) if attempt == process.attempt => {
+                process.attempt += 1;
+                self.answer(id, result)?;
+            }
+            Happening::Send(_) | Happening::Answer(..) => {}
+            Happening::Terminate => self.stop_job(id),
+            Happening::JobExits { success } => self.job_exits(id, success)?,
+        }
+        Ok(())
+    }
+
+    fn drive(&mut self, id: usize, input: Input) -> Result<(), Violation> {
+        let now = Instant::from_micros(self.reading(id));
+        self.processes[id].lease.handle(now, input);
+        let mut granted = false;
+        loop {
+            match self.processes[id].lease.poll() {
+                Output::Request { op, kind, .. } => {
+                    if self.network.refusal(&mut self.random, self.now, true).is_some() {
+                        let refused = Failure::Refused { permanent: false, retry_after: None };
+                        let failure = self.random.pick(&[Failure::NotSent, refused]);
+                        self.within(MILLIS, id, Happening::Lease(Input::Failed { op, failure }));
+                    } else {
+                        self.transmit(id, Happening::LockExecutes(op, kind));
+                    }
+                }
+                Output::Event { event: Event::Acquired { .. }, .. } => granted = true,
+                Output::Event { event: Event::Stopping { .. } | Event::Lost { .. }, .. } => {
+                    self.stop_job(id);
+                }
+                Output::Event { .. } => {}
+                Output::Wait(next) => {
+                    let Process { clock, alarm, .. } = &mut self.processes[id];
+                    if let Some(next) = next.filter(|_| next != std::mem::replace(alarm, next)) {
+                        let at = clock.when(self.now + 1, next.as_micros());
+                        self.agenda.add(at, (id, Happening::Lease(Input::Tick)));
+                    }
+                    return if granted { self.granted(id) } else { Ok(()) };
+                }
+            }
+        }
+    }
+
+    fn granted(&mut self, id: usize) -> Result<(), Violation> {
+        for other in (0..self.processes.len()).filter(|other| self.processes[*other].busy) {
+            require(!self.holds(other), "S1", || format!("{id} and {other} hold the lock"))?;
+            self.oracle.excuse(other, seen::TWICE_LOST);
+        }
+        self.processes[id].busy = true;
+        self.oracle.granted(id);
+        self.proceed(id)
+    }
+
+    /// Does what the check says.
+    fn proceed(&mut self, id: usize) -> Result<(), Violation> {
+        let (now, step) = (self.reading(id), self.processes[id].check.poll());
+        let starts_job = step == PeriodStep::Run && self.holds(id);
+        let span = if starts_job { self.random.pick(&[1, 10, 30]) * SECONDS } else { 40 * MILLIS };
+        for mishap in [Happening::Crash, Happening::Pause, Happening::Terminate] {
+            if self.random.chance(self.mishaps) {
+                self.within(span, id, mishap);
+            }
+        }
+        match step {
+            PeriodStep::Raise { .. } => {
+                let process = &mut self.processes[id];
+                process.first_attempt = (process.attempt, now);
+                return self.send(id);
+            }
+            PeriodStep::Run if starts_job => {
+                let success = self.random.chance(700_000);
+                self.within(span, id, Happening::JobExits { success });
+                return self.oracle.job_starts(id);
+            }
+            PeriodStep::Run => self.oracle.tally.count(seen::LOST_BEFORE_JOB),
+            PeriodStep::Recorded => {}
+            skip => self.oracle.skips(id, skip, now)?,
+        }
+        self.release(id)
+    }
+
+    fn send(&mut self, id: usize) -> Result<(), Violation> {
+        let Process { check, attempt, .. } = &self.processes[id];
+        let (PeriodStep::Raise { seconds }, attempt) = (check.poll(), *attempt) else {
+            unreachable!("only an answer changes the step");
+        };
+        if let Some(failure) = self.network.refusal(&mut self.random, self.now, false) {
+            self.within(50 * MILLIS, id, Happening::Answer(attempt, Err(failure)));
+        } else {
+            self.transmit(id, Happening::FenceExecutes(attempt, seconds));
+            let timeout = Happening::Answer(attempt, Err(RecordFailure::Temporary));
+            self.agenda.add(self.now + REQUEST_TIMEOUT, (id, timeout));
+        }
+        self.oracle.sends(id, seconds)
+    }
+
+    fn answer(
+        &mut self,
+        id: usize,
+        result: Result<(Option<u64>, Micros), RecordFailure>,
+    ) -> Result<(), Violation> {
+        let (now, holds) = (self.reading(id), self.holds(id));
+        let Process { check, attempt, first_attempt: (first, since), .. } = &mut self.processes[id];
+        let failure = match result {
+            Ok((higher, before)) => {
+                if self.oracle.job(id) == Job::Succeeded {
+                    self.oracle.tally.count_if(*attempt > *first + 1, seen::RECORD_RETRIED);
+                    self.oracle.tally.count_if(!holds, seen::RECORD_AFTER_LOSS);
+                }
+                self.oracle.answered(id, before, now);
+                check.handle(now, higher);
+                return self.proceed(id);
+            }
+            Err(failure) => failure,
+        };
+        if let Some(pause) = check.retry(failure, now - *since, self.ttl) {
+            self.agenda.add(self.now + pause, (id, Happening::Send(*attempt)));
+            return Ok(());
+        }
+        self.oracle.gave_up(id, failure, now - *since, self.ttl);
+        self.release(id)
+    }
+
+    fn stop_job(&mut self, id: usize) {
+        self.oracle.job_ends(id, Job::Stopped);
+    }
+
+    /// An old client records any job that exits with success, even one that was told to stop.
+    fn job_exits(&mut self, id: usize, success: bool) -> Result<(), Violation> {
+        self.oracle.job_ends(id, if success { Job::Succeeded } else { Job::Failed });
+        let check = &mut self.processes[id].check;
+        if self.oracle.job(id) == Job::Succeeded || success && matches!(check, Check::Old(_)) {
+            check.succeeded();
+            return self.proceed(id);
+        }
+        self.release(id)
+    }
+
+    fn release(&mut self, id: usize) -> Result<(), Violation> {
+        self.processes[id].busy = false;
+        self.drive(id, Input::Release)
+    }
+
+    fn transmit(&mut self, id: usize, message: Happening) {
+        if let Some(delay) = self.network.delay(&mut self.random) {
+            self.agenda.add(self.now + delay, (id, message));
+        }
+    }
+
+    fn within(&mut self, longest: Micros, id: usize, happening: Happening) {
+        self.agenda.add(self.now + self.random.between(1, longest), (id, happening));
+    }
+
+    fn holds(&self, id: usize) -> bool {
+        self.processes[id].lease.held(Instant::from_micros(self.reading(id))).is_some()
+    }
+
+    fn reading(&self, id: usize) -> Micros {
+        self.processes[id].clock.read(self.now)
+    }
+}

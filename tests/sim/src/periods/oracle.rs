@@ -1,0 +1,253 @@
+//! What really happened to each run, and the judgements of S40, S42 and S43.
+
+use std::collections::BTreeMap;
+
+use tenure_core::{PeriodStep, RecordFailure};
+
+use super::{
+    seen,
+    timetable::{Kind, Timetable},
+};
+use crate::{
+    clock::{Micros, SECONDS},
+    tally::Tally,
+    violation::{Violation, require},
+};
+
+/// The state of a run's job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Job {
+    NotStarted,
+    Running,
+    /// It was told to stop. It may still exit with success.
+    Stopped,
+    Failed,
+    Succeeded,
+}
+
+/// One start of the program on one machine. Times are those of that machine's clock.
+#[derive(Debug)]
+struct Run {
+    old: bool,
+    timetable: Timetable,
+    scheduled: Micros,
+    period: (Micros, Micros),
+    job: Job,
+    /// The record when the lock was granted, and at the first and the last request that was answered.
+    at_grant: Micros,
+    at_first: Option<Micros>,
+    at_last: Micros,
+    /// Until when this run holds off others, once it is recorded.
+    until: Micros,
+    /// Why its success may be repeated.
+    excuse: Option<&'static str>,
+}
+
+pub(super) struct Oracle<'t> {
+    runs: Vec<Run>,
+    record: Micros,
+    /// The runs whose requests raised the record to each value, or confirmed it.
+    writers: BTreeMap<Micros, Vec<usize>>,
+    /// Whether to judge only which jobs run and which skips are silent, not each request and reply.
+    by_harm_alone: bool,
+    pub(super) tally: &'t mut Tally,
+}
+
+impl<'t> Oracle<'t> {
+    pub(super) const fn new(by_harm_alone: bool, tally: &'t mut Tally) -> Self {
+        Self { runs: Vec::new(), record: 0, writers: BTreeMap::new(), by_harm_alone, tally }
+    }
+
+    /// Runs are numbered in the order of these calls.
+    pub(super) fn launched(&mut self, old: bool, timetable: Timetable, scheduled: Micros) {
+        let period = timetable.period(scheduled);
+        self.runs.push(Run {
+            old,
+            timetable,
+            scheduled,
+            period,
+            job: Job::NotStarted,
+            at_grant: 0,
+            at_first: None,
+            at_last: 0,
+            until: period.1,
+            excuse: None,
+        });
+    }
+
+    pub(super) fn job(&self, run: usize) -> Job {
+        self.runs[run].job
+    }
+
+    pub(super) fn granted(&mut self, run: usize) {
+        self.runs[run].at_grant = self.record;
+    }
+
+    /// S42: the check raises the record only for `no_retry` and `at_least`, and only if it is due.
+    pub(super) fn sends(&self, run: usize, seconds: u64) -> Result<(), Violation> {
+        let run = &self.runs[run];
+        let is_due = run.at_first.is_some_and(|record| record <= run.scheduled);
+        let records =
+            if run.timetable.records_first() { is_due } else { run.job == Job::Succeeded };
+        let expected = if records { run.until.div_ceil(SECONDS) } else { 1 };
+        let right = run.old || self.by_harm_alone || seconds == expected;
+        require(right, "S42", || format!("sends {seconds} instead of {expected}: {run:?}"))
+    }
+
+    /// Returns the record before the request.
+    pub(super) fn executed(&mut self, run: usize, seconds: u64, abandoned: bool) -> Micros {
+        let (before, value) = (self.record, seconds * SECONDS);
+        if value >= before {
+            self.record = value;
+            self.writers.entry(value).or_default().push(run);
+            self.tally.count_if(abandoned && value > before && seconds > 1, seen::RECORD_LATE);
+        }
+        before
+    }
+
+    pub(super) fn answered(&mut self, run: usize, record: Micros, now: Micros) {
+        let run = &mut self.runs[run];
+        let Timetable { kind, length, passes_due, .. } = run.timetable;
+        if run.at_first.is_none() && kind == Kind::AtLeast && !passes_due {
+            run.until = now + length;
+        }
+        run.at_first.get_or_insert(record);
+        run.at_last = record;
+    }
+
+    /// The run crashed, or another got the lock, before it had finished with the record.
+    pub(super) fn excuse(&mut self, run: usize, why: &'static str) {
+        self.runs[run].excuse.get_or_insert(why);
+    }
+
+    /// Giving up excuses a repeat only after the documented time, or after a permanent refusal.
+    pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
+        let old = self.runs[run].old;
+        if why == RecordFailure::Permanent || old && why == RecordFailure::Denied {
+            self.excuse(run, seen::TWICE_REFUSED);
+        } else if after >= 30 * SECONDS && (old || after >= ttl) {
+            self.excuse(run, seen::TWICE_OUTAGE);
+        }
+    }
+
+    /// S40: no job starts for a time that is recorded, or that an earlier job has covered.
+    pub(super) fn job_starts(&mut self, number: usize) -> Result<(), Violation> {
+        let run = &self.runs[number];
+        require(run.at_grant <= run.scheduled, "S40", || format!("runs although done: {run:?}"))?;
+        let record = run.at_first.unwrap_or(Micros::MAX);
+        let claim_stands = run.at_last <= run.until.next_multiple_of(SECONDS);
+        let due = self.by_harm_alone || record <= run.scheduled && claim_stands;
+        require(due, "S42", || format!("runs although not due: {run:?}"))?;
+
+        let earlier = self.runs.iter().filter(|other| other.job != Job::NotStarted);
+        for other in earlier.filter(|other| run.scheduled < other.until) {
+            let repeats = || format!("{run:?}\nrepeats {other:?}");
+            require(!other.timetable.records_first(), "S40", repeats)?;
+            require(other.job != Job::Succeeded || other.excuse.is_some(), "S40", repeats)?;
+            match (other.job, other.excuse) {
+                _ if run.old || other.old || other.period != run.period => {}
+                (Job::Succeeded, Some(excuse)) => self.tally.count(excuse),
+                (Job::Failed, _) => self.tally.count(seen::RUN_AFTER_FAILURE),
+                (Job::Stopped, _) => self.tally.count(seen::RUN_AFTER_STOP),
+                _ => {}
+            }
+        }
+        let kind = run.timetable.kind;
+        let new_record = self.is_from_new_client(record);
+        self.tally.count_if(run.old && new_record, seen::RUN_OLD_AFTER_NEW);
+        if !run.old {
+            self.tally.count_if(kind == Kind::Weekdays, seen::RUN_EXPLICIT);
+            self.tally.count_if(run.period.0 < record, seen::RUN_INSIDE_RECORD);
+            self.tally.count_if(run.scheduled / SECONDS == record / SECONDS, seen::RUN_AT_RECORD);
+        }
+        self.runs[number].job = Job::Running;
+        Ok(())
+    }
+
+    /// Only the first end counts: a job that was told to stop stays stopped.
+    pub(super) fn job_ends(&mut self, run: usize, end: Job) {
+        if self.runs[run].job == Job::Running {
+            self.runs[run].job = end;
+        }
+    }
+
+    /// S42: a due run is not skipped. S43: a skip is silent only for one of the listed reasons.
+    pub(super) fn skips(
+        &mut self,
+        run: usize,
+        step: PeriodStep,
+        now: Micros,
+    ) -> Result<(), Violation> {
+        let run = &self.runs[run];
+        let record = run.at_last;
+        if run.old {
+            self.tally.count_if(self.is_from_new_client(record), seen::OLD_SKIPS);
+            return Ok(());
+        }
+        let what = || format!("{step:?} at {now}: {run:?}");
+        require(run.scheduled < record, "S42", || format!("a due run is skipped: {}", what()))?;
+        self.tally.count_if(run.at_first <= Some(run.scheduled), seen::CLAIM_REJECTED);
+
+        let reason = self.reason_for_silence(run, now);
+        let two_periods = match run.timetable.kind {
+            Kind::Weekdays => 366 * 86_400 * SECONDS,
+            Kind::Every | Kind::AtLeast => 2 * run.timetable.length,
+        };
+        let until = record / SECONDS;
+        let (expected, situation) = match reason {
+            Some(reason) => (PeriodStep::Done { until }, reason),
+            None if record < now + two_periods + SECONDS => {
+                (PeriodStep::OtherRecord { until }, seen::WARNED)
+            }
+            None => (PeriodStep::RecordAhead { until }, seen::AHEAD),
+        };
+        let silent = matches!(step, PeriodStep::Done { .. });
+        require(!silent || reason.is_some(), "S43", || format!("a silent skip: {}", what()))?;
+        let right = self.by_harm_alone || step == expected;
+        require(right, "S43", || format!("{expected:?} was expected, not {}", what()))?;
+        self.tally.count(situation);
+        Ok(())
+    }
+
+    /// The complete list of the reasons for which a skip may come without a warning.
+    fn reason_for_silence(&self, run: &Run, now: Micros) -> Option<&'static str> {
+        let record = run.at_last;
+        let writers = || self.writers.get(&record).into_iter().flatten().map(|it| &self.runs[*it]);
+        if run.timetable.kind == Kind::AtLeast {
+            let own = writers().any(|it| it.timetable.kind == Kind::AtLeast);
+            // Clocks may differ by 5 s, and the record is rounded up to a second.
+            let near = record < now + run.timetable.length + 6 * SECONDS;
+            return near.then_some(if own {
+                seen::QUIET_AT_LEAST
+            } else {
+                seen::QUIET_IN_INTERVAL
+            });
+        }
+        let end = run.period.1;
+        writers().find_map(|writer| {
+            let succeeded = writer.job == Job::Succeeded;
+            let same = writer.period == run.period;
+            match writer.timetable.kind {
+                _ if record != end => None,
+                Kind::AtLeast if writer.until.next_multiple_of(SECONDS) == end => {
+                    Some(seen::QUIET_AT_LEAST)
+                }
+                _ if writer.old && writer.period.0 / SECONDS == end / SECONDS => {
+                    Some(seen::QUIET_OLD_BEGAN)
+                }
+                _ if writer.period.1 != end => None,
+                _ if same && writer.timetable.no_retry => Some(seen::QUIET_NO_RETRY),
+                _ if same && succeeded && writer.old => Some(seen::QUIET_OLD_SUCCEEDED),
+                _ if same && succeeded => Some(seen::QUIET_SUCCEEDED),
+                _ if succeeded || writer.timetable.no_retry => Some(seen::QUIET_SAME_END),
+                _ if writer.old && writer.job == Job::Stopped => Some(seen::QUIET_OLD_STOPPED),
+                _ => None,
+            }
+        })
+    }
+
+    fn is_from_new_client(&self, record: Micros) -> bool {
+        let first = self.writers.get(&record).and_then(|writers| writers.first());
+        record > SECONDS && first.is_some_and(|run| !self.runs[*run].old)
+    }
+}

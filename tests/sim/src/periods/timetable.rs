@@ -1,0 +1,86 @@
+use std::time::Duration;
+
+use tenure_core::Schedule;
+
+use crate::{
+    clock::{Micros, SECONDS},
+    random::Random,
+};
+
+/// A job's schedule as its operator means it. Its arithmetic shares nothing with the core's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Timetable {
+    pub(super) kind: Kind,
+    /// Of a period in whole seconds, or of the minimum interval.
+    pub(super) length: Micros,
+    pub(super) offset: Micros,
+    pub(super) no_retry: bool,
+    /// Whether the scheduler passes the time for which it meant the run.
+    pub(super) passes_due: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Every,
+    /// Explicit periods: like `Every`, but two of seven boundaries are left out.
+    Weekdays,
+    AtLeast,
+}
+
+impl Timetable {
+    pub(super) fn random(random: &mut Random) -> Self {
+        let kind = random.pick(&[Kind::Every, Kind::Every, Kind::Weekdays, Kind::AtLeast]);
+        let fraction = if kind == Kind::AtLeast { random.pick(&[0, SECONDS / 2]) } else { 0 };
+        Self {
+            kind,
+            length: random.pick(&[20, 40, 60, 120]) * SECONDS + fraction,
+            offset: random.pick(&[0, 0, 0, 7, 20, 130]) * SECONDS,
+            no_retry: random.chance(250_000),
+            passes_due: random.chance(250_000),
+        }
+    }
+
+    /// Returns the nearest schedule that an old client has.
+    pub(super) fn without_explicit_periods(self) -> Self {
+        if self.kind == Kind::Weekdays { Self { kind: Kind::Every, ..self } } else { self }
+    }
+
+    pub(super) fn records_first(self) -> bool {
+        self.no_retry || self.kind == Kind::AtLeast
+    }
+
+    /// Returns the start and the end of the period that contains `time`.
+    pub(super) fn period(self, time: Micros) -> (Micros, Micros) {
+        if self.kind == Kind::AtLeast {
+            return (time, time + self.length);
+        }
+        let number = (time - self.offset) / self.length;
+        let (first, count) = match number % 7 {
+            day @ 4.. if self.kind == Kind::Weekdays => (number - (day - 4), 3),
+            _ => (number, 1),
+        };
+        let start = first * self.length + self.offset;
+        (start, start + count * self.length)
+    }
+
+    /// Returns the scheduled time of a run that was meant for `meant` and starts at `now`.
+    pub(super) fn scheduled(self, meant: Micros, now: Micros) -> Micros {
+        match self.kind {
+            _ if self.passes_due => meant,
+            Kind::Weekdays => self.period(now).0,
+            Kind::Every | Kind::AtLeast => now,
+        }
+    }
+
+    pub(super) fn schedule(self, scheduled: Micros) -> Schedule {
+        let time = Duration::from_micros;
+        let (start, end) = self.period(scheduled);
+        let schedule = match self.kind {
+            Kind::Every => Schedule::every(time(self.length)).offset(time(self.offset)),
+            Kind::Weekdays => Schedule::between(time(start), time(end)),
+            Kind::AtLeast => Schedule::at_least(time(self.length)),
+        };
+        let schedule = if self.passes_due { schedule.due(time(scheduled)) } else { schedule };
+        if self.no_retry { schedule.no_retry() } else { schedule }
+    }
+}

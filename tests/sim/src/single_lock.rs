@@ -1,0 +1,39 @@
+use std::time::Duration;
+
+use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+
+use crate::clock::Micros;
+
+/// One lock with a TTL, in a store that waiters poll and that has no faults of its own.
+#[derive(Debug, Default)]
+pub(crate) struct SingleLock {
+    /// The holder, and when its lease expires.
+    holder: Option<(Nonce, Micros)>,
+    grants: u64,
+}
+
+impl SingleLock {
+    pub(crate) fn execute(&mut self, now: Micros, request: RequestKind) -> Reply {
+        self.holder.take_if(|(_, expiry)| *expiry <= now);
+        let is_holder = self.holder.is_some_and(|(nonce, _)| nonce == request.nonce());
+        let expiry = |ttl: Duration| now + ttl.as_micros() as Micros;
+        match request {
+            RequestKind::Acquire { nonce, term, .. } if is_holder || self.holder.is_none() => {
+                self.grants += u64::from(!is_holder);
+                self.holder.get_or_insert_with(|| (nonce, expiry(term)));
+                let token = Token::new(self.grants).unwrap_or(Token::MAX);
+                Reply::Granted { nonce, token, promise: Promise::Term(term) }
+            }
+            RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
+            RequestKind::Renew { nonce, term } if is_holder => {
+                self.holder = Some((nonce, expiry(term)));
+                Reply::Renewed { term }
+            }
+            RequestKind::Release { .. } if is_holder => {
+                self.holder = None;
+                Reply::Released
+            }
+            _ => Reply::Gone,
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! A real `TimeLimit` around a real `Lease` (S44).
+//!
+//! One holder acquires again and again. Its renewals fail, its timers are late, and it pauses and
+//! starts the limit as a multi-lock does while it waits for later members.
+
+mod oracle;
+mod seen;
+
+use std::time::Duration;
+
+use tenure_core::{
+    Event, Failure, Input, Instant, Lease, LeaseConfig, OpId, Output, RequestKind, TimeLimit, Wait,
+};
+
+use self::oracle::Oracle;
+use crate::{
+    agenda::Agenda,
+    clock::{MILLIS, Micros, SECONDS},
+    random::{Ppm, Random},
+    single_lock::SingleLock,
+    tally::Tally,
+    violation::Violation,
+};
+
+const TTL: Micros = 9 * SECONDS;
+const LENGTH: Micros = 200 * SECONDS;
+
+/// Runs these seeds of the simulation of time limits.
+///
+/// # Errors
+///
+/// The first failure, as `INVARIANT broken by seed N` and a line with the reason.
+pub fn run_time_limits(seeds: impl Iterator<Item = u64>) -> Result<Tally, String> {
+    Tally::of(seen::ALL, seeds, |seed, tally| World::new(seed, tally).run())
+}
+
+enum Happening {
+    Lease(Input),
+    Executes(OpId, RequestKind),
+    /// The holder waits for another lease.
+    Pause,
+    /// The holder gets its last lease.
+    Start,
+}
+
+struct World<'t> {
+    random: Random,
+    now: Micros,
+    agenda: Agenda<Happening>,
+    alarm: Option<Instant>,
+    faults: Ppm,
+    lock: SingleLock,
+    lease: Lease,
+    limit: TimeLimit,
+    length: Micros,
+    oracle: Oracle<'t>,
+}
+
+impl<'t> World<'t> {
+    fn new(seed: u64, tally: &'t mut Tally) -> Self {
+        let mut random = Random::new(seed);
+        let config = LeaseConfig::builder().term(Duration::from_micros(TTL)).build();
+        let config = config.unwrap_or_else(|error| unreachable!("{error}"));
+        let length = random.pick(&[1, 5, 12, 30]) * SECONDS;
+        let grace = random.coin().then(|| random.between(0, length - 1));
+        let limit = TimeLimit::new(
+            Duration::from_micros(length),
+            grace.map(Duration::from_micros),
+            &config,
+        );
+        let default = (config.grace().as_micros() as Micros).min(length / 2);
+        Self {
+            faults: random.pick(&[0, 100_000, 300_000]),
+            random,
+            now: 0,
+            agenda: Agenda::new(),
+            alarm: None,
+            lock: SingleLock::default(),
+            lease: Lease::new(config, 0),
+            limit: limit.unwrap_or_else(|error| unreachable!("{error}")),
+            length,
+            oracle: Oracle::new(length, grace.unwrap_or(default), tally),
+        }
+    }
+
+    fn run(mut self) -> Result<(), Violation> {
+        self.acquire();
+        while let Some((at, happening)) = self.agenda.pop().filter(|(at, _)| *at < LENGTH) {
+            // The process may be suspended. Everything that it missed then happens at once.
+            let pause = if self.random.chance(self.faults / 10) { TTL } else { 0 };
+            self.now = self.now.max(at + self.random.between(0, pause));
+            let (now, held) = (self.instant(), self.lease.held(self.instant()).is_some());
+            let input = match happening {
+                Happening::Lease(input) => input,
+                Happening::Executes(op, kind) => {
+                    let reply = self.lock.execute(self.now, kind);
+                    self.transmit(Happening::Lease(Input::Reply { op, reply, as_of: None }));
+                    continue;
+                }
+                Happening::Pause | Happening::Start if !held => continue,
+                Happening::Pause => {
+                    self.limit.pause(now);
+                    self.oracle.adjusts(self.now, false);
+                    self.within(2 * self.length, Happening::Start);
+                    Input::Tick
+                }
+                Happening::Start => {
+                    self.limit.start(now);
+                    self.oracle.adjusts(self.now, true);
+                    Input::Tick
+                }
+            };
+            self.drive(input)?;
+        }
+        Ok(())
+    }
+
+    /// The loop that the documentation of `TimeLimit` asks of a driver.
+    fn drive(&mut self, input: Input) -> Result<(), Violation> {
+        let now = self.instant();
+        if input == Input::Release {
+            self.limit.cancel();
+            self.oracle.releases();
+        }
+        self.lease.handle(now, input);
+        let next = loop {
+            match self.lease.poll() {
+                Output::Request { op, .. } if self.random.chance(self.faults) => {
+                    let failed = Input::Failed { op, failure: Failure::NotSent };
+                    self.within(MILLIS, Happening::Lease(failed));
+                }
+                Output::Request { op, kind, .. } => self.transmit(Happening::Executes(op, kind)),
+                Output::Event { event, .. } => {
+                    let told = self.limit.filter(now, event);
+                    self.oracle.passes(self.now, event, told)?;
+                    self.react(event);
+                }
+                Output::Wait(next) => {
+                    let told = self.limit.poll(now);
+                    self.oracle.polls(self.now, told)?;
+                    match told {
+                        Some(Event::Lost { .. }) => self.lease.handle(now, Input::Release),
+                        Some(_) => {}
+                        None => break next.into_iter().chain(self.limit.due()).min(),
+                    }
+                }
+            }
+        };
+        if let Some(at) = next.filter(|_| next != std::mem::replace(&mut self.alarm, next)) {
+            self.agenda.add(at.as_micros(), Happening::Lease(Input::Tick));
+        }
+        let validity = self.lease.held(now).map(|held| (held.basis, self.limit.cap(held.basis)));
+        self.oracle.waits(self.now, self.limit.due(), validity)
+    }
+
+    fn react(&mut self, event: Event) {
+        match event {
+            Event::Acquired { .. } => {
+                for happening in [Happening::Pause, Happening::Lease(Input::Release)] {
+                    if self.random.chance(300_000) {
+                        self.within(self.length, happening);
+                    }
+                }
+            }
+            Event::Closed => self.acquire(),
+            _ => {}
+        }
+    }
+
+    fn acquire(&mut self) {
+        let acquire = Input::Acquire { entropy: self.random.bytes(), wait: Wait::Forever };
+        self.within(SECONDS, Happening::Lease(acquire));
+    }
+
+    fn transmit(&mut self, message: Happening) {
+        if !self.random.chance(self.faults) {
+            self.within(50 * MILLIS, message);
+        }
+    }
+
+    fn within(&mut self, longest: Micros, happening: Happening) {
+        self.agenda.add(self.now + self.random.between(1, longest), happening);
+    }
+
+    const fn instant(&self) -> Instant {
+        Instant::from_micros(self.now)
+    }
+}

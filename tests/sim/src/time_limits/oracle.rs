@@ -1,0 +1,147 @@
+//! What the holder must be told, worked out from the times alone (S44).
+
+use tenure_core::{Basis, Event, Instant, LossReason};
+
+use super::seen;
+use crate::{
+    clock::Micros,
+    tally::Tally,
+    violation::{Violation, require},
+};
+
+pub(super) struct Oracle<'t> {
+    limit: Micros,
+    grace: Micros,
+    /// From `Acquired` until the loss or the release.
+    hold: Option<Hold>,
+    tally: &'t mut Tally,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Hold {
+    since: Micros,
+    /// `Micros::MAX` while the holder waits for another lease.
+    end: Micros,
+    /// The deadline of the last warning.
+    warned: Option<Micros>,
+}
+
+impl<'t> Oracle<'t> {
+    pub(super) const fn new(limit: Micros, grace: Micros, tally: &'t mut Tally) -> Self {
+        Self { limit, grace, hold: None, tally }
+    }
+
+    /// The holder got its last lease, or else waits for another.
+    pub(super) fn adjusts(&mut self, now: Micros, starts: bool) {
+        let Some(hold) = &mut self.hold else { return };
+        if hold.warned.is_some() || now >= hold.end - self.grace {
+            return self.tally.count(seen::TOO_LATE);
+        }
+        hold.end = if starts { now + self.limit } else { Micros::MAX };
+        self.tally.count_if(starts, seen::RESTARTED);
+    }
+
+    pub(super) fn releases(&mut self) {
+        let warned = self.hold.take().is_some_and(|hold| hold.warned.is_some());
+        self.tally.count_if(warned, seen::RELEASED);
+    }
+
+    /// The lease reported `event`, and the holder is told `told`.
+    pub(super) fn passes(
+        &mut self,
+        now: Micros,
+        event: Event,
+        told: Option<Event>,
+    ) -> Result<(), Violation> {
+        let before = self.hold;
+        let expected = match (event, &mut self.hold) {
+            (Event::Acquired { token, basis }, hold) => {
+                let end = now + self.limit;
+                *hold = Some(Hold { since: now, end, warned: None });
+                Some(Event::Acquired { token, basis: shortened(basis, end) })
+            }
+            (Event::AtRisk | Event::Recovered { .. }, Some(Hold { warned: Some(_), .. })) => {
+                self.tally.count_if(event != Event::AtRisk, seen::RECOVERY_DROPPED);
+                None
+            }
+            (Event::Recovered { basis }, Some(hold)) => {
+                Some(Event::Recovered { basis: shortened(basis, hold.end) })
+            }
+            (Event::Stopping { until }, Some(hold)) => {
+                let until = until.as_micros().min(hold.end);
+                let is_news = hold.warned.is_none_or(|warned| until < warned);
+                self.tally.count(match hold.warned.replace(until) {
+                    None => seen::LEASE_WARNS_FIRST,
+                    Some(_) if is_news => seen::WARNED_AGAIN,
+                    Some(_) => seen::WARNING_DROPPED,
+                });
+                is_news.then_some(Event::Stopping { until: Instant::from_micros(until) })
+            }
+            (Event::Lost { .. }, hold) => {
+                *hold = None;
+                Some(event)
+            }
+            _ => Some(event),
+        };
+        require(told == expected, "S44", || {
+            format!("at {now}, {event:?} became {told:?} instead of {expected:?}: {before:?}")
+        })
+    }
+
+    /// The limit was polled, and returned `told`.
+    pub(super) fn polls(&mut self, now: Micros, told: Option<Event>) -> Result<(), Violation> {
+        let before = self.hold;
+        let expected = match &mut self.hold {
+            Some(hold) if now >= hold.end => {
+                self.tally.count(if hold.warned.is_some() {
+                    seen::REACHED
+                } else {
+                    seen::UNWARNED
+                });
+                self.hold = None;
+                Some(Event::Lost { reason: LossReason::TimeLimit })
+            }
+            Some(hold) if now >= hold.end - self.grace && hold.warned.is_none() => {
+                self.tally.count(seen::WARNED);
+                hold.warned = Some(hold.end);
+                Some(Event::Stopping { until: Instant::from_micros(hold.end) })
+            }
+            _ => None,
+        };
+        require(told == expected, "S44", || {
+            format!("at {now}, the limit reports {told:?} instead of {expected:?}: {before:?}")
+        })
+    }
+
+    /// The driver goes to sleep until `due`. `validity` is that of the lease, and what the limit
+    /// makes of it.
+    pub(super) fn waits(
+        &mut self,
+        now: Micros,
+        due: Option<Instant>,
+        validity: Option<(Basis, Basis)>,
+    ) -> Result<(), Violation> {
+        let hold = self.hold;
+        let counting = hold.filter(|hold| hold.end != Micros::MAX);
+        let next =
+            counting.map(|it| if it.warned.is_some() { it.end } else { it.end - self.grace });
+        require(due.map(Instant::as_micros) == next, "S44", || {
+            format!("at {now}, the limit is due at {due:?} instead of {next:?}: {hold:?}")
+        })?;
+        let Some((own, capped)) = validity else { return Ok(()) };
+        self.tally.count_if(own != capped, seen::CAPPED);
+        let outlasts = counting.is_none() && hold.is_some_and(|it| now > it.since + self.limit);
+        self.tally.count_if(outlasts, seen::OUTLASTS);
+        let right = hold.is_some_and(|hold| now < hold.end && capped == shortened(own, hold.end));
+        require(right, "S44", || format!("at {now}, {own:?} is held as {capped:?}: {hold:?}"))
+    }
+}
+
+fn shortened(basis: Basis, end: Micros) -> Basis {
+    match basis {
+        Basis::Term { until } if until.as_micros() > end => {
+            Basis::Term { until: Instant::from_micros(end) }
+        }
+        _ => basis,
+    }
+}

@@ -1,0 +1,18 @@
+//! Scheduled jobs on several machines, and time limits around a lease.
+
+use tenure_sim::{Tally, run_periods, run_time_limits};
+
+fn assert_complete(outcome: Result<Tally, String>) {
+    let tally = outcome.unwrap_or_else(|failure| panic!("{failure}"));
+    assert_eq!(tally.missing(), [""; 0], "{tally}");
+}
+
+#[test]
+fn no_period_is_repeated_or_silently_skipped_except_as_documented() {
+    assert_complete(run_periods(0..2_000, false));
+}
+
+#[test]
+fn a_time_limit_only_shortens_a_lease() {
+    assert_complete(run_time_limits(0..2_000));
+}
