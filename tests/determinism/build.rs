@@ -11,7 +11,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let vectors = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../vectors");
     let mut traces = Vec::new();
-    for folder in ["lease", "quorum"] {
+    for folder in ["lease", "quorum", "rules"] {
         let folder = vectors.join(folder);
         println!("cargo::rerun-if-changed={}", folder.display());
         for file in fs::read_dir(&folder)? {

@@ -17,7 +17,7 @@ use crate::{
     shell::{command, root, run, success, target},
 };
 
-const TARGETS: [&str; 16] = [
+const TARGETS: [&str; 19] = [
     "lease",
     "quorum",
     "election",
@@ -34,6 +34,9 @@ const TARGETS: [&str; 16] = [
     "sql",
     "zookeeper",
     "readers",
+    "period",
+    "time_limit",
+    "role",
 ];
 
 /// What a target may keep in the repository.
@@ -190,7 +193,7 @@ fn program(name: &str) -> PathBuf {
 fn longest_input(target: &str) -> &'static str {
     match target {
         "lease" | "quorum" | "election" | "etcd_gateway" => "-max_len=2048",
-        "config" => "-max_len=128",
+        "config" | "period" | "role" => "-max_len=128",
         _ => "-max_len=512",
     }
 }

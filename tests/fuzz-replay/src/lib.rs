@@ -25,14 +25,17 @@ mod fence;
 mod json;
 pub mod lease;
 mod order;
+pub mod period;
 pub mod quorum;
 mod readers;
 mod record;
 mod resp;
+mod role;
 mod script;
 mod snapshot;
 mod source;
 mod sql;
+pub mod time_limit;
 mod zookeeper;
 
 /// One fuzz target.
@@ -46,7 +49,7 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 16] = [
+pub const TARGETS: [Target; 19] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
@@ -63,6 +66,9 @@ pub const TARGETS: [Target; 16] = [
     Target { name: "sql", run: sql::target },
     Target { name: "zookeeper", run: zookeeper::target },
     Target { name: "readers", run: readers::target },
+    Target { name: "period", run: period::target },
+    Target { name: "time_limit", run: time_limit::target },
+    Target { name: "role", run: role::target },
 ];
 
 /// Runs the target of this name.

@@ -4,14 +4,16 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
-use tenure_core::{DenyReason, Event, LeaseConfig, Output, QuorumOutput};
-use tenure_fuzz_replay::{lease, quorum};
-use tenure_vectors::{Kind, VERSION, replay};
+use tenure_core::{DenyReason, Event, LeaseConfig, Output, PeriodCheck, QuorumOutput, TimeLimit};
+use tenure_fuzz_replay::{lease, period, quorum, time_limit};
+use tenure_vectors::{Kind, Rule, VERSION, replay};
 
 const LEASES: usize = 50;
 const QUORUMS: usize = 10;
+const PERIODS: usize = 30;
+const TIME_LIMITS: usize = 10;
 
 /// Bytes of a walk: some hundred steps.
 const LENGTH: usize = 1_500;
@@ -27,7 +29,44 @@ fn main() -> Result<()> {
     })?;
     write(&folder.join("lease"), "", &leases)?;
     write(&folder.join("quorum"), "3-", &quorums::<3>(Kind::Quorum3)?)?;
-    write(&folder.join("quorum"), "5-", &quorums::<5>(Kind::Quorum5)?)
+    write(&folder.join("quorum"), "5-", &quorums::<5>(Kind::Quorum5)?)?;
+    write(&folder.join("rules"), "period-", &periods()?)?;
+    write(&folder.join("rules"), "time-limit-", &time_limits()?)
+}
+
+/// Each kind of schedule with each of its decisions.
+fn periods() -> Result<Vec<Vec<u8>>> {
+    walks(PERIODS, |bytes| {
+        let mut walks = bytes.chunks(250).filter_map(period::walk);
+        let Some((arguments, calls)) = walks.next() else { return (Ok(Vec::new()), [].into()) };
+        let kind = first_word(format!("{:?}", arguments.0).trim_start_matches("Schedule { kind: "));
+        encode_rule::<PeriodCheck>(arguments, calls, |(_, step, ..)| {
+            Some(format!("{kind} {}", first_word(&format!("{step:?}"))))
+        })
+    })
+}
+
+fn time_limits() -> Result<Vec<Vec<u8>>> {
+    walks(TIME_LIMITS, |bytes| {
+        let Some((arguments, calls)) = time_limit::walk(bytes) else {
+            return (Ok(Vec::new()), [].into());
+        };
+        encode_rule::<TimeLimit>(arguments, calls, |(event, ..)| event.map(name))
+    })
+}
+
+fn encode_rule<R: Rule<Arguments: Copy, Call: Copy>>(
+    arguments: R::Arguments,
+    calls: Vec<R::Call>,
+    name: impl Fn(&R::Answer) -> Option<String>,
+) -> Recorded {
+    let mut told = BTreeSet::new();
+    let trace = R::create(arguments).context("invalid arguments").and_then(|mut rule| {
+        let steps: Vec<_> = calls.into_iter().map(|call| (call, rule.call(call))).collect();
+        told.extend(steps.iter().filter_map(|(_, answer)| name(answer)));
+        Ok(postcard::to_stdvec(&(VERSION, R::KIND, arguments, steps))?)
+    });
+    (trace, told)
 }
 
 fn quorums<const N: usize>(kind: Kind) -> Result<Vec<Vec<u8>>> {
@@ -101,8 +140,12 @@ fn name(event: Event) -> String {
         Event::Denied { reason: DenyReason::Failed(_) } => "Denied Failed".into(),
         Event::Denied { reason } => format!("Denied {reason:?}"),
         Event::Released { confirmed } => format!("Released {confirmed}"),
-        other => format!("{other:?}").split(' ').next().unwrap_or_default().to_owned(),
+        other => first_word(&format!("{other:?}")),
     }
+}
+
+fn first_word(text: &str) -> String {
+    text.split([' ', '(']).next().unwrap_or_default().to_owned()
 }
 
 /// SplitMix64.

@@ -1,9 +1,9 @@
 use core::fmt;
 
 use postcard::{take_from_bytes, to_slice};
-use tenure_core::{Instant, Lease, LeaseConfig, Quorum};
+use tenure_core::{Instant, Lease, LeaseConfig, PeriodCheck, Quorum, TimeLimit};
 
-use crate::{Kind, Machine};
+use crate::{Kind, Machine, Rule};
 
 /// The version of the format: the first byte of a file.
 pub const VERSION: u8 = 1;
@@ -19,10 +19,15 @@ const LONGEST_OUTPUT: usize = 128;
 ///
 /// A [`Difference`]. `said` has then heard the output that differs.
 pub fn replay(trace: &[u8], said: impl FnMut(&[u8])) -> Result<Replayed, Difference> {
-    replay_by::<Lease, Quorum<3>, Quorum<5>>(trace, said)
+    match trace {
+        [VERSION, PeriodCheck::KIND, rest @ ..] => run_rule::<PeriodCheck>(rest, said),
+        [VERSION, TimeLimit::KIND, rest @ ..] => run_rule::<TimeLimit>(rest, said),
+        _ => replay_by::<Lease, Quorum<3>, Quorum<5>>(trace, said),
+    }
 }
 
-/// The same with other machines in the place of those of the core: a binding's, for one.
+/// The same with other machines in the place of those of the core: a binding's, for one. It reads
+/// no trace of a [`Rule`].
 ///
 /// # Errors
 ///
@@ -107,6 +112,20 @@ fn run<M: Machine>(
         return Err(Difference::Unreadable);
     }
     Ok(Replayed { inputs, outputs })
+}
+
+fn run_rule<R: Rule>(trace: &[u8], mut said: impl FnMut(&[u8])) -> Result<Replayed, Difference> {
+    let ((arguments, inputs), mut rest) =
+        take_from_bytes::<(R::Arguments, u32)>(trace).map_err(unreadable)?;
+    let mut rule = R::create(arguments).ok_or(Difference::Unreadable)?;
+    for step in 0..inputs {
+        let (call, recorded) = take_from_bytes(rest).map_err(unreadable)?;
+        let mut buffer = [0; LONGEST_OUTPUT];
+        let bytes = to_slice(&rule.call(call), &mut buffer).map_err(unreadable)?;
+        said(bytes);
+        rest = recorded.strip_prefix(&*bytes).ok_or(Difference::At(step))?;
+    }
+    rest.is_empty().then_some(Replayed { inputs, outputs: inputs }).ok_or(Difference::Unreadable)
 }
 
 const fn unreadable(_: postcard::Error) -> Difference {

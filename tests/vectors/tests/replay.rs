@@ -17,7 +17,7 @@ fn traces(folder: &str) -> BTreeMap<String, Vec<u8>> {
 
 #[test]
 fn every_trace_says_the_same_again() {
-    for (folder, count) in [("lease", 50), ("quorum", 20)] {
+    for (folder, count) in [("lease", 50), ("quorum", 20), ("rules", 40)] {
         let traces = traces(folder);
         assert!(traces.len() >= count, "{} traces in {folder}", traces.len());
         for (file, trace) in traces {
@@ -29,12 +29,18 @@ fn every_trace_says_the_same_again() {
 
 #[test]
 fn a_byte_that_differs_is_found() {
-    let trace = traces("lease").into_values().next().unwrap();
-    let mut another = trace.clone();
+    let rules = traces("rules");
+    assert_is_checked(traces("lease").values().next().unwrap());
+    assert_is_checked(rules.values().next().unwrap());
+    assert_is_checked(rules.values().next_back().unwrap());
+}
+
+fn assert_is_checked(trace: &[u8]) {
+    let mut another = trace.to_vec();
     *another.last_mut().unwrap() ^= 1;
     assert!(matches!(replay(&another, |_| {}), Err(Difference::At(_) | Difference::Unreadable)));
-    assert_eq!(replay(&trace[..trace.len() - 1], |_| {}), Err(Difference::At(last_step(&trace))));
-    assert_eq!(replay(&[&trace[..], b"x"].concat(), |_| {}), Err(Difference::Unreadable));
+    assert_eq!(replay(&trace[..trace.len() - 1], |_| {}), Err(Difference::At(last_step(trace))));
+    assert_eq!(replay(&[trace, b"x"].concat(), |_| {}), Err(Difference::Unreadable));
     another[0] = 9;
     assert_eq!(replay(&another, |_| {}), Err(Difference::Version(9)));
     assert_eq!(replay(&[], |_| {}), Err(Difference::Unreadable));

@@ -1,0 +1,109 @@
+//! [`PeriodCheck`] with any schedule, clock and record (S40, S42, S43).
+
+use std::time::Duration;
+
+use tenure_core::{Fence, PeriodCheck, PeriodStep, RecordFailure, Schedule, Token};
+use tenure_vectors::{PeriodCall, Rule as _};
+
+use crate::source::Source;
+
+pub(crate) fn target(bytes: &[u8]) {
+    walk(bytes);
+}
+
+/// Runs one check and its job, and then makes arbitrary calls. Returns the arguments of `new` and
+/// the calls, or `None` if the schedule is invalid.
+///
+/// # Panics
+///
+/// Panics if a rule is violated.
+pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
+    let mut source = Source::new(bytes);
+    let (one, other, created) = (time(&mut source), time(&mut source), time(&mut source));
+    let (kind, no_retry) = (source.below(3), source.one_in(3));
+    let (schedule, scheduled) = match kind {
+        0 => (Schedule::every(one).offset(other), created),
+        1 => (Schedule::between(one, one.saturating_add(other)), one),
+        _ => (Schedule::at_least(one), created),
+    };
+    let due = source.one_in(3).then(|| time(&mut source));
+    let schedule = due.map_or(schedule, |due| schedule.due(due));
+    let schedule = if no_retry { schedule.no_retry() } else { schedule };
+    let (scheduled, is_interval) = (due.unwrap_or(scheduled).as_secs(), kind == 2);
+
+    let mut check = PeriodCheck::new(schedule, created).ok()?;
+    let (start, end) = (check.start(), check.end());
+    assert!((start..end).contains(&scheduled) || scheduled == u64::MAX, "{check:?}");
+
+    let choices = [0, scheduled, scheduled.saturating_add(1), end, time(&mut source).as_secs()];
+    let before = source.pick(&choices).clamp(1, Token::MAX.get());
+    let mut fence = Fence::from_highest(Token::new(before));
+    let mut calls = vec![PeriodCall::Poll];
+    let now = created.saturating_add(source.span());
+    let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
+    // Token 1 is admitted by a record of 1, which therefore reads as no record.
+    assert_eq!(step == PeriodStep::Run, scheduled >= before || before == 1, "S42: {check:?}");
+    let recorded = end.min(Token::MAX.get());
+    if step == PeriodStep::Run {
+        let right = match (is_interval, no_retry) {
+            (true, _) => record >= recorded,
+            (false, true) => record == recorded,
+            (false, false) => record == before,
+        };
+        assert!(right, "S42: the check left {record}: {check:?}");
+        check.succeeded();
+        calls.push(PeriodCall::Succeeded);
+        let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
+        assert!(step == PeriodStep::Recorded && record >= recorded, "S40: {check:?}");
+    } else {
+        assert_eq!(record, before, "S42: a skip raised the record");
+        let silent = step == PeriodStep::Done { until: before };
+        assert!(is_interval || silent == (before == end), "S43: {check:?}");
+    }
+
+    while !source.is_empty() {
+        let call = any_call(&mut source);
+        let (pause, step, ..) = check.call(call);
+        assert!(pause.is_none_or(|pause| !pause.is_zero()), "a retry without a pause");
+        assert!(!matches!(step, PeriodStep::Raise { seconds } if Token::new(seconds).is_none()));
+        calls.push(call);
+    }
+    Some(((schedule, created), calls))
+}
+
+/// Answers the requests of `check`. Returns its decision and the record.
+fn answer(
+    check: &mut PeriodCheck,
+    now: Duration,
+    fence: &mut Fence,
+    calls: &mut Vec<PeriodCall>,
+) -> (PeriodStep, u64) {
+    for _ in 0..2 {
+        let PeriodStep::Raise { seconds } = check.poll() else { break };
+        let stale = fence.admit(Token::new(seconds).expect("a valid token")).err();
+        let higher = stale.map(|stale| stale.highest.get());
+        check.handle(now, higher);
+        calls.push(PeriodCall::Handle(now, higher));
+    }
+    assert!(!matches!(check.poll(), PeriodStep::Raise { .. }), "a third request: {check:?}");
+    (check.poll(), fence.highest().map_or(0, Token::get))
+}
+
+fn any_call(source: &mut Source<'_>) -> PeriodCall {
+    let failures = [RecordFailure::Temporary, RecordFailure::Denied, RecordFailure::Permanent];
+    match source.below(4) {
+        0 => PeriodCall::Handle(time(source), source.any()),
+        1 => PeriodCall::Succeeded,
+        _ => PeriodCall::Retry(source.pick(&failures), source.span(), source.span()),
+    }
+}
+
+/// Mostly a few whole seconds, so that times meet.
+fn time(source: &mut Source<'_>) -> Duration {
+    match source.below(16) {
+        0 => source.span(),
+        1 => Duration::from_secs(source.token().get()),
+        2 => Duration::from_secs(u64::MAX - u64::from(source.any::<u8>())),
+        _ => Duration::from_secs(source.any::<u8>().into()),
+    }
+}

@@ -1,0 +1,109 @@
+//! [`TimeLimit`] under any calls at any times (S44).
+
+use std::time::Duration;
+
+use tenure_core::{Basis, Event, Instant, LeaseConfig, LossReason, TimeLimit};
+use tenure_vectors::{LimitCall, Rule as _};
+
+use crate::source::Source;
+
+/// The arguments of [`TimeLimit::new`].
+pub type Arguments = (Duration, Option<Duration>, LeaseConfig);
+
+pub(crate) fn target(bytes: &[u8]) {
+    walk(bytes);
+}
+
+/// Makes arbitrary calls. Returns the arguments of `new` and the calls, or `None` if the limit is
+/// too short.
+///
+/// # Panics
+///
+/// Panics if a rule is violated.
+pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
+    let mut source = Source::new(bytes);
+    let arguments @ (length, ..) = (source.span(), source.maybe_span(), source.config().0);
+    let mut limit = TimeLimit::create(arguments)?;
+    assert!(limit.grace() < length, "{limit:?}");
+    let (mut now, mut calls) = (source.origin(), Vec::new());
+    let (mut warned, mut ended) = (false, false);
+    while !source.is_empty() {
+        let (due_before, end_before) = (limit.due(), limit.end());
+        now = source.instant(now, due_before);
+        let call = any_call(&mut source, now);
+        let (told, capped, due, end) = limit.call(call);
+        let context = || format!("S44: {call:?} gave {told:?} and left {limit:?}");
+        let from_now = now.checked_add(length).unwrap_or(Instant::NEVER);
+        let too_late = warned || ended || due_before.is_some_and(|due| due <= now);
+        let expected_end = match call {
+            LimitCall::Filter(_, Event::Acquired { .. }) => {
+                (warned, ended) = (false, false);
+                from_now
+            }
+            LimitCall::Start(_) if !too_late => from_now,
+            LimitCall::Pause(_) if !too_late => Instant::NEVER,
+            _ => end_before,
+        };
+        assert_eq!(end, expected_end, "{}", context());
+
+        let is_right = match (call, told) {
+            (LimitCall::Poll(_), None) => due.is_none_or(|due| now < due),
+            (LimitCall::Poll(_), Some(Event::Lost { .. })) => !ended && now >= end,
+            (LimitCall::Poll(_), Some(event)) => {
+                !warned && !ended && now < end && event == Event::Stopping { until: end }
+            }
+            (LimitCall::Filter(_, event), Some(told)) => {
+                let is_news = match told {
+                    Event::AtRisk | Event::Recovered { .. } => !warned && !ended,
+                    Event::Stopping { until } => !ended && (!warned || until < end),
+                    _ => true,
+                };
+                is_news && deadline(told) == deadline(event).map(|until| until.min(end))
+            }
+            (LimitCall::Filter(..), None) => warned || ended,
+            (LimitCall::Cap(Basis::Term { until }), _) => {
+                capped == Some(Basis::Term { until: until.min(end) })
+            }
+            _ => true,
+        };
+        warned |= matches!(told, Some(Event::Stopping { .. }));
+        ended |= matches!(told, Some(Event::Lost { .. } | Event::Released { .. }));
+        ended |= matches!(call, LimitCall::Cancel);
+        assert!(is_right, "{}", context());
+        assert_eq!(due.is_none(), ended || end == Instant::NEVER, "{}", context());
+        calls.push(call);
+    }
+    Some((arguments, calls))
+}
+
+fn any_call(source: &mut Source<'_>, now: Instant) -> LimitCall {
+    let until = now.checked_add(source.span()).unwrap_or(Instant::NEVER);
+    let basis =
+        if source.one_in(8) { Basis::Session { last_ok: now } } else { Basis::Term { until } };
+    let event = match source.below(24) {
+        0..10 => return LimitCall::Poll(now),
+        10 | 11 => return LimitCall::Cap(basis),
+        12 | 13 => return LimitCall::Start(now),
+        14 => return LimitCall::Pause(now),
+        15 => return LimitCall::Cancel,
+        16..19 => Event::Acquired { token: source.token(), basis },
+        19 => Event::AtRisk,
+        20 => Event::Recovered { basis },
+        21 | 22 => Event::Stopping { until },
+        _ => source.pick(&[
+            Event::Lost { reason: LossReason::Gone },
+            Event::Released { confirmed: true },
+            Event::Closed,
+        ]),
+    };
+    LimitCall::Filter(now, event)
+}
+
+const fn deadline(event: Event) -> Option<Instant> {
+    match event {
+        Event::Acquired { basis: Basis::Term { until }, .. }
+        | Event::Recovered { basis: Basis::Term { until } }
+        | Event::Stopping { until } => Some(until),
+        _ => None,
+    }
+}
