@@ -23,6 +23,13 @@ const SHARING_SEEDS: u64 = 200;
 /// Seeds that may break something else before the hunt is called off.
 const ASTRAY: usize = 100;
 
+/// Code that the main simulation does not run, and the flag of the one that does.
+const OWN_SIMULATIONS: [(&str, &str); 3] = [
+    ("adapters/dialects/src/record", "--records"),
+    ("core/src/period", "--periods"),
+    ("core/src/time_limit.rs", "--time-limits"),
+];
+
 /// How a mutant came to its end.
 pub(super) struct Kill {
     pub(super) invariant: String,
@@ -35,6 +42,9 @@ pub(super) fn control(copy: &Copy) -> Result<()> {
         return run(copy.sim().args(["--seeds", &SHARING_SEEDS.to_string()]));
     }
     run(copy.sim().args(["--seeds", &CONTROL.to_string()]))?;
+    for (_, flag) in OWN_SIMULATIONS {
+        run(copy.sim().args([flag, "--seeds", &CONTROL.to_string()]))?;
+    }
     run(copy.tests().arg("--quiet"))
 }
 
@@ -82,9 +92,8 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
     let seeds = seeds(copy).saturating_sub(first);
     let mut sim = copy.sim();
     sim.args(["--expect-failure", "--first", &first.to_string(), "--seeds", &seeds.to_string()]);
-    if mutant.file.starts_with("adapters/dialects/src/record") {
-        sim.arg("--records");
-    }
+    let own = OWN_SIMULATIONS.iter().filter(|(path, _)| mutant.file.starts_with(path));
+    sim.args(own.map(|(_, flag)| flag));
     if mutant.by_harm_alone {
         sim.arg("--by-harm-alone");
     }
