@@ -11,11 +11,14 @@ use tenure_core::{
 use crate::common::{span, token};
 
 const HOUR: u64 = 3_600;
-const HOURLY: Schedule = Schedule::every(secs(HOUR));
 const LEAP_YEAR: u64 = 366 * 24 * HOUR;
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
+}
+
+fn hourly() -> Schedule {
+    Schedule::every(secs(HOUR))
 }
 
 fn bounds(schedule: Schedule, now: Duration) -> Result<(u64, u64), ScheduleError> {
@@ -58,7 +61,7 @@ fn invalid_schedules_are_refused() {
     for (schedule, value) in [
         (Schedule::every(zero), zero),
         (Schedule::every(fraction), fraction),
-        (HOURLY.offset(fraction), fraction),
+        (hourly().offset(fraction), fraction),
         (Schedule::at_least(zero), zero),
         (Schedule::at_least(secs(1)).offset(fraction), fraction),
     ] {
@@ -103,7 +106,7 @@ fn a_run_is_due_exactly_if_its_scheduled_time_is_not_before_the_record() {
 #[test]
 fn a_success_records_the_end_of_the_period_in_which_the_run_started() {
     let mut fence = Fence::new();
-    let mut check = PeriodCheck::new(HOURLY, secs(HOUR + 5)).unwrap();
+    let mut check = PeriodCheck::new(hourly(), secs(HOUR + 5)).unwrap();
     assert_eq!(check.poll(), Raise { seconds: 1 });
     assert_eq!(answer(&mut check, secs(5 * HOUR), &mut fence), Run);
     check.handle(secs(5 * HOUR), Some(9 * HOUR));
@@ -120,7 +123,7 @@ fn a_success_records_the_end_of_the_period_in_which_the_run_started() {
 
 #[test]
 fn a_run_that_was_recorded_first_is_not_recorded_again() {
-    for schedule in [HOURLY.no_retry(), Schedule::at_least(secs(HOUR))] {
+    for schedule in [hourly().no_retry(), Schedule::at_least(secs(HOUR))] {
         let mut check = PeriodCheck::new(schedule, secs(HOUR)).unwrap();
         assert_eq!(answer(&mut check, secs(HOUR), &mut Fence::new()), Run);
         check.succeeded();
@@ -132,7 +135,7 @@ fn a_run_that_was_recorded_first_is_not_recorded_again() {
 
 #[test]
 fn a_record_that_rises_during_the_check_stops_the_run() {
-    let mut check = PeriodCheck::new(HOURLY.no_retry(), secs(HOUR)).unwrap();
+    let mut check = PeriodCheck::new(hourly().no_retry(), secs(HOUR)).unwrap();
     check.handle(secs(HOUR), None);
     assert_eq!(check.poll(), Raise { seconds: 2 * HOUR });
     check.handle(secs(HOUR), Some(3 * HOUR));
@@ -141,7 +144,7 @@ fn a_record_that_rises_during_the_check_stops_the_run() {
 
 #[test]
 fn a_skip_is_silent_only_if_the_record_is_the_end_of_the_period() {
-    for schedule in [HOURLY, HOURLY.no_retry(), Schedule::between(secs(HOUR), secs(2 * HOUR))] {
+    for schedule in [hourly(), hourly().no_retry(), Schedule::between(secs(HOUR), secs(2 * HOUR))] {
         let skip = |record| decide(schedule, secs(HOUR), record).0;
         assert_eq!(skip(2 * HOUR), Done { until: 2 * HOUR });
         for until in [HOUR + 1, 2 * HOUR - 1, 2 * HOUR + 1, 3 * HOUR] {
@@ -154,11 +157,11 @@ fn a_skip_is_silent_only_if_the_record_is_the_end_of_the_period() {
 fn a_record_beyond_two_periods_is_an_error() {
     let explicit = |length| Schedule::between(secs(HOUR), secs(HOUR + length));
     for (schedule, now, last) in [
-        (HOURLY, secs(HOUR), 3 * HOUR),
-        (HOURLY, secs(HOUR) + span(1), 3 * HOUR + 1),
+        (hourly(), secs(HOUR), 3 * HOUR),
+        (hourly(), secs(HOUR) + span(1), 3 * HOUR + 1),
         // It counts from the later of the clock and the scheduled time.
-        (HOURLY.due(secs(HOUR)), secs(9 * HOUR), 11 * HOUR),
-        (HOURLY.due(secs(9 * HOUR)), secs(HOUR), 11 * HOUR),
+        (hourly().due(secs(HOUR)), secs(9 * HOUR), 11 * HOUR),
+        (hourly().due(secs(9 * HOUR)), secs(HOUR), 11 * HOUR),
         (Schedule::at_least(secs(HOUR)), secs(HOUR), 3 * HOUR),
         (explicit(HOUR), secs(HOUR), HOUR + LEAP_YEAR),
         (explicit(LEAP_YEAR), secs(HOUR), HOUR + 2 * LEAP_YEAR),
@@ -194,14 +197,14 @@ fn an_edited_schedule_runs_or_warns_unless_its_period_ends_at_the_record() {
     // The hourly job last ran at 02:00, and the daily one starts at 03:00.
     assert_eq!(decide(daily, secs(27 * HOUR), 27 * HOUR).0, Run);
     // The daily job has run, and the hourly one starts at 03:00, 22:00 and 23:00.
-    assert_eq!(decide(HOURLY, secs(27 * HOUR), midnight).0, RecordAhead { until: midnight });
-    assert_eq!(decide(HOURLY, secs(46 * HOUR), midnight).0, OtherRecord { until: midnight });
-    assert_eq!(decide(HOURLY, secs(47 * HOUR), midnight).0, Done { until: midnight });
+    assert_eq!(decide(hourly(), secs(27 * HOUR), midnight).0, RecordAhead { until: midnight });
+    assert_eq!(decide(hourly(), secs(46 * HOUR), midnight).0, OtherRecord { until: midnight });
+    assert_eq!(decide(hourly(), secs(47 * HOUR), midnight).0, Done { until: midnight });
 }
 
 #[test]
 fn a_request_is_retried_for_the_longer_of_thirty_seconds_and_one_ttl() {
-    let before = PeriodCheck::new(HOURLY, secs(HOUR)).unwrap();
+    let before = PeriodCheck::new(hourly(), secs(HOUR)).unwrap();
     let mut after = before;
     after.succeeded();
     for (ttl, limit) in [(secs(10), secs(30)), (secs(45), secs(45))] {
