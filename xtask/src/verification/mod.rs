@@ -25,6 +25,14 @@ const FOLDER: &str = "docs/verification";
 const PARTS: &[Part] = &[
     Part { name: "simulation", commands: &["cargo xtask sim --seeds 100000"], keep: |_| true },
     Part { name: "sharing", commands: &["cargo xtask sim-sharing --seeds 1000"], keep: |_| true },
+    Part {
+        name: "periods",
+        commands: &[
+            "cargo xtask sim --periods --seeds 50000",
+            "cargo xtask sim --time-limits --seeds 50000",
+        ],
+        keep: |_| true,
+    },
     Part { name: "assumptions", commands: simulated::ASSUMPTIONS, keep: |_| true },
     Part { name: "sabotage", commands: &["cargo xtask sabotage"], keep: |_| true },
     Part { name: "model", commands: &["cargo xtask model"], keep: |_| true },

@@ -38,6 +38,7 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     values.insert("sim.origin", simulation.origin);
 
     sharing(values).context("docs/figures/sharing.txt")?;
+    periods(values).context("docs/figures/periods.txt")?;
 
     let assumptions = transcript("assumptions")?;
     let bound = assumptions.runs.first().context("no world was simulated at the bound")?;
@@ -56,15 +57,34 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
 fn sharing(values: &mut Values) -> Result<()> {
     let sharing = transcript("sharing")?;
     let run = sharing.runs.first().context("nothing was simulated")?;
-    values.insert("sharing.command", run.command.clone());
-    values.insert("sharing.seeds", grouped(number_before(&run.text, " seeds, ")?));
+    tally(run, ["sharing.command", "sharing.seeds", "sharing.table"], values)?;
+    values.insert("sharing.origin", sharing.origin);
+    Ok(())
+}
+
+fn periods(values: &mut Values) -> Result<()> {
+    let transcript = transcript("periods")?;
+    let [periods, limits] = &transcript.runs[..] else { bail!("two runs were expected") };
+    tally(periods, ["periods.command", "periods.seeds", "periods.table"], values)?;
+    tally(limits, ["limits.command", "limits.seeds", "limits.table"], values)?;
+    values.insert("periods.origin", transcript.origin);
+    Ok(())
+}
+
+/// Reads a run that prints its number of seeds, and then a count for each scenario.
+fn tally(
+    run: &Run,
+    [command, seeds, counts]: [&'static str; 3],
+    values: &mut Values,
+) -> Result<()> {
+    values.insert(command, run.command.clone());
+    values.insert(seeds, grouped(number_before(&run.text, " seeds, ")?));
     let row = |line: &str| {
         let (count, what) = line.trim().split_once(' ').context("a count and a scenario")?;
         Ok([what.to_owned(), grouped(count.parse()?)])
     };
     let rows = run.text.lines().skip(1).map(row).collect::<Result<Vec<_>>>()?;
-    values.insert("sharing.table", table(["Scenario", "Occurrences"], rows));
-    values.insert("sharing.origin", sharing.origin);
+    values.insert(counts, table(["Scenario", "Occurrences"], rows));
     Ok(())
 }
 
