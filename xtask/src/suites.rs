@@ -187,7 +187,7 @@ pub(crate) fn soak() -> Result<()> {
 fn protocol(report: &mut Report, length: Length) {
     let core = ["test", "--package", "tenure-core", "--no-default-features", "--locked"];
     report.tests("tests: the core without features", &mut cargo(core));
-    sim::rule_steps(report, 5 * length.seeds);
+    sim::rule_steps(report, length.seeds.max(50_000));
     sabotage::steps(report);
     model::step(report);
 }
