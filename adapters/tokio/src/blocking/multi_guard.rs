@@ -121,6 +121,13 @@ impl Drop for MultiGuard {
     }
 }
 
+/// For the guard of a [`Request`](crate::Request), whose acquire a thread waits for as a [`Pending`].
+impl From<sharing::MultiGuard> for MultiGuard {
+    fn from(guard: sharing::MultiGuard) -> Self {
+        Self::new(guard)
+    }
+}
+
 impl From<Guard> for MultiGuard {
     fn from(guard: Guard) -> Self {
         Self::new(guard.into_async().into())
