@@ -4,8 +4,11 @@ use std::fmt::Display;
 
 use pyo3::prelude::*;
 use tenure::{
-    AcquireError, ConnectError, EmptyName, ErrorKind, FenceError, LockError, StoreError, TurnError,
+    AcquireError, ConnectError, EmptyName, ErrorKind, FenceError, LockError, Skip, StoreError,
+    TurnError,
 };
+
+use crate::convert::unix_seconds;
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
@@ -14,16 +17,13 @@ pub(crate) struct Error {
     kind: &'static str,
     message: String,
     code: Option<String>,
+    /// For a job that is not due: the record in Unix seconds, and whether it is unexpected.
+    skip: Option<(f64, bool)>,
 }
 
 impl Error {
     pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind: kind.as_str(), message: message.to_string(), code: None }
-    }
-
-    pub(crate) fn already_done() -> Self {
-        let message = "the job has already run in this period".to_owned();
-        Self { kind: "already_done", message, code: None }
+        Self { kind: kind.as_str(), message: message.to_string(), code: None, skip: None }
     }
 
     /// Names the lock in the message.
@@ -33,10 +33,15 @@ impl Error {
 }
 
 impl From<Error> for PyErr {
-    fn from(Error { kind, message, code }: Error) -> Self {
+    fn from(Error { kind, message, code, skip }: Error) -> Self {
         Python::attach(|py| {
             let errors = py.import("tenure._errors");
-            let error = errors.and_then(|it| it.call_method1("store_error", (kind, message, code)));
+            let error = errors.and_then(|errors| match skip {
+                None => errors.call_method1("store_error", (kind, message, code)),
+                Some((until, unexpected)) => {
+                    errors.call_method1("already_done", (message, until, unexpected))
+                }
+            });
             error.map_or_else(|failure| failure, Self::from_value)
         })
     }
@@ -53,6 +58,13 @@ macro_rules! from_errors_with_a_code {
 }
 
 from_errors_with_a_code!(AcquireError, ConnectError, StoreError, TurnError);
+
+impl From<Skip> for Error {
+    fn from(skip: Skip) -> Self {
+        let details = (unix_seconds(skip.until), skip.unexpected);
+        Self { skip: Some(details), ..Self::new(ErrorKind::Other, skip) }
+    }
+}
 
 impl From<FenceError> for Error {
     fn from(error: FenceError) -> Self {

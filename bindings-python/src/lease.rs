@@ -9,11 +9,11 @@ use std::{
 };
 
 use pyo3::prelude::*;
-use tenure::{Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Token, Watch};
+use tenure::{Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Released, Token, Watch};
 use tenure_support::locked;
 
 use crate::{
-    convert::variant_name,
+    convert::{unix_seconds, variant_name},
     error::{Error, Result},
     operation::Operation,
 };
@@ -43,6 +43,9 @@ pub(crate) struct Lease {
     read_token: Option<u64>,
     #[pyo3(get)]
     attempt_timeout: f64,
+    /// The start and the end of the period, in Unix seconds.
+    #[pyo3(get)]
+    period: Option<(f64, f64)>,
 }
 
 impl Lease {
@@ -61,7 +64,9 @@ impl Lease {
             }
         };
         tokens.sort();
+        let due = if let Grant::Locks(_, due) = &grant { due.as_ref() } else { None };
         Self {
+            period: due.map(|due| (unix_seconds(due.start()), unix_seconds(due.end()))),
             slot: first.and_then(|holding| holding.slot()).unwrap_or_default(),
             read_token: first.and_then(|holding| holding.read_token()).map(ReadToken::get),
             grant: Mutex::new(Some(Arc::new(grant))),
@@ -119,11 +124,24 @@ impl Lease {
         }))
     }
 
-    /// Records the period as done, if there is one.
-    fn record_done(&self) -> Result<Option<Operation>> {
-        let Grant::Locks(_, Some(due)) = &*self.grant()? else { return Ok(None) };
-        let finish = due.finish();
-        Ok(Some(Operation::new(async move { Ok(finish.await.map(|()| None::<()>)?) })))
+    /// Like `release`, after recording the success of the period. The result is `None` only if the
+    /// lease has no period or has been released.
+    fn finish(&self) -> Option<Operation> {
+        let mut held = locked(&self.grant);
+        let Grant::Locks(_, Some(due)) = &**held.as_ref()? else { return None };
+        let due = due.clone();
+        Some(match Arc::try_unwrap(held.take()?) {
+            Ok(Grant::Locks(guard, _)) => {
+                let both = due.finish_and_release(guard);
+                Operation::new(async move { Ok(confirmation(both.await?)) })
+            }
+            // A fence check still has the grant. Whichever ends last releases it.
+            shared => Operation::new(async move {
+                let recorded = due.finish().await;
+                drop(shared);
+                Ok(recorded.map(|()| (false, None::<Loss>))?)
+            }),
+        })
     }
 
     fn proclaim(&self, value: &[u8]) -> Result<()> {
@@ -142,8 +160,8 @@ impl Lease {
         let grant = locked(&self.grant).take()?;
         // If a fence check still has the grant, the end of that check releases it.
         Some(match Arc::into_inner(grant)? {
-            Grant::Locks(guard, _) => confirmation(guard.release()),
-            Grant::Leader(leader) => confirmation(leader.resign()),
+            Grant::Locks(guard, _) => releasing(guard.release()),
+            Grant::Leader(leader) => releasing(leader.resign()),
         })
     }
 }
@@ -158,13 +176,13 @@ impl Drop for Lease {
     }
 }
 
-/// The result is whether the store confirmed the release, and the loss that it revealed.
-fn confirmation(release: impl Future<Output = tenure::Released> + Send + 'static) -> Operation {
-    Operation::new(async move {
-        let released = release.await;
-        let loss = released.found_gone.then(|| describe(tenure::LossReason::Gone.into()));
-        Ok((released.confirmed, loss))
-    })
+fn releasing(release: impl Future<Output = Released> + Send + 'static) -> Operation {
+    Operation::new(async move { Ok(confirmation(release.await)) })
+}
+
+/// Returns whether the store confirmed the release, and the loss that it revealed.
+fn confirmation(released: Released) -> (bool, Option<Loss>) {
+    (released.confirmed, released.found_gone.then(|| describe(tenure::LossReason::Gone.into())))
 }
 
 fn describe(lost: Lost) -> Loss {

@@ -1,13 +1,13 @@
 //! The options of a lock.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use pyo3::prelude::*;
-use tenure::{Client, ErrorKind, LockBuilder};
+use tenure::{Client, LockBuilder};
 
 use crate::{
-    convert::duration,
-    error::{Error, Result},
+    convert::{duration, system_time},
+    error::Result,
 };
 
 type Setter = fn(LockBuilder, Duration) -> LockBuilder;
@@ -55,26 +55,35 @@ impl Settings {
     }
 }
 
+/// Its times are Unix seconds, whose range Python has checked.
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct Period(pub(crate) tenure::Period);
+pub(crate) struct Period {
+    pub(crate) period: tenure::Period,
+    /// Whether only a successful run is recorded.
+    pub(crate) retry: bool,
+}
 
 #[pymethods]
 impl Period {
-    #[new]
-    fn new(
-        length: f64,
-        at_least: bool,
-        offset: f64,
-        due: Option<f64>,
-        retry: bool,
-    ) -> Result<Self> {
-        let new = if at_least { tenure::Period::at_least } else { tenure::Period::of };
-        let mut period = new(duration(length)).offset(duration(offset));
-        if let Some(due) = due {
-            let time = UNIX_EPOCH.checked_add(duration(due));
-            let invalid = || Error::new(ErrorKind::InvalidArgument, "due must not be before 1970");
-            period = period.due(time.ok_or_else(invalid)?);
-        }
-        Ok(Self(if retry { period } else { period.no_retry() }))
+    #[staticmethod]
+    fn every(length: f64, offset: f64, due: Option<f64>, retry: bool) -> Self {
+        Self::new(tenure::Period::of(duration(length)).offset(duration(offset)), due, retry)
+    }
+
+    #[staticmethod]
+    fn at_least(interval: f64, due: Option<f64>) -> Self {
+        Self::new(tenure::Period::at_least(duration(interval)), due, false)
+    }
+
+    #[staticmethod]
+    fn between(start: f64, end: f64, due: Option<f64>, retry: bool) -> Self {
+        Self::new(tenure::Period::between(system_time(start), system_time(end)), due, retry)
+    }
+}
+
+impl Period {
+    fn new(period: tenure::Period, due: Option<f64>, retry: bool) -> Self {
+        let period = due.map_or(period, |due| period.due(system_time(due)));
+        Self { period: if retry { period } else { period.no_retry() }, retry }
     }
 }

@@ -1,16 +1,13 @@
 //! A connection to a store.
 
-use std::time::UNIX_EPOCH;
-
 use pyo3::{prelude::*, pybacked::PyBackedBytes, types::PyInt};
 use tenure::{
-    Client, ErrorKind, Grant, LockName, LockStatus, Member, MultiLock, ReadToken, Semaphore,
-    Store as _, Token,
+    Access, Client, ErrorKind, Grant, LockName, LockStatus, ReadToken, Request, Store as _, Token,
     admin::{self, BreakOutcome},
 };
 
 use crate::{
-    convert::variant_name,
+    convert::{unix_seconds, variant_name},
     election::Election,
     error::{Error, Result},
     lock::{Lock, Target},
@@ -51,16 +48,16 @@ impl Store {
     }
 
     fn lock(&self, name: &[u8], settings: &Settings, period: Option<&Period>) -> Result<Lock> {
-        let lock = settings.build(&self.0, name)?;
-        let Some(&Period(period)) = period else { return Ok(Lock::new(Target::Exclusive(lock))) };
-        // Reports an invalid period, or a store without fences, before the first acquire.
-        drop(period.current(self.0.clone(), name)?);
-        Ok(Lock::new(Target::Job(lock, period)))
+        let request = Request::new([(settings.build(&self.0, name)?, Access::Exclusive)])?;
+        let Some(period) = period else { return Ok(Lock::new(Target::Locks(request))) };
+        let mut lock = Lock::new(Target::Locks(request.period(period.period)?));
+        lock.records_success = period.retry;
+        Ok(lock)
     }
 
     fn rwlock(&self, name: &[u8], settings: &Settings) -> Result<(Lock, Lock)> {
-        let lock = tenure::RwLock::from_lock(settings.build(&self.0, name)?)?;
-        Ok((single(lock.reader()), single(lock.writer())))
+        let lock = settings.build(&self.0, name)?;
+        Ok((request([(lock.clone(), Access::Shared)])?, request([(lock, Access::Writer)])?))
     }
 
     fn semaphore(
@@ -71,18 +68,18 @@ impl Store {
         settings: &Settings,
     ) -> Result<Lock> {
         let out_of_range = |_| {
-            let text = format!("limit must be from 1 to {}, not {limit}", Semaphore::MAX_LIMIT);
+            let text = format!("limit must be from 1 to {}, not {limit}", Access::MAX_LIMIT);
             Error::new(ErrorKind::InvalidArgument, text)
         };
         let (lock, limit) =
             (settings.build(&self.0, name)?, limit.extract().map_err(out_of_range)?);
-        let new = if slots_only { Semaphore::slots_only } else { Semaphore::from_lock };
-        Ok(single(new(lock, limit)?.into()))
+        request([(lock, Access::Permit { limit, slots_only })])
     }
 
     fn multi_lock(&self, names: Vec<PyBackedBytes>, settings: &Settings) -> Result<Lock> {
-        let members = names.iter().map(|name| settings.build(&self.0, name));
-        Ok(Lock::new(Target::Locks(MultiLock::new(members.collect::<Result<Vec<_>>>()?)?)))
+        let locks =
+            names.iter().map(|name| Ok((settings.build(&self.0, name)?, Access::Exclusive)));
+        request(locks.collect::<Result<Vec<_>>>()?)
     }
 
     fn election(&self, name: &[u8], settings: &Settings) -> Result<Election> {
@@ -136,8 +133,8 @@ impl Store {
     }
 }
 
-fn single(member: Member) -> Lock {
-    Lock::new(Target::Locks(member.into()))
+fn request(locks: impl IntoIterator<Item = (tenure::Lock, Access)>) -> Result<Lock> {
+    Ok(Lock::new(Target::Locks(Request::new(locks)?)))
 }
 
 fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
@@ -153,10 +150,7 @@ type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>
 fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>) {
     let grants =
         status.grants.into_iter().map(|Grant { token, remaining, holder, info, .. }| {
-            let info = info.map(|info| {
-                let since = info.since.duration_since(UNIX_EPOCH).unwrap_or_default();
-                (info.host, info.pid, info.label, since.as_secs_f64())
-            });
+            let info = info.map(|info| (info.host, info.pid, info.label, unix_seconds(info.since)));
             (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
         });
     (status.name.as_bytes().to_vec(), status.shared, grants.collect(), status.warnings)

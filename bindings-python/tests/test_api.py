@@ -144,6 +144,13 @@ def test_a_grant_for_a_closed_loop_is_released(memory, name):
         ({"once_per": 60, "due": 5}, TypeError, "due must be a datetime"),
         ({"label": 5}, TypeError, "label must be str"),
         ({"offset": 60}, tenure.InvalidArgument, "need once_per"),
+        ({"period": 60}, TypeError, "pair of a start and an end"),
+        ({"period": ("1", "2")}, TypeError, "datetimes or Unix seconds"),
+        ({"period": (9, 9)}, tenure.InvalidArgument, "at least one second after it starts"),
+        ({"period": (-1, 9)}, tenure.InvalidArgument, "before 1970"),
+        ({"period": (1.7e12, 1.8e12)}, tenure.InvalidArgument, "after 9999"),
+        ({"period": (1, 9), "once_per": 8}, tenure.InvalidArgument, "exclude each other"),
+        ({"period": (1, 9), "offset": 1}, tenure.InvalidArgument, "need once_per"),
     ],
 )
 def test_bad_options_are_refused_by_name(memory, options, error, text):

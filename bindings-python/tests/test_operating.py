@@ -1,66 +1,11 @@
-"""Once per period, and who holds a lock."""
+"""Who holds a lock."""
 
 import asyncio
 import os
 import socket
 from datetime import datetime, timedelta, timezone
 
-import pytest
-
-import tenure
 from support import eventually, is_free
-
-# No period of this length ends while a test runs.
-CENTURY = timedelta(days=36500)
-
-
-def runs(lock):
-    try:
-        with lock:
-            return True
-    except tenure.AlreadyDone:
-        return False
-
-
-def test_a_job_is_retried_until_it_has_succeeded_once(store, name):
-    job = store.lock(name, once_per=CENTURY)
-    with pytest.raises(KeyError), job:
-        raise KeyError
-    job.acquire().release()
-    assert [runs(job), runs(job)] == [True, False]
-    assert is_free(store, name)
-
-
-def test_an_async_job_records_its_success(memory, name):
-    @memory.lock(name, once_per=CENTURY)
-    async def job():
-        return "ran"
-
-    assert asyncio.run(job()) == "ran"
-    with pytest.raises(tenure.AlreadyDone):
-        asyncio.run(job())
-
-
-def test_a_job_that_lost_its_lease_is_not_done(memory, name):
-    with pytest.raises(tenure.LeaseLost), memory.lock(name, once_per=CENTURY, at_most=1) as lease:
-        eventually(lambda: not lease.held)
-    assert runs(memory.lock(name, once_per=CENTURY))
-
-
-def test_the_due_time_and_the_offset_choose_the_period(memory, name):
-    def run_at(day, hour):
-        due = datetime(2020, 1, day, hour, tzinfo=timezone.utc)
-        return runs(memory.lock(name, once_per=86400, offset=timedelta(hours=6), due=due))
-
-    assert [run_at(1, 7), run_at(2, 5), run_at(2, 7)] == [True, False, True]
-
-
-@pytest.mark.parametrize("options", [{"at_least": 3600}, {"once_per": CENTURY, "retry": False}])
-def test_a_failed_run_can_count(memory, name, options):
-    job = memory.lock(name, **options)
-    with pytest.raises(KeyError), job:
-        raise KeyError
-    assert not runs(job)
 
 
 def test_status_names_a_holder_that_opted_in(store, name):

@@ -1,6 +1,6 @@
 """What a type checker must infer, and reject, in a user's code. mypy checks it; it never runs."""
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from typing_extensions import assert_type
 
@@ -21,6 +21,8 @@ async def main() -> None:
     store.lock("job", expire=30)  # type: ignore[call-arg]
     async with store.lock("job") as lease:
         assert_type(lease.token, int)
+    with store.lock("job", period=(datetime.now().astimezone(), 2e9)) as lease:
+        assert_type(lease.period, "tuple[datetime, datetime] | None")
     with store.rwlock("job").read as reader:
         print(reader.token)  # type: ignore[attr-defined]
     with store.semaphore("job", 4) as permit:

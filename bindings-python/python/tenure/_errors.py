@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
+from ._time import utc
+
 
 class TenureError(Exception):
     """The base of Tenure's exceptions. It is raised itself when no subclass fits the cause."""
@@ -80,9 +84,16 @@ class Busy(TenureError):
 
 
 class AlreadyDone(TenureError):
-    """The job has already run in this period, so its block was not entered."""
+    """The job is not due, so its block was not entered."""
 
     kind = "already_done"
+
+    until: datetime | None = None
+    """The job's record in UTC: the earliest time for which it can run again."""
+
+    unexpected: bool = False
+    """Whether the record fails to show that this period has run: it comes from a later period,
+    another schedule or an operator. Such a skip is also logged as a warning."""
 
 
 class StaleToken(TenureError):
@@ -108,6 +119,13 @@ def store_error(kind: str, message: str, code: str | None) -> TenureError:
     """Create the exception for an error of the native module."""
     error = _BY_KIND.get(kind, TenureError)(message)
     error.code = code
+    return error
+
+
+def already_done(message: str, until: float, unexpected: bool) -> AlreadyDone:
+    """Create the exception for a job that is skipped. `until` is in Unix seconds."""
+    error = AlreadyDone(message)
+    error.until, error.unexpected = utc(until), unexpected
     return error
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
 from ._errors import LeaseLost, lease_lost
-from ._process import expect_callback, flush_events, logger
+from ._process import completing, expect_callback, flush_events, logger
+from ._time import utc
 from ._waiting import run, run_async, wait, wait_async, watch
 
 if TYPE_CHECKING:
@@ -127,15 +129,20 @@ class BaseLease:
 
     def _begin_release(self) -> _Release | None:
         """End the lease at once, and return what to wait for, if anything."""
+        release = self._end(self._native.release)
+        return release if self._loss is None else None
+
+    def _end(self, begin: Callable[[], _Release | None]) -> _Release | None:
+        """Mark the lease as released, and return the result of `begin`, unless it is already."""
         if self._released:
             return None
         self._loss = self._native.loss()
         self._released = True
-        release = self._native.release()
+        release = begin()
         forget, self._on_release = self._on_release, None
         if forget is not None:
             forget()
-        return release if self._loss is None else None
+        return release
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
         reason, message = loss
@@ -149,20 +156,36 @@ class BaseLease:
 class Lease(BaseLease):
     """An exclusive lease."""
 
+    # Whether the lock has a period that is recorded after the job.
+    _records_success = False
+    # For the block of such a job in a task.
+    _was_cancelled: Callable[[], bool] | None = None
+
     @property
     def token(self) -> int:
         """The fencing token. Send it with every write."""
         return self._native.tokens[0][1]
 
+    @property
+    def period(self) -> tuple[datetime, datetime] | None:
+        """The start and the end of the job's period in UTC, or `None` if the lock has none."""
+        bounds = self._native.period
+        return None if bounds is None else (utc(bounds[0]), utc(bounds[1]))
+
     def done(self) -> None:
-        """Record the success of a job with `once_per`, and release the lease.
+        """Record the success of a job with `once_per` or `period`, and release the lease.
 
         A `with` block does this when it ends without an exception. Raises `LeaseLost` if the
-        lease was lost.
+        lease was lost. A job that was told to stop is not recorded, and a warning is logged.
+
+        A record that fails is retried for the longer of 30 s and one TTL, and its error is then
+        raised. If the wait is interrupted, that goes on in the background, with the lock held.
         """
         try:
-            if record := self._record_done():
-                run(record)
+            if record := self._begin_record():
+                with completing(record):
+                    wait(record)
+                self._finish_record(record)
         finally:
             self.release()
         self._raise_if_gone()
@@ -170,8 +193,10 @@ class Lease(BaseLease):
     async def done_async(self) -> None:
         """Like `done`, for asyncio."""
         try:
-            if record := self._record_done():
-                await run_async(record)
+            if record := self._begin_record():
+                with completing(record):
+                    await wait_async(record)
+                self._finish_record(record)
         finally:
             await self.release_async()
         self._raise_if_gone()
@@ -180,9 +205,34 @@ class Lease(BaseLease):
         if self._loss is not None and self._loss[0] == "gone":
             raise self._error(self._loss)
 
-    def _record_done(self) -> Operation[None] | None:
+    def _begin_record(self) -> _Release | None:
+        """Begin the record and the release that follows it, if there is a success to record."""
         self.check()
-        return self._native.record_done()
+        if not self._records_success:
+            return None
+        if self._was_told_to_stop():
+            self._warn_unrecorded("the job was told to stop")
+            return None
+        return self._end(self._native.finish)
+
+    def _finish_record(self, record: _Release) -> None:
+        self._finish_release(record)
+        self._loss = self._loss or self._native.loss()
+
+    def _was_told_to_stop(self) -> bool:
+        return self.should_stop or (self._was_cancelled is not None and self._was_cancelled())
+
+    def _warn_if_clean_exit(self, error: BaseException | None) -> None:
+        """Explain why a block that looks successful is not recorded."""
+        if self._records_success and isinstance(error, SystemExit) and error.code in (0, None):
+            self._warn_unrecorded(
+                "its block ended with SystemExit, which a signal handler also raises; "
+                "if the job has succeeded, call lease.done() before sys.exit()"
+            )
+
+    def _warn_unrecorded(self, cause: str) -> None:
+        message = "lock %r: the period was not recorded, so the job may run again: %s"
+        logger.warning(message, self.name, cause, extra={"tenure": {"lock": self.name}})
 
 
 class Leadership(Lease):

@@ -98,8 +98,10 @@ class Lock(Generic[L]):
         traceback: TracebackType | None,
     ) -> None:
         lease = self._leave(sys._getframe(1)).lease
-        if kind is None and isinstance(lease, Lease) and not lease._released:
-            return lease.done()
+        if isinstance(lease, Lease) and not lease._released:
+            if kind is None:
+                return lease.done()
+            lease._warn_if_clean_exit(error)
         lease.release()
         _report_loss(lease, error)
 
@@ -119,8 +121,10 @@ class Lock(Generic[L]):
         if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
             lease._begin_release()
             return None
-        if kind is None and isinstance(lease, Lease) and not lease._released:
-            return await lease.done_async()
+        if isinstance(lease, Lease) and not lease._released:
+            if kind is None:
+                return await lease.done_async()
+            lease._warn_if_clean_exit(error)
         await lease.release_async()
         ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
         _report_loss(lease, None if ours else error)
@@ -175,6 +179,10 @@ class Lock(Generic[L]):
             self._holds.append(hold)
             if frame is None:
                 lease._on_release = lambda: self._forget(hold)
+            if self._native.records_success and isinstance(lease, Lease):
+                lease._records_success = True
+                if frame is not None and isinstance(hold.owner, asyncio.Task):
+                    lease._was_cancelled = _cancellation_check(hold.owner)
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)
             if settings.on_stopping is not None:
@@ -254,6 +262,14 @@ class _Canceller:
         if self.cancelled and sys.version_info >= (3, 11):
             return self.task.uncancel() <= self.earlier_requests
         return self.cancelled
+
+
+def _cancellation_check(task: asyncio.Task[Any]) -> Callable[[], bool]:
+    """Return a test for whether `task` is cancelled from now on, even if it catches the error."""
+    if sys.version_info < (3, 11):  # A task keeps no trace of a cancellation that it has caught.
+        return lambda: False
+    earlier_requests = task.cancelling()
+    return lambda: task.cancelling() > earlier_requests
 
 
 def _owner() -> object:

@@ -9,11 +9,11 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _native
-from ._waiting import run, run_async
+from ._waiting import run, run_async, watch
 
 if TYPE_CHECKING:
     from ._native import Operation
@@ -62,6 +62,19 @@ def expect_callback(is_due: Callable[[], object]) -> Callable[[], object]:
     return lambda: callbacks.pop(key, None)
 
 
+@contextlib.contextmanager
+def completing(record: Operation[Any]) -> Iterator[None]:
+    """If the block's wait for a period's `record` is interrupted, make the exit wait for it."""
+    try:
+        yield
+    except BaseException:
+        prepare()
+        records = _processes[os.getpid()].records
+        records.add(record)
+        watch(record, lambda: records.discard(record))
+        raise
+
+
 class _Process:
     """Tenure's thread must never wait for the GIL, so it queues its events for a Python thread."""
 
@@ -71,6 +84,7 @@ class _Process:
         self.logging = threading.RLock()
         self.exiting = False
         self.callbacks: dict[object, Callable[[], object]] = {}
+        self.records: set[Operation[Any]] = set()
 
     def start(self) -> None:
         self.events.subscribe()
@@ -102,14 +116,26 @@ class _Process:
             self.logging.release()
 
     def finish(self) -> None:
-        """Complete due callbacks and begun releases. Leases still in use are left to lapse."""
+        """Complete begun records and releases, and due callbacks. Leases in use will expire."""
         if os.getpid() == self.pid:
+            self.wait_for_records()
             deadline = time.monotonic() + _CALLBACK_TIMEOUT
             while time.monotonic() < deadline and self.has_due_callback():
                 time.sleep(0.005)
             _native.finish_releases()
             self.exiting = True
             self.flush(2)
+
+    def wait_for_records(self) -> None:
+        """Wait until each record is written or its retries end, unless Ctrl-C comes first."""
+        if not self.records:
+            return
+        try:
+            logger.warning("the exit waits until a job's success is recorded; Ctrl-C gives up")
+            while self.records:
+                time.sleep(0.005)
+        except KeyboardInterrupt:
+            logger.warning("the period may not have been recorded, so the job may run again")
 
     def has_due_callback(self) -> bool:
         return any(is_due() for is_due in self.callbacks.copy().values())

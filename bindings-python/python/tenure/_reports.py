@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 from ._arguments import decode
+from ._time import utc
 
 if TYPE_CHECKING:
     from ._native import RawGrant, RawStatus
@@ -75,7 +76,7 @@ def _holder(raw: RawGrant) -> Holder:
         return Holder(token, remaining, description)
     host, pid, label, unix_seconds = info
     try:
-        since = datetime.fromtimestamp(0, timezone.utc) + timedelta(seconds=unix_seconds)
+        since = utc(unix_seconds)
     except OverflowError:
         since = None
     return Holder(token, remaining, description, host, pid, label, since)

@@ -8,12 +8,12 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Union
 
 from . import _native
-from ._arguments import Duration, Name, Options, Settings, encode, seconds
+from ._arguments import Duration, Name, Options, Settings, encode
 from ._election import Election
-from ._errors import InvalidArgument
 from ._fence import Fence
 from ._lease import Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock
+from ._period import Time, native_period
 from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
 
@@ -70,6 +70,7 @@ class Store:
         *,
         once_per: Duration | None = None,
         at_least: Duration | None = None,
+        period: tuple[Time, Time] | None = None,
         offset: Duration | None = None,
         due: datetime | None = None,
         retry: bool = True,
@@ -88,17 +89,19 @@ class Store:
         identify, label: record the host, the process ID and a label for `status`.
         on_lost, on_stopping: callbacks for each lease; see `Lease.on_lost`.
 
-        With these, an acquire raises `AlreadyDone` if the job has run, on any machine:
+        With these, an acquire raises `AlreadyDone` if the job is not due, on any machine:
 
         once_per: the job runs until it has succeeded once in each period, counted in UTC.
         offset: moves the boundaries of the periods.
+        period: in place of `once_per`, the start and the end of one period of your own calendar, as
+            datetimes or Unix seconds. A naive datetime is in the machine's zone, also in `due`.
         retry: `False` counts a failed run too.
         at_least: the job starts at most once in this interval.
         due: the scheduled time of this run, if it is not now.
         """
         settings = Settings(options)
-        period = _period(once_per, at_least, offset, due, retry)
-        native = self._native.lock(encode("name", name), settings.native, period)
+        schedule = native_period(once_per, at_least, period, offset, due, retry)
+        native = self._native.lock(encode("name", name), settings.native, schedule)
         return Lock(native, settings, Lease)
 
     def rwlock(self, name: Name, **options: Unpack[Options]) -> RwLock:
@@ -186,25 +189,3 @@ def _text(address: Address) -> str:
     if not isinstance(address, str):
         raise TypeError(f"the address must be a str or a path, not {type(address).__name__}")
     return address
-
-
-def _period(
-    once_per: Duration | None,
-    at_least: Duration | None,
-    offset: Duration | None,
-    due: datetime | None,
-    retry: bool,
-) -> _native.Period | None:
-    if once_per is not None and at_least is not None:
-        raise InvalidArgument("once_per and at_least exclude each other")
-    if once_per is None and (offset is not None or not retry):
-        raise InvalidArgument("offset and retry need once_per")
-    length = seconds("at_least", at_least) if once_per is None else seconds("once_per", once_per)
-    if length is None:
-        if due is not None:
-            raise InvalidArgument("due needs once_per or at_least")
-        return None
-    if due is not None and not isinstance(due, datetime):
-        raise TypeError(f"due must be a datetime, not {due!r}")
-    time = None if due is None else due.timestamp()
-    return _native.Period(length, once_per is None, seconds("offset", offset) or 0, time, retry)
