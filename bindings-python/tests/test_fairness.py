@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import tenure
-from support import TIMEOUT, eventually, script
+from support import TIMEOUT, eventually, is_free, script
 
 
 def holds_off_readers(store, name):
@@ -36,6 +36,18 @@ def test_readers_do_not_starve_a_writer(store, name, form):
         assert not writing.done()
     assert writing.result()
     eventually(lambda: not holds_off_readers(store, name))
+
+
+@pytest.mark.parametrize("timeout", [None, TIMEOUT])
+def test_readers_do_not_starve_a_writer_that_waits_in_the_server(postgres_url, name, timeout):
+    store = tenure.connect(postgres_url.replace("postgres:", "postgres+advisory:"))
+    assert is_free(store, name)
+    enter(store.lock(name, timeout=timeout))
+    with ThreadPoolExecutor(1) as pool, store.rwlock(name).read:
+        writing = pool.submit(enter, store.lock(name, timeout=timeout))
+        eventually(lambda: store.status(f"{name}~turnstile").held)
+        assert holds_off_readers(store, name)
+    assert writing.result()
 
 
 def test_a_paused_writer_is_not_starved(redis_url, redis_store, name):

@@ -106,10 +106,12 @@ impl Member {
 
     /// Returns whether its acquire can be polled without tokio's timers, if its store is driven on
     /// Tenure's thread.
-    pub(super) fn needs_no_timers(&self) -> bool {
+    pub(super) fn needs_no_timers(&self, wait: Wait) -> bool {
         match &*self.steps {
             [Step::Exclusive(_)] => true,
-            [Step::Writer { lock, .. }] => lock.config.waiting() != Waiting::Block,
+            [Step::Writer { lock, .. }] => {
+                lock.config.waiting() != Waiting::Block || !matches!(wait, Wait::Until(_))
+            }
             _ => false,
         }
     }

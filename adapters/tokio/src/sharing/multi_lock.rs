@@ -86,7 +86,7 @@ impl MultiLock {
         async move {
             // Without a task of its own, an uncontended lock costs no more than a plain one.
             if let [member] = &*locks.members
-                && member.needs_no_timers()
+                && member.needs_no_timers(waits[0])
             {
                 let mut guard = MultiGuard::empty([member.name().clone()]);
                 guard.add(0, member.steps[0].acquire(waits[0]).await?);

@@ -28,7 +28,10 @@ pub(super) async fn acquire(
     // A request that blocks in the store is never refused, so one that does not block goes first.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
     if blocks {
-        let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
+        let first = lease::acquire(lock, Wait::Once);
+        // A wait without a limit sets no timer, because its caller may have none.
+        let tried =
+            if wait == Wait::Forever { Ok(first.await) } else { timeout(time_left, first).await };
         if let Ok(guard) = tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
             return Ok(guard);
         }
