@@ -93,6 +93,11 @@ typedef enum {
     TENURE_CLIENT_FORKED = 50,
     // A bug in this library.
     TENURE_CLIENT_PANIC = 51,
+    // The job is not due: it has run in this period, or its minimum interval has not passed.
+    TENURE_CLIENT_ALREADY_DONE = 64,
+    // The job is not due, but may not have run in this period: its record comes from a later
+    // period, another schedule or an operator. Show the message as a warning.
+    TENURE_CLIENT_SKIPPED = 65,
 } tenure_client_status;
 
 // How durable a store's fencing tokens are. In this enum and the next three, higher is stronger.
@@ -254,6 +259,29 @@ typedef struct {
     // Opaque; 0 is no observer.
     uint64_t id;
 } tenure_client_observer;
+
+// How often a job may run. Start from all zeros, and set one of `once_per_ms`, `at_least_ms`, or
+// `start` and `end`. Times are in Unix seconds, as from time().
+typedef struct {
+    // The job runs until it has succeeded once in each period of this length, which must be a whole
+    // number of seconds. Periods count from 1970 in UTC.
+    uint64_t once_per_ms;
+    // Moves the boundaries of `once_per_ms` later, by a whole number of seconds.
+    uint64_t offset_ms;
+    // The shortest time between the starts of two runs, successful or not.
+    uint64_t at_least_ms;
+    // The start of one period of your own calendar, such as a month or a local day.
+    int64_t start;
+    // Its end, which should be the start of the next period.
+    int64_t end;
+    // The time for which this run was scheduled, if a delay could move it into the next period. The
+    // default is `start`, or else the time of the call.
+    int64_t due;
+    // If not 0, the period is recorded before the run, so a run that fails is not repeated.
+    uint32_t no_retry;
+    // For later options. Must be zero.
+    uint32_t reserved[7];
+} tenure_client_schedule;
 
 #ifdef __cplusplus
 extern "C" {
@@ -473,6 +501,34 @@ tenure_client_status tenure_client_observer_next(tenure_client_observer observer
 
 // Cancels any wait for the observer, and closes the handle.
 tenure_client_status tenure_client_observer_close(tenure_client_observer observer);
+
+// Like tenure_client_acquire_all(), for a job that many machines start and one should run. The
+// first member is the job's lock, which must be exclusive; its store must have fences. After a
+// successful run, call tenure_client_done(). A release records nothing.
+//
+// Returns TENURE_CLIENT_ALREADY_DONE or TENURE_CLIENT_SKIPPED if the job is not due. The timeout and
+// the canceller also cover that check, which gets at least 1 s, or half the TTL with a timeout of 0.
+tenure_client_status tenure_client_acquire_scheduled(tenure_client_store store,
+                                                     const tenure_client_member *members,
+                                                     size_t count,
+                                                     const tenure_client_schedule *schedule,
+                                                     const tenure_client_options *options,
+                                                     int64_t timeout_ms,
+                                                     tenure_client_lease *lease);
+
+// Writes the start and the end of the lease's period, in Unix seconds.
+tenure_client_status tenure_client_get_period(tenure_client_lease lease,
+                                              int64_t *start,
+                                              int64_t *end);
+
+// Records that the job has succeeded in its period, and then releases the lease. For a lease without
+// a period it is tenure_client_release(). The handle is invalid afterwards, whatever the status.
+//
+// A job that was told to stop is only released, with TENURE_CLIENT_STOPPING or
+// TENURE_CLIENT_LEASE_LOST. A record that fails is retried for the longer of 30 s and one TTL, even
+// if the lease is lost meanwhile; after that the status is the store's error, and the job may run
+// again. TENURE_CLIENT_UNCONFIRMED means that the run is recorded.
+tenure_client_status tenure_client_done(tenure_client_lease lease);
 
 #ifdef __cplusplus
 }  // extern "C"

@@ -1,8 +1,8 @@
 use std::{ffi::c_char, time::Duration};
 
 use tenure::{
-    AcquireError,
-    blocking::{Lock, Member, MultiLock, Pending, Semaphore},
+    Access, Due, Outcome, Period, Request,
+    blocking::{Lock, Pending},
 };
 
 use crate::{
@@ -40,7 +40,7 @@ pub unsafe extern "C" fn tenure_client_acquire(
         let tenure_client_options { shared, limit, slots_only, .. } = settings.options;
         let member = tenure_client_member { name, name_length, shared, limit, slots_only };
         // SAFETY: as above.
-        lease.write(unsafe { acquire(settings, &[member], timeout_ms) }?);
+        lease.write(unsafe { acquire(settings, &[member], None, timeout_ms) }?);
         Ok(())
     })
 }
@@ -79,7 +79,9 @@ pub unsafe extern "C" fn tenure_client_acquire_all(
             unsafe { (Output::handle("lease", lease)?, Settings::read(store, options)?) };
         settings.refuse_mode("tenure_client_acquire_all")?;
         // SAFETY: as above.
-        lease.write(unsafe { acquire(settings, array("members", members, count)?, timeout_ms) }?);
+        lease.write(unsafe {
+            acquire(settings, array("members", members, count)?, None, timeout_ms)
+        }?);
         Ok(())
     })
 }
@@ -87,30 +89,38 @@ pub unsafe extern "C" fn tenure_client_acquire_all(
 /// # Safety
 ///
 /// The name of each member is NULL, or valid during the call.
-unsafe fn acquire(
+pub(crate) unsafe fn acquire(
     settings: Settings<'_>,
     members: &[tenure_client_member],
+    period: Option<Period>,
     timeout_ms: i64,
 ) -> Result<tenure_client_lease> {
     let mut attempt = Attempt::new(settings);
-    let members = members.iter().map(|member| {
+    let locks = members.iter().map(|member| {
         // SAFETY: guaranteed by the caller.
         let name = unsafe { bytes("name", member.name, member.name_length) }?;
-        in_mode(attempt.lock(name)?, member)
+        Ok((attempt.lock(name)?.as_async().clone(), member.access()?))
     });
-    let locks = MultiLock::new(members.collect::<Result<Vec<_>>>()?)?;
-    attempt.wait(locks.begin_acquire(timeout(timeout_ms)?), AnyGuard::Locks)
+    let mut request = Request::new(locks.collect::<Result<Vec<_>>>()?)?;
+    if let Some(period) = period {
+        request = request.period(period)?;
+    }
+    match attempt.wait(Pending::new(request.acquire(timeout(timeout_ms)?)))?? {
+        Outcome::Granted(guard, due) => Ok(attempt.hold(AnyGuard::Locks(guard.into()), due)),
+        Outcome::Skipped(skip) => Err(skip.into()),
+    }
 }
 
-fn in_mode(lock: Lock, member: &tenure_client_member) -> Result<Member> {
-    Ok(match (member.shared != 0, member.limit, member.slots_only != 0) {
-        (false, 0, false) => Member::lazy_writer(lock),
-        (true, 0, false) => Member::reader(lock)?,
-        (_, 0, true) => return Err(Error::argument("`slots_only` needs a `limit`")),
-        (true, ..) => return Err(Error::argument("set either `shared` or `limit`, not both")),
-        (false, limit, false) => Semaphore::from_lock(lock, limit)?.into(),
-        (false, limit, true) => Semaphore::slots_only(lock, limit)?.into(),
-    })
+impl tenure_client_member {
+    fn access(&self) -> Result<Access> {
+        match (self.shared != 0, self.limit, self.slots_only != 0) {
+            (false, 0, false) => Ok(Access::Exclusive),
+            (true, 0, false) => Ok(Access::Shared),
+            (_, 0, true) => Err(Error::argument("`slots_only` needs a `limit`")),
+            (true, ..) => Err(Error::argument("set either `shared` or `limit`, not both")),
+            (false, limit, slots_only) => Ok(Access::Permit { limit, slots_only }),
+        }
+    }
 }
 
 /// One call that waits for a lease.
@@ -140,19 +150,19 @@ impl<'a> Attempt<'a> {
         Ok(lock)
     }
 
-    /// Waits for the grant, and returns a new handle for it.
-    pub(crate) fn wait<G>(
-        self,
-        pending: Pending<'_, std::result::Result<G, AcquireError>>,
-        wrap: fn(G) -> AnyGuard,
-    ) -> Result<tenure_client_lease> {
-        let guard = pending.wait_or_cancel(&self.settings.cancel).ok_or_else(|| {
+    /// Waits for the result of an acquire, unless the canceller comes first.
+    pub(crate) fn wait<T>(&self, pending: Pending<'_, T>) -> Result<T> {
+        pending.wait_or_cancel(&self.settings.cancel).ok_or_else(|| {
             let message = format!("the wait for the lock was cancelled{}", self.failure.clause());
             Error::new(TENURE_CLIENT_CANCELLED, message)
-        })??;
+        })
+    }
+
+    /// Returns a new handle for the grant.
+    pub(crate) fn hold(self, guard: AnyGuard, due: Option<Due>) -> tenure_client_lease {
         let at_most = Some(self.settings.options.at_most_ms).filter(|limit| *limit != 0);
         let causes = Causes::new(self.failure, at_most.map(Duration::from_millis), self.grace);
-        let lease = Lease::new(wrap(guard), causes, self.attempt_timeout);
-        Ok(tenure_client_lease { id: handles::insert(lease) })
+        let lease = Lease::new(guard, due, causes, self.attempt_timeout);
+        tenure_client_lease { id: handles::insert(lease) }
     }
 }

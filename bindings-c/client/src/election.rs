@@ -47,7 +47,8 @@ pub unsafe extern "C" fn tenure_client_campaign(
         let mut attempt = Attempt::new(settings);
         let pending =
             Election::new(attempt.lock(name)?)?.begin_campaign(value, timeout(timeout_ms)?);
-        lease.write(attempt.wait(pending, AnyGuard::Leader)?);
+        let leadership = attempt.wait(pending)??;
+        lease.write(attempt.hold(AnyGuard::Leader(leadership), None));
         Ok(())
     })
 }

@@ -6,9 +6,11 @@ use std::{
     fmt::Display,
 };
 
-use tenure::{AcquireError, ConnectError, FenceError, LockError, StoreError};
+use tenure::{AcquireError, ConnectError, FenceError, LockError, Skip, StoreError, TurnError};
 
-use crate::status::tenure_client_status::{self, TENURE_CLIENT_INVALID_ARGUMENT};
+use crate::status::tenure_client_status::{
+    self, TENURE_CLIENT_ALREADY_DONE, TENURE_CLIENT_INVALID_ARGUMENT, TENURE_CLIENT_SKIPPED,
+};
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
 
@@ -85,6 +87,20 @@ impl From<AcquireError> for Error {
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
         Self::new(error.kind().into(), &error).with_code(error.code())
+    }
+}
+
+impl From<TurnError> for Error {
+    fn from(error: TurnError) -> Self {
+        Self::new(error.kind().into(), &error).with_code(error.code())
+    }
+}
+
+impl From<Skip> for Error {
+    fn from(skip: Skip) -> Self {
+        let status =
+            if skip.unexpected { TENURE_CLIENT_SKIPPED } else { TENURE_CLIENT_ALREADY_DONE };
+        Self::new(status, skip)
     }
 }
 

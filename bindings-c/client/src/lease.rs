@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use tenure::{LossReason, ReadToken, Token};
+use tenure::{LossReason, ReadToken, Released, Token};
 
 use crate::{
     boundary::{Output, TENURE_CLIENT_FOREVER, call},
@@ -108,18 +108,7 @@ pub unsafe extern "C" fn tenure_client_held(
 /// no loss is known.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_release(lease: tenure_client_lease) -> tenure_client_status {
-    call(|| {
-        let lease = handles::remove::<Lease>(lease.id)?;
-        let (held, mut release) = lease.begin_release()?;
-        let released = release.wait_timeout(lease.attempt_timeout.max(RELEASE_WAIT));
-        let confirmed = released.is_some_and(|released| released.confirmed);
-        held?;
-        if released.is_some_and(|released| released.found_gone) {
-            return Err(lease.causes.lost(LossReason::Gone));
-        }
-        let message = "the store did not confirm the release: the lock is free after its TTL";
-        confirmed.then_some(()).ok_or_else(|| Error::new(TENURE_CLIENT_UNCONFIRMED, message))
-    })
+    call(|| release(&*handles::remove(lease.id)?))
 }
 
 /// Like tenure_client_release(), but does not wait for the store, and so cannot report a loss that only
@@ -139,6 +128,23 @@ pub extern "C" fn tenure_client_finish_releases() -> tenure_client_status {
         let unfinished = || Error::new(TENURE_CLIENT_UNCONFIRMED, "a release is not confirmed yet");
         tenure::finish_releases().then_some(()).ok_or_else(unfinished)
     })
+}
+
+pub(crate) fn release(lease: &Lease) -> Result {
+    let (held, mut release) = lease.begin_release()?;
+    let released = release.wait_timeout(lease.attempt_timeout.max(RELEASE_WAIT));
+    held?;
+    confirm(lease, released)
+}
+
+/// Turns the store's answer to a release, if one came, into a status.
+pub(crate) fn confirm(lease: &Lease, released: Option<Released>) -> Result {
+    if released.is_some_and(|released| released.found_gone) {
+        return Err(lease.causes.lost(LossReason::Gone));
+    }
+    let confirmed = released.is_some_and(|released| released.confirmed);
+    let message = "the store did not confirm the release: the lock is free after its TTL";
+    confirmed.then_some(()).ok_or_else(|| Error::new(TENURE_CLIENT_UNCONFIRMED, message))
 }
 
 fn holdings(lease: tenure_client_lease) -> Result<Vec<tenure_client_holding>> {

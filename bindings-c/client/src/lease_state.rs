@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure::{
-    Released,
+    Due, Released,
     blocking::{Leadership, MultiGuard, Pending},
 };
 
@@ -37,6 +37,7 @@ pub(crate) use either;
 pub(crate) struct Lease {
     /// `None` after the release, for calls that looked the handle up before it.
     guard: RwLock<Option<AnyGuard>>,
+    pub(crate) due: Option<Due>,
     pub(crate) causes: Causes,
     pub(crate) callbacks: Callbacks,
     pub(crate) attempt_timeout: Duration,
@@ -47,9 +48,15 @@ impl Object for Lease {
 }
 
 impl Lease {
-    pub(crate) fn new(guard: AnyGuard, causes: Causes, attempt_timeout: Duration) -> Self {
+    pub(crate) fn new(
+        guard: AnyGuard,
+        due: Option<Due>,
+        causes: Causes,
+        attempt_timeout: Duration,
+    ) -> Self {
         Self {
             guard: RwLock::new(Some(guard)),
+            due,
             causes,
             callbacks: Callbacks::default(),
             attempt_timeout,
@@ -69,8 +76,7 @@ impl Lease {
 
     /// Ends the lease and its callbacks. Returns whether it was held until now, and the release.
     pub(crate) fn begin_release(&self) -> Result<(Result, Pending<'static, Released>)> {
-        let guard = self.guard.write().unwrap_or_else(PoisonError::into_inner).take();
-        let guard = guard.ok_or_else(released)?;
+        let guard = self.take()?;
         let held = either!(&guard, guard => guard.check());
         let release = match guard {
             AnyGuard::Locks(guard) => guard.begin_release(),
@@ -78,6 +84,11 @@ impl Lease {
         };
         self.callbacks.close();
         Ok((held.map_err(|lost| self.causes.lost(lost.reason)), release))
+    }
+
+    /// Takes the guard out, for its release.
+    pub(crate) fn take(&self) -> Result<AnyGuard> {
+        self.guard.write().unwrap_or_else(PoisonError::into_inner).take().ok_or_else(released)
     }
 }
 

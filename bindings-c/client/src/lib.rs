@@ -34,6 +34,8 @@ mod fence;
 
 mod election;
 
+mod period;
+
 pub use acquire::*;
 pub use boundary::TENURE_CLIENT_FOREVER;
 pub use canceller::*;
@@ -44,6 +46,7 @@ pub use guarantees::*;
 pub use lease::*;
 pub use loss::*;
 pub use options::*;
+pub use period::*;
 pub use status::*;
 pub use store::*;
 pub use version::*;

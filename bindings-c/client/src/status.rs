@@ -56,9 +56,15 @@ pub enum tenure_client_status {
     TENURE_CLIENT_FORKED = 50,
     /// A bug in this library.
     TENURE_CLIENT_PANIC = 51,
+
+    /// The job is not due: it has run in this period, or its minimum interval has not passed.
+    TENURE_CLIENT_ALREADY_DONE = 64,
+    /// The job is not due, but may not have run in this period: its record comes from a later
+    /// period, another schedule or an operator. Show the message as a warning.
+    TENURE_CLIENT_SKIPPED = 65,
 }
 
-const NAMES: [(tenure_client_status, &CStr); 22] = [
+const NAMES: [(tenure_client_status, &CStr); 24] = [
     (TENURE_CLIENT_OK, c"ok"),
     (TENURE_CLIENT_BUSY, c"busy"),
     (TENURE_CLIENT_CANCELLED, c"cancelled"),
@@ -81,6 +87,8 @@ const NAMES: [(tenure_client_status, &CStr); 22] = [
     (TENURE_CLIENT_INVALID_HANDLE, c"invalid_handle"),
     (TENURE_CLIENT_FORKED, c"forked"),
     (TENURE_CLIENT_PANIC, c"panic"),
+    (TENURE_CLIENT_ALREADY_DONE, c"already_done"),
+    (TENURE_CLIENT_SKIPPED, c"skipped"),
 ];
 
 /// Returns the static name of a status, such as "lease_lost", or "unknown". Never returns NULL.

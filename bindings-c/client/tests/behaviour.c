@@ -9,10 +9,21 @@
 
 #define SHORT_TTL OPTIONS(.ttl_ms = 8000)
 #define READER OPTIONS(.shared = 1)
+#define ONE_PERMIT OPTIONS(.limit = 1, .ttl_ms = 600000)
+#define DAY 86400
 
 static char *url;
 static tenure_client_store store;
 static tenure_client_guarantees given;
+static _Atomic int64_t last_member_freed;
+
+// Starts this program again, in one of the roles that main() knows.
+static pid_t spawn(char *role)
+{
+    pid_t child;
+    REQUIRE(posix_spawn(&child, "/proc/self/exe", NULL, NULL, (char *[]){"behaviour", url, role, NULL}, environ) == 0);
+    return child;
+}
 
 static tenure_client_holding holding(tenure_client_lease lease, size_t index)
 {
@@ -136,9 +147,8 @@ static int hold_and_stall(void)
 
 static void a_stalled_or_dead_holder_is_replaced(void)
 {
-    pid_t child;
+    pid_t child = spawn("stall");
     int status, expires = given.tenancy == TENURE_CLIENT_TENANCY_TTL;
-    REQUIRE(posix_spawn(&child, "/proc/self/exe", NULL, NULL, (char *[]){"behaviour", url, "stall", NULL}, environ) == 0);
     REQUIRE(waitpid(child, &status, WUNTRACED) == child && WIFSTOPPED(status));
     if (!expires) {
         REQUIRE(is_busy(store, "stalled", NULL));
@@ -277,28 +287,238 @@ static void readers_share_a_lock_and_are_fenced(void)
     OK(tenure_client_release(writer));
 }
 
-static void *write_once(void *unused)
+static void *write_once(void *name)
 {
-    OK(tenure_client_release(take(store, "waited", NULL)));
-    return unused;
+    OK(tenure_client_release(take(store, name, NULL)));
+    return NULL;
 }
 
-static void a_waiter_takes_the_turnstile_only_to_hold_off_readers(void)
+static void *write_both(void *name)
+{
+    tenure_client_member members[] = {{.name = "also", .name_length = 4}, {.name = name, .name_length = strlen(name)}};
+    tenure_client_lease lease;
+    OK(tenure_client_acquire_all(store, members, 2, NULL, LONG, &lease));
+    OK(tenure_client_release(lease));
+    return NULL;
+}
+
+static void no_turnstile_without_readers(void)
 {
     tenure_client_lease holder = take(store, "waited", NULL);
-    pthread_t waiter = start(write_once, NULL);
+    pthread_t waiter = start(write_once, "waited");
     sleep_ms(1000);
     REQUIRE(!is_busy(store, "waited~turnstile", NULL));
     OK(tenure_client_release(holder));
     join(waiter);
-    if (!given.shared)
+}
+
+static void readers_do_not_starve_a_writer(void)
+{
+    void *(*writers[])(void *) = {write_once, write_both};
+    char *names[] = {"read", "read too"};
+    for (size_t i = 0; given.shared && i < COUNT(writers); i++) {
+        tenure_client_lease reader = take(store, names[i], READER);
+        pthread_t writer = start(writers[i], names[i]);
+        EVENTUALLY(is_busy(store, names[i], READER));
+        OK(tenure_client_release(reader));
+        join(writer);
+    }
+}
+
+// The other process of the next two cases.
+static int wait_and_release(const char *name, const tenure_client_options *options)
+{
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    OK(tenure_client_release(take(store, name, options)));
+    return 0;
+}
+
+static void pause_process(pid_t child)
+{
+    int status;
+    REQUIRE(kill(child, SIGSTOP) == 0 && waitpid(child, &status, WUNTRACED) == child && WIFSTOPPED(status));
+}
+
+static void a_paused_writer_is_not_starved(void)
+{
+    if (!given.shared || given.tenancy != TENURE_CLIENT_TENANCY_TTL)
         return;
-    holder = take(store, "waited", READER);
-    waiter = start(write_once, NULL);
-    for (int64_t end = now_ms() + LONG; !is_busy(store, "waited", READER); sleep_ms(50))
-        REQUIRE(now_ms() < end);
+    tenure_client_lease reader = take(store, "paused", READER);
+    pid_t writer = spawn("write");
+    EVENTUALLY(is_busy(store, "paused", READER));
+    pause_process(writer);
+    EVENTUALLY(!is_busy(store, "paused", READER));
+    kill(writer, SIGCONT);
+    EVENTUALLY(is_busy(store, "paused", READER));
+    OK(tenure_client_release(reader));
+    REQUIRE(exit_code(writer) == 0);
+}
+
+// Where waiters poll, a release does not wake them, so only the semaphore's queue protects them.
+static void a_newcomer_does_not_overtake_waiters(void)
+{
+    if (url[0] != '/')
+        return;
+    tenure_client_lease holder = take(store, "full", ONE_PERMIT), newcomer;
+    pid_t waiter = spawn("permit");
+    EVENTUALLY(is_busy(store, "full~queue~1", NULL));
+    pause_process(waiter);
     OK(tenure_client_release(holder));
-    join(waiter);
+    EXPECT(BUSY, tenure_client_acquire(store, BYTES("full"), ONE_PERMIT, 3000, &newcomer));
+    kill(waiter, SIGCONT);
+    REQUIRE(exit_code(waiter) == 0);
+}
+
+static void *free_the_last_member(void *holder)
+{
+    EVENTUALLY(is_busy(store, "early", NULL));
+    sleep_ms(3000);
+    last_member_freed = now_ms();
+    OK(tenure_client_release(*(tenure_client_lease *)holder));
+    return NULL;
+}
+
+static void at_most_starts_at_the_last_grant(void)
+{
+    tenure_client_member members[] = {{.name = "early", .name_length = 5}, {.name = "late", .name_length = 4}};
+    tenure_client_lease both, holder = take(store, "late", NULL);
+    pthread_t releaser = start(free_the_last_member, &holder);
+    OK(tenure_client_acquire_all(store, members, 2, OPTIONS(.at_most_ms = 8000, .grace_ms = 500), LONG, &both));
+    join(releaser);
+    EXPECT(LEASE_LOST, tenure_client_wait_lost(both, LONG));
+    REQUIRE(now_ms() - last_member_freed >= 8000 - 1);
+    EXPECT(LEASE_LOST, tenure_client_release(both));
+}
+
+// A slow machine can only make the time from before the acquire to the warning longer.
+static void expect_warning_after(int64_t delay_ms, const char *name, const tenure_client_options *options)
+{
+    int64_t began = now_ms();
+    tenure_client_lease lease = take(store, name, options);
+    int64_t due = now_ms() + delay_ms;
+    REQUIRE(tenure_client_wait_stopping(lease, delay_ms - 500) == TENURE_CLIENT_OK || now_ms() >= began + delay_ms - 1);
+    while (now_ms() < due + 200)
+        sleep_ms(10);
+    REQUIRE(tenure_client_wait_stopping(lease, 0) != TENURE_CLIENT_OK);
+    SAYS("time limit");
+    tenure_client_release(lease);
+}
+
+static void at_most_warns_one_grace_before(void)
+{
+    expect_warning_after(7000, "default grace", OPTIONS(.at_most_ms = 10000));
+}
+
+static void at_most_within_the_grace(void)
+{
+    tenure_client_lease lease;
+    EXPECT(INVALID_ARGUMENT, tenure_client_acquire(store, BYTES("short"), OPTIONS(.at_most_ms = 2000, .grace_ms = 2000), 0, &lease));
+    SAYS("grace");
+    expect_warning_after(1500, "short", OPTIONS(.at_most_ms = 3000));
+}
+
+// Runs a job if it is due, and returns the status of its acquire.
+static tenure_client_status run_job(const char *name, const tenure_client_schedule *schedule,
+                                    tenure_client_status (*end)(tenure_client_lease))
+{
+    tenure_client_lease lease;
+    tenure_client_status status = tenure_client_acquire_scheduled(store, JOB(name), schedule, NULL, LONG, &lease);
+    if (status == TENURE_CLIENT_OK)
+        OK(end(lease));
+    return status;
+}
+
+static void a_job_runs_until_it_has_succeeded_in_its_period(void)
+{
+    tenure_client_schedule daily = {.once_per_ms = DAY * 1000, .offset_ms = 60000, .due = 10 * DAY + 90};
+    tenure_client_lease lease;
+    int64_t start, end;
+    if (!given.fences) {
+        EXPECT(UNSUPPORTED, run_job("daily", &daily, tenure_client_done));
+        return;
+    }
+    OK(run_job("daily", &daily, tenure_client_release));
+    OK(tenure_client_acquire_scheduled(store, JOB("daily"), &daily, NULL, LONG, &lease));
+    OK(tenure_client_get_period(lease, &start, &end));
+    REQUIRE(start == 10 * DAY + 60 && end == 11 * DAY + 60 && is_busy(store, "daily", NULL));
+    OK(tenure_client_done(lease));
+    EXPECT(INVALID_HANDLE, tenure_client_release(lease));
+    EXPECT(ALREADY_DONE, run_job("daily", &daily, tenure_client_done));
+    EXPECT(ALREADY_DONE, run_job("daily", SCHEDULE(.start = start, .end = end), tenure_client_done));
+    OK(run_job("daily", SCHEDULE(.start = end, .end = 40 * DAY), tenure_client_done));
+    EXPECT(SKIPPED, run_job("daily", &daily, tenure_client_done));
+    SAYS("may not have run");
+    REQUIRE(!strstr(tenure_client_error_message(), "already") && !is_busy(store, "daily", NULL));
+}
+
+static void a_failed_run_can_count(void)
+{
+    if (!given.fences)
+        return;
+    OK(run_job("one attempt", SCHEDULE(.start = DAY, .end = 2 * DAY, .no_retry = 1), tenure_client_release));
+    EXPECT(ALREADY_DONE, run_job("one attempt", SCHEDULE(.start = DAY, .end = 2 * DAY), tenure_client_release));
+    OK(run_job("interval", SCHEDULE(.at_least_ms = 3600000), tenure_client_release));
+    EXPECT(ALREADY_DONE, run_job("interval", SCHEDULE(.at_least_ms = 3600000), tenure_client_release));
+}
+
+static void a_job_that_was_told_to_stop_is_not_recorded(void)
+{
+    tenure_client_options options = {.ttl_ms = 300000, .grace_ms = 60000, .at_most_ms = 61000};
+    tenure_client_schedule schedule = {.start = DAY, .end = 2 * DAY};
+    tenure_client_lease lease;
+    if (!given.fences)
+        return;
+    OK(tenure_client_acquire_scheduled(store, JOB("stopped"), &schedule, &options, LONG, &lease));
+    EXPECT(STOPPING, tenure_client_wait_stopping(lease, LONG));
+    EXPECT(STOPPING, tenure_client_done(lease));
+    SAYS("not recorded");
+    OK(run_job("stopped", &schedule, tenure_client_done));
+}
+
+static int postgres_has_activity(const char *condition)
+{
+    char query[512];
+    snprintf(query, sizeof query, "psql '%s' -XAtc \"SELECT 1 FROM pg_stat_activity WHERE %s\" | grep -q 1", url, condition);
+    return system(query) == 0;
+}
+
+static void *cancel_the_check(void *canceller)
+{
+    EVENTUALLY(postgres_has_activity("wait_event = 'transactionid' AND query LIKE '%tenure_admit%'"));
+    OK(tenure_client_cancel(*(tenure_client_canceller *)canceller));
+    return NULL;
+}
+
+// On PostgreSQL, a row lock can delay the record alone.
+static void the_canceller_and_the_timeout_cover_the_check(void)
+{
+    if (strncmp(url, "postgres://", 11) != 0)
+        return;
+    // Without them, the check would be retried for longer than the test may take.
+    tenure_client_options options = {.ttl_ms = 3600000};
+    tenure_client_schedule schedule = {.start = DAY, .end = 2 * DAY};
+    tenure_client_store own; // The blocked requests must not occupy the other cases' connections.
+    tenure_client_lease lease;
+    char psql[512];
+    snprintf(psql, sizeof psql, "psql '%s' -Xq >/dev/null", url);
+    FILE *blocker = popen(psql, "we");
+    REQUIRE(blocker && fputs("BEGIN; SELECT tenure_admit('blocked~done', 1);\n", blocker) >= 0 && fflush(blocker) == 0);
+    EVENTUALLY(postgres_has_activity("state = 'idle in transaction' AND query LIKE '%blocked~done%'"));
+    OK(tenure_client_connect(url, &own));
+
+    OK(tenure_client_canceller_new(&options.canceller));
+    pthread_t canceller = start(cancel_the_check, &options.canceller);
+    EXPECT(CANCELLED, tenure_client_acquire_scheduled(own, JOB("blocked"), &schedule, &options, FOREVER, &lease));
+    join(canceller);
+    OK(tenure_client_canceller_close(options.canceller));
+    OK(tenure_client_release(take(store, "blocked", NULL)));
+
+    options.canceller.id = 0;
+    EXPECT(UNREACHABLE, tenure_client_acquire_scheduled(own, JOB("blocked"), &schedule, &options, 5000, &lease));
+    SAYS("period");
+    REQUIRE(pclose(blocker) == 0);
+    OK(run_job("blocked", &schedule, tenure_client_done));
+    OK(tenure_client_close(own));
 }
 
 static void a_semaphore_admits_its_limit(void)
@@ -380,7 +600,17 @@ static void (*cases[])(void) = {
     a_fence_rejects_lower_tokens,
     observers_see_the_leader_and_its_value,
     readers_share_a_lock_and_are_fenced,
-    a_waiter_takes_the_turnstile_only_to_hold_off_readers,
+    no_turnstile_without_readers,
+    readers_do_not_starve_a_writer,
+    a_paused_writer_is_not_starved,
+    a_newcomer_does_not_overtake_waiters,
+    at_most_starts_at_the_last_grant,
+    at_most_warns_one_grace_before,
+    at_most_within_the_grace,
+    a_job_runs_until_it_has_succeeded_in_its_period,
+    a_failed_run_can_count,
+    a_job_that_was_told_to_stop_is_not_recorded,
+    the_canceller_and_the_timeout_cover_the_check,
     a_semaphore_admits_its_limit,
     a_multi_lock_takes_all_or_nothing_in_any_order,
     a_required_guarantee_is_enforced,
@@ -401,6 +631,10 @@ int main(int argc, char **argv)
         OK(tenure_client_init_store(url));
     OK(tenure_client_connect(url, &store));
     OK(tenure_client_get_guarantees(store, &given));
+    if (argc > 2 && strcmp(argv[2], "write") == 0)
+        return wait_and_release("paused", SHORT_TTL);
+    if (argc > 2 && strcmp(argv[2], "permit") == 0)
+        return wait_and_release("full", ONE_PERMIT);
     if (argc > 2)
         return hold_and_stall();
     for (uintptr_t i = 0; i < COUNT(cases); i++)

@@ -17,6 +17,9 @@
 // A string as a name or a value: two arguments.
 #define BYTES(text) (text), strlen(text)
 #define OPTIONS(...) (&(tenure_client_options){__VA_ARGS__})
+#define SCHEDULE(...) (&(tenure_client_schedule){__VA_ARGS__})
+// A name as the only member of an acquire: two arguments.
+#define JOB(text) (&(tenure_client_member){.name = (text), .name_length = strlen(text)}), 1
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static inline void require(int holds, const char *file, int line, const char *condition)

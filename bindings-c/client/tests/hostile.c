@@ -22,6 +22,13 @@ static void refuses(const tenure_client_options *options, const char *cause)
     REQUIRE(lease.id == 0);
 }
 
+static void refuses_schedule(const tenure_client_schedule *schedule, const char *cause)
+{
+    tenure_client_lease lease;
+    EXPECT(INVALID_ARGUMENT, tenure_client_acquire_scheduled(store, JOB("refused"), schedule, NULL, 0, &lease));
+    SAYS(cause);
+}
+
 static void mistakes_are_named(void)
 {
     tenure_client_member twice[] = {{.name = "a", .name_length = 1}, {.name = "a", .name_length = 1}};
@@ -53,6 +60,18 @@ static void mistakes_are_named(void)
     refuses(OPTIONS(.require_fencing = 4), "require_fencing");
     refuses(OPTIONS(.label = "\xff"), "label");
     refuses(OPTIONS(.reserved[16] = 1), "reserved");
+    refuses_schedule(NULL, "`schedule` is NULL");
+    refuses_schedule(SCHEDULE(0), "exactly one");
+    refuses_schedule(SCHEDULE(.once_per_ms = 1000, .at_least_ms = 1000), "exactly one");
+    refuses_schedule(SCHEDULE(.once_per_ms = 1500), "whole seconds");
+    refuses_schedule(SCHEDULE(.at_least_ms = 1000, .offset_ms = 1000), "needs `once_per_ms`");
+    refuses_schedule(SCHEDULE(.start = 9, .end = 9), "after it starts");
+    refuses_schedule(SCHEDULE(.start = 1700000000000, .end = 1800000000000), "`start` must be in Unix seconds");
+    refuses_schedule(SCHEDULE(.once_per_ms = 1000, .due = -1), "`due` must be in Unix seconds");
+    refuses_schedule(SCHEDULE(.once_per_ms = 1000, .reserved[6] = 1), "reserved");
+    twice[0] = (tenure_client_member){.name = "a", .name_length = 1, .shared = 1};
+    EXPECT(INVALID_ARGUMENT, tenure_client_acquire_scheduled(store, twice, 1, SCHEDULE(.once_per_ms = 1000), NULL, 0, &lease));
+    SAYS("exclusive");
     REQUIRE(!is_busy(store, "refused", NULL));
 
     EXPECT(INVALID_HANDLE, tenure_client_release((tenure_client_lease){0}));
@@ -63,8 +82,9 @@ static void mistakes_are_named(void)
     EXPECT(INVALID_HANDLE, tenure_client_close(other));
     EXPECT(INVALID_ARGUMENT, tenure_client_on_lost(lease, NULL, NULL));
     EXPECT(INVALID_ARGUMENT, tenure_client_proclaim(lease, BYTES("value")));
+    EXPECT(INVALID_ARGUMENT, tenure_client_get_period(lease, &(int64_t){0}, &(int64_t){0}));
     REQUIRE(is_busy(store, "outlives its store", NULL));
-    OK(tenure_client_release(lease));
+    OK(tenure_client_done(lease));
     REQUIRE(strcmp(tenure_client_status_name(TENURE_CLIENT_LEASE_LOST), "lease_lost") == 0);
     REQUIRE(strcmp(tenure_client_status_name(UINT32_MAX), "unknown") == 0);
 }

@@ -130,10 +130,11 @@ static void a_release_is_completed_at_exit(void)
     }
 }
 
-// Makes the test's server, whose password is "secret", leave every write unanswered from now on.
-static void pause_the_server(void)
+// Sends a command that must succeed to the test's server, whose password is "secret".
+static void tell_the_server(const char *command)
 {
-    static const char commands[] = "AUTH secret\r\nCLIENT PAUSE 3600000 WRITE\r\n";
+    char commands[128];
+    snprintf(commands, sizeof commands, "AUTH secret\r\n%s\r\n", command);
     struct sockaddr_in address = {.sin_family = AF_INET};
     char replies[sizeof "+OK\r\n+OK\r\n"] = "";
     int server = socket(AF_INET, SOCK_STREAM, 0);
@@ -145,10 +146,29 @@ static void pause_the_server(void)
     REQUIRE(close(server) == 0);
 }
 
+static void *finish(void *lease)
+{
+    OK(tenure_client_done(*(tenure_client_lease *)lease));
+    return NULL;
+}
+
+static void a_refused_record_is_retried_with_the_lock_held(void)
+{
+    tenure_client_schedule schedule = {.start = 1000, .end = 2000};
+    tenure_client_lease lease, other;
+    OK(tenure_client_acquire_scheduled(store, JOB("job"), &schedule, OPTIONS(.ttl_ms = LONG), LONG, &lease));
+    tell_the_server("ACL SETUSER default resetkeys ~*[^e]"); // Only the record's key ends in "e".
+    pthread_t recorder = start(finish, &lease);
+    EXPECT(BUSY, tenure_client_acquire(store, BYTES("job"), NULL, 2000, &other));
+    tell_the_server("ACL SETUSER default allkeys");
+    join(recorder);
+    EXPECT(ALREADY_DONE, tenure_client_acquire_scheduled(store, JOB("job"), &schedule, NULL, LONG, &lease));
+}
+
 static void a_release_does_not_wait_for_the_ttl(void)
 {
     tenure_client_lease lease = take(store, "paused", OPTIONS(.ttl_ms = 3600000));
-    pause_the_server();
+    tell_the_server("CLIENT PAUSE 3600000 WRITE");
     alarm(LONG / 1000);
     EXPECT(UNCONFIRMED, tenure_client_release(lease));
 }
@@ -164,6 +184,7 @@ int main(int argc, char **argv)
     signals_stay_with_the_host();
     a_child_gets_errors_and_connects_again();
     a_release_is_completed_at_exit();
+    a_refused_record_is_retried_with_the_lock_held();
     a_release_does_not_wait_for_the_ttl(); // Last, because the server stays paused.
     return 0;
 }

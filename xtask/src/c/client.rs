@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use tenure_servers::redis;
 
 use super::{
@@ -12,11 +12,12 @@ use super::{
 };
 use crate::{
     servers,
-    shell::{command, output, run},
+    shell::{command, output, root, run},
 };
 
 pub(super) const BEHAVIOUR: &str = "bindings-c/client/tests/behaviour.c";
 pub(super) const HOSTILE: &str = "bindings-c/client/tests/hostile.c";
+const DAILY: &str = "bindings-c/client/examples/daily.c";
 const PROCESS: &str = "bindings-c/client/tests/process.c";
 
 /// Tests the shared library. The sanitisers see the C code, and the library's heap and leaks.
@@ -28,7 +29,9 @@ pub(super) fn shared() -> Result<()> {
     let hostile = compiled("gcc", &sanitised, HOSTILE, &libraries)?;
     // ASan's allocator can deadlock in the child of a process with threads.
     let process = compiled("gcc", &C, PROCESS, &libraries)?;
+    let daily = compiled("gcc", &sanitised, DAILY, &libraries)?;
     let mut jobs = without_a_server(&behaviour, &hostile);
+    jobs.push(job("the README's scheduled job", || runs_once_a_day(&daily)));
     jobs.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
     jobs.push(job("signals, fork and exit", || as_a_guest(&process)));
     parallel::all(jobs)
@@ -94,6 +97,20 @@ fn on_server<'a>(behaviour: &'a Path, server: &'a str, variant: &'a str) -> Job<
         };
         test(behaviour, &[&url])
     })
+}
+
+fn runs_once_a_day(daily: &Path) -> Result<()> {
+    let readme = std::fs::read_to_string(root().join("bindings-c/client/README.md"))?;
+    let mut examples = readme.split("```c\n").filter_map(|text| text.split("```").next());
+    let example = examples.find(|code| code.contains("run_daily")).context("no example")?;
+    let source = std::fs::read_to_string(root().join(DAILY))?;
+    ensure!(source.contains(example), "the README's example differs from {DAILY}");
+    let folder = tempfile::tempdir()?;
+    let start = || output(command(daily).arg(folder.path()).arg("backup"));
+    let (first, second) = (start()?, start()?);
+    // The second start prints nothing, or another period if midnight has passed in between.
+    ensure!(first.starts_with("backup for") && first != second, "{first:?}, then {second:?}");
+    Ok(())
 }
 
 fn as_a_guest(process: &Path) -> Result<()> {
