@@ -40,6 +40,10 @@
 // Stands for "no limit" or "no such instant".
 #define TENURE_NEVER UINT64_MAX
 
+// Add it to `assurance` with `|` to retry a renewal or a release after a permanent refusal. New
+// programs should: a login or a permission that worked for the grant is often missing only briefly.
+#define TENURE_RETRY_REFUSALS 256
+
 // The number of resources that a tenure_fence_map can hold.
 #define TENURE_FENCES 256
 
@@ -99,6 +103,11 @@ typedef enum {
     TENURE_ERROR_MALFORMED = 50,
     // A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
+    // A period is empty or not a whole number of seconds, a time is not in Unix seconds, or a field
+    // of the schedule does not suit its kind.
+    TENURE_ERROR_SCHEDULE = 64,
+    // The time limit is not longer than the grace period.
+    TENURE_ERROR_TIME_LIMIT = 65,
 } tenure_result;
 
 // How a client waits for a lock that is held.
@@ -131,7 +140,7 @@ typedef enum {
 typedef enum {
     // The lease is held.
     TENURE_EVENT_ACQUIRED = 1,
-    // A renewal failed. It is retried unless the store refused it permanently.
+    // A renewal failed. After a permanent refusal it is retried only with TENURE_RETRY_REFUSALS.
     TENURE_EVENT_AT_RISK = 2,
     // A renewal succeeded after AT_RISK.
     TENURE_EVENT_RECOVERED = 3,
@@ -173,6 +182,8 @@ typedef enum {
     TENURE_LOSS_SESSION_UNKNOWN = 4,
     // Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
+    // The lease has reached its tenure_time_limit.
+    TENURE_LOSS_TIME_LIMIT = 6,
 } tenure_loss_reason;
 
 // Why a lease was not acquired.
@@ -340,6 +351,42 @@ typedef enum {
     TENURE_STORE_AZURE_BLOB = 5,
 } tenure_store_kind;
 
+typedef enum {
+    // Periods of one length, counted from 1970 in UTC.
+    TENURE_SCHEDULE_EVERY = 1,
+    // A minimum time between the starts of two runs, successful or not.
+    TENURE_SCHEDULE_AT_LEAST = 2,
+    // One period of your own calendar.
+    TENURE_SCHEDULE_BETWEEN = 3,
+} tenure_schedule_kind;
+
+typedef enum {
+    // Admit the token at the record's fence, and pass the result to tenure_period_handle(). Never
+    // read the fence instead, because a replica could answer.
+    TENURE_PERIOD_RAISE = 1,
+    // Check that the lease is still held, and run the job.
+    TENURE_PERIOD_RUN = 2,
+    // Skip the job: it has run in this period, or its minimum interval has not passed.
+    TENURE_PERIOD_DONE = 3,
+    // Skip the job, with a warning. The record does not show that this period has run: it comes from
+    // a later period, another schedule or an operator.
+    TENURE_PERIOD_OTHER_RECORD = 4,
+    // Fail. The record is so far ahead that a clock is wrong, or the period was shortened.
+    TENURE_PERIOD_RECORD_AHEAD = 5,
+    // The run is recorded. Release the lock.
+    TENURE_PERIOD_RECORDED = 6,
+} tenure_period_step_kind;
+
+// How a request for the record failed.
+typedef enum {
+    // No reply came, or the store refused for now.
+    TENURE_RECORD_TEMPORARY = 1,
+    // The store refused the login or a permission.
+    TENURE_RECORD_DENIED = 2,
+    // The store refused for another permanent reason.
+    TENURE_RECORD_PERMANENT = 3,
+} tenure_record_failure;
+
 // The configuration of a lease. Call tenure_config_init() for the defaults, then change what you
 // need. Durations are in microseconds.
 typedef struct {
@@ -368,7 +415,7 @@ typedef struct {
     uint32_t drift;
     // A tenure_waiting. Default: TENURE_WAITING_POLL.
     uint32_t waiting;
-    // A tenure_assurance. Default: TENURE_ASSURANCE_TERM.
+    // A tenure_assurance, optionally with TENURE_RETRY_REFUSALS. Default: TENURE_ASSURANCE_TERM.
     uint32_t assurance;
 } tenure_config;
 
@@ -414,7 +461,8 @@ typedef struct {
 typedef struct {
     // A tenure_failure_kind.
     uint32_t kind;
-    // REFUSED: 1 if a retry cannot succeed.
+    // REFUSED: 1 if a retry cannot succeed. With TENURE_RETRY_REFUSALS, a renewal or a release is
+    // retried all the same.
     uint32_t permanent;
     // REFUSED: how long to wait before a retry, in microseconds, or TENURE_NEVER if the store does
     // not say.
@@ -559,6 +607,49 @@ typedef struct {
     // The last writer's token at that time, or 0 if there was none.
     uint64_t written;
 } tenure_shared_fence_state;
+
+// Limits how long a lease is held, however often it is renewed. It warns one grace period before the
+// limit, and ends the lease at the limit. It works beside a lease, a quorum or an election.
+typedef struct {
+    uint64_t opaque[10];
+} tenure_time_limit;
+
+// Decides whether one run of a scheduled job is due, and what to record. The record is a fence in
+// the lock's store, whose token is the time until which the job is done.
+typedef struct {
+    uint64_t opaque[24];
+} tenure_period;
+
+// How often a job may run. Set the fields that `kind` does not use to zero. Periods use the time of
+// day, so **all their times are Unix seconds**, as from time(). Durations are in microseconds.
+typedef struct {
+    // A tenure_schedule_kind.
+    uint32_t kind;
+    // EVERY, BETWEEN: if not 0, the period is recorded before the run instead of after its success.
+    uint32_t no_retry;
+    // EVERY: the length of a period, a whole number of seconds. AT_LEAST: the interval.
+    uint64_t length;
+    // EVERY: moves the boundaries later, by a whole number of seconds.
+    uint64_t offset;
+    // BETWEEN: the start of the period.
+    uint64_t start;
+    // BETWEEN: its end, which should be the start of the next period.
+    uint64_t end;
+    // The time for which the run was scheduled. With 0 it is `start`, or else the current time.
+    uint64_t due;
+} tenure_schedule;
+
+// What to do next for a tenure_period.
+typedef struct {
+    // A tenure_period_step_kind.
+    uint32_t kind;
+    // RAISE: the token to admit. DONE, OTHER_RECORD, RECORD_AHEAD: the record. Otherwise 0.
+    uint64_t record;
+    // The start of the run's period.
+    uint64_t start;
+    // Its end.
+    uint64_t end;
+} tenure_period_step;
 
 // A parameter of a statement, or a column of a result row.
 typedef struct {
@@ -798,6 +889,78 @@ tenure_result tenure_shared_fence_admit_read(const tenure_shared_fence *fence, u
 tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
                                        tenure_shared_fence_state *state);
 
+// Initialises a limit of `at_most`, which is not counting yet. `config` is that of the lease. If it
+// has the default `grace`, the warning comes no earlier than half-way to the limit. Returns
+// TENURE_ERROR_TIME_LIMIT unless the limit is longer than the grace period.
+tenure_result tenure_time_limit_init(tenure_time_limit *limit,
+                                     const tenure_config *config,
+                                     uint64_t at_most);
+
+// Pass each event of the lease through this function before your application sees it.
+// TENURE_EVENT_ACQUIRED starts the limit, and no deadline is left later than the limit. An event that
+// would undo or repeat the warning is zeroed: drop it if its `kind` is 0.
+tenure_result tenure_time_limit_filter(tenure_time_limit *limit,
+                                       uint64_t now,
+                                       tenure_event *event);
+
+// Writes TENURE_EVENT_STOPPING once the grace period has begun, and TENURE_EVENT_LOST with
+// TENURE_LOSS_TIME_LIMIT at the limit, each at most once. After that loss, release the lease.
+// Otherwise it writes TENURE_OUTPUT_WAIT, with the instant at which to call it again.
+tenure_result tenure_time_limit_poll(tenure_time_limit *limit, uint64_t now, tenure_output *output);
+
+// Call it after tenure_lease_held() has filled `held`. Returns TENURE_NOT_HELD from the limit on, and
+// otherwise shortens the deadline to the limit.
+tenure_result tenure_time_limit_held(const tenure_time_limit *limit,
+                                     uint64_t now,
+                                     tenure_held *held);
+
+// Stops counting, while the holder waits for another lease that its work needs. It does nothing once
+// a warning is due.
+tenure_result tenure_time_limit_pause(tenure_time_limit *limit,
+                                      uint64_t now);
+
+// Counts the whole limit from `now`, when the last lease that the work needs is granted. It does
+// nothing once a warning is due.
+tenure_result tenure_time_limit_start(tenure_time_limit *limit, uint64_t now);
+
+// Ends the limit, so that it reports nothing more. Call it when you pass TENURE_INPUT_RELEASE.
+tenure_result tenure_time_limit_cancel(tenure_time_limit *limit);
+
+// Selects the period of a run that starts at `unix_now`. Call it before waiting for the job's lock,
+// so that a long wait does not move the run into the next period.
+tenure_result tenure_period_init(tenure_period *period,
+                                 const tenure_schedule *schedule,
+                                 uint64_t unix_now);
+
+// Writes the next step, to be taken while holding the job's lock. It stays the same until
+// tenure_period_handle() or tenure_period_succeeded() is called.
+tenure_result tenure_period_poll(const tenure_period *period, tenure_period_step *step);
+
+// Takes the result of TENURE_PERIOD_RAISE. `higher` is 0 if the fence admitted the token, and
+// otherwise the fence's own token.
+tenure_result tenure_period_handle(tenure_period *period, uint64_t unix_now, uint64_t higher);
+
+// Reports that the job ran to its own end, with success. Do not call it for a job that was told to
+// stop. Poll until TENURE_PERIOD_RECORDED before you release the lock.
+tenure_result tenure_period_succeeded(tenure_period *period);
+
+// Writes the pause before a failed TENURE_PERIOD_RAISE is sent again, or TENURE_NEVER to give up.
+// `failure` is a tenure_record_failure, `elapsed` is the time since the request's first attempt, and
+// `term` is the TTL of the job's lock. A request is retried for the longer of 30 s and one TTL.
+tenure_result tenure_period_retry(const tenure_period *period,
+                                  uint32_t failure,
+                                  uint64_t elapsed,
+                                  uint64_t term,
+                                  uint64_t *pause);
+
+// Writes the name of the fence that is the record of the job `lock`, without a NUL, and its length.
+// After TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. `buffer` must not overlap `lock`.
+tenure_result tenure_period_record_name(const char *lock,
+                                        size_t lock_length,
+                                        char *buffer,
+                                        size_t capacity,
+                                        size_t *length);
+
 // Encodes a request as a Redis command. `lock` is the name of a key. The server must be
 // standalone; Redis Cluster is not supported.
 //
@@ -835,6 +998,14 @@ tenure_result tenure_redis_decode(tenure_request *request,
 // Returns the NUL-terminated source of a script for EVAL, or NULL if `script` is not a
 // tenure_redis_script_kind.
 const char *tenure_redis_script(uint32_t script);
+
+// Writes the key under which Tenure's clients keep the fence `name`, without a NUL, and its length.
+// After TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. `buffer` must not overlap `name`.
+tenure_result tenure_redis_fence_key(const char *name,
+                                     size_t name_length,
+                                     char *buffer,
+                                     size_t capacity,
+                                     size_t *length);
 
 // Describes an error reply from Redis and how to fix it. Writes at most `capacity` bytes to
 // `text`, including the terminating NUL. The text is empty if the reply is not an error.

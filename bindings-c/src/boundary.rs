@@ -110,3 +110,27 @@ pub(crate) unsafe fn room<'a>(
     // SAFETY: the caller's.
     Ok(unsafe { slice::from_raw_parts_mut(pointer, length) })
 }
+
+/// Writes `first` and then `second` to a buffer of C, and their total length even if they do not fit.
+///
+/// # Safety
+///
+/// As for [`room`] and [`Place::at`].
+pub(crate) unsafe fn concatenate(
+    first: &[u8],
+    second: &[u8],
+    buffer: *mut u8,
+    capacity: usize,
+    length: *mut usize,
+) -> Result<(), tenure_result> {
+    let needed = first.len().saturating_add(second.len());
+    // SAFETY: the caller's.
+    let length = unsafe { Place::at(length) }?;
+    if needed <= capacity {
+        // SAFETY: the caller's.
+        let places = unsafe { room(buffer, needed) }?.iter_mut();
+        places.zip(first.iter().chain(second)).for_each(|(place, byte)| *place = *byte);
+    }
+    length.put(needed);
+    if needed <= capacity { Ok(()) } else { Err(TENURE_ERROR_BUFFER_TOO_SMALL) }
+}

@@ -14,6 +14,10 @@ use crate::{
 /// Stands for "no limit" or "no such instant".
 pub const TENURE_NEVER: u64 = u64::MAX;
 
+/// Add it to `assurance` with `|` to retry a renewal or a release after a permanent refusal. New
+/// programs should: a login or a permission that worked for the grant is often missing only briefly.
+pub const TENURE_RETRY_REFUSALS: u32 = 256;
+
 /// The configuration of a lease. Call tenure_config_init() for the defaults, then change what you
 /// need. Durations are in microseconds.
 #[repr(C)]
@@ -44,7 +48,7 @@ pub struct tenure_config {
     pub drift: u32,
     /// A tenure_waiting. Default: TENURE_WAITING_POLL.
     pub waiting: u32,
-    /// A tenure_assurance. Default: TENURE_ASSURANCE_TERM.
+    /// A tenure_assurance, optionally with TENURE_RETRY_REFUSALS. Default: TENURE_ASSURANCE_TERM.
     pub assurance: u32,
 }
 
@@ -126,7 +130,8 @@ impl TryFrom<tenure_config> for LeaseConfig {
                 TENURE_WAITING_QUEUE => Waiting::Queue,
                 TENURE_WAITING_BLOCK => Waiting::Block,
             })
-            .assurance(match tenure_assurance::read(config.assurance)? {
+            .retry_refusals(config.assurance & TENURE_RETRY_REFUSALS != 0)
+            .assurance(match tenure_assurance::read(config.assurance & !TENURE_RETRY_REFUSALS)? {
                 TENURE_ASSURANCE_TERM => Assurance::Term,
                 TENURE_ASSURANCE_SESSION => Assurance::Session,
             });

@@ -134,8 +134,8 @@ pub enum tenure_promise {
 pub struct tenure_failure {
     /// A tenure_failure_kind.
     pub kind: u32,
-    /// REFUSED: 1 if a retry cannot succeed. Pass 0 for a renewal or a release, so that the machine
-    /// keeps trying while a login or a permission is missing for a moment.
+    /// REFUSED: 1 if a retry cannot succeed. With TENURE_RETRY_REFUSALS, a renewal or a release is
+    /// retried all the same.
     pub permanent: u32,
     /// REFUSED: how long to wait before a retry, in microseconds, or TENURE_NEVER if the store does
     /// not say.

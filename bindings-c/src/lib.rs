@@ -34,6 +34,10 @@ mod fence_map;
 
 mod shared_fence;
 
+mod time_limit;
+
+mod period;
+
 mod redis;
 
 mod redis_leader;
@@ -63,6 +67,7 @@ pub use input::*;
 pub use lease::*;
 pub use mysql::*;
 pub use output::*;
+pub use period::*;
 pub use postgres::*;
 pub use quorum::*;
 pub use redis::*;
@@ -71,4 +76,5 @@ pub use result::*;
 pub use settings::*;
 pub use shared_fence::*;
 pub use sql::*;
+pub use time_limit::*;
 pub use version::*;

@@ -73,7 +73,7 @@ pub struct tenure_event {
 pub enum tenure_event_kind {
     /// The lease is held.
     TENURE_EVENT_ACQUIRED = 1,
-    /// A renewal failed. It is retried unless the store refused it permanently.
+    /// A renewal failed. After a permanent refusal it is retried only with TENURE_RETRY_REFUSALS.
     TENURE_EVENT_AT_RISK = 2,
     /// A renewal succeeded after AT_RISK.
     TENURE_EVENT_RECOVERED = 3,
@@ -119,6 +119,8 @@ pub enum tenure_loss_reason {
     TENURE_LOSS_SESSION_UNKNOWN = 4,
     /// Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
+    /// The lease has reached its tenure_time_limit.
+    TENURE_LOSS_TIME_LIMIT = 6,
 }
 
 /// Why a lease was not acquired.
@@ -245,12 +247,12 @@ impl From<Output> for tenure_output {
 }
 
 impl tenure_output {
-    fn event(generation: u32, event: Event) -> Self {
+    pub(crate) fn event(generation: u32, event: Event) -> Self {
         let event = tenure_event { generation, ..event.into() };
         Self { kind: TENURE_OUTPUT_EVENT as u32, event, ..Self::default() }
     }
 
-    fn wait(until: Option<Instant>) -> Self {
+    pub(crate) fn wait(until: Option<Instant>) -> Self {
         let until = until.map_or(TENURE_NEVER, Instant::as_micros);
         Self { kind: TENURE_OUTPUT_WAIT as u32, until, ..Self::default() }
     }
@@ -303,7 +305,7 @@ impl From<Held> for tenure_held {
 }
 
 /// With the deadline, and when the session last gave an answer.
-fn basis_of(basis: Basis) -> (tenure_basis, u64, u64) {
+pub(crate) fn basis_of(basis: Basis) -> (tenure_basis, u64, u64) {
     match basis {
         Basis::Term { until } => (TENURE_BASIS_TERM, until.as_micros(), 0),
         Basis::Session { last_ok } => (TENURE_BASIS_SESSION, 0, last_ok.as_micros()),
@@ -317,6 +319,7 @@ fn loss(reason: LossReason) -> tenure_loss_reason {
         LossReason::SessionLost => TENURE_LOSS_SESSION_LOST,
         LossReason::SessionUnknown => TENURE_LOSS_SESSION_UNKNOWN,
         LossReason::ClockWentBack => TENURE_LOSS_CLOCK_WENT_BACK,
+        LossReason::TimeLimit => TENURE_LOSS_TIME_LIMIT,
         LossReason::Gone | _ => TENURE_LOSS_GONE,
     }
 }

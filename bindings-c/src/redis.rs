@@ -5,13 +5,15 @@ use core::{
 
 use tenure_core::{Failure, Nonce};
 use tenure_dialects::redis::{
-    Answer, Ask, Conversation, ErrorReply, Layout, Script, Step, Trouble, quorum,
+    Answer, Ask, Conversation, ErrorReply, Layout, Script, Step, Trouble,
+    fence::key_prefix,
+    quorum,
     resp::{self, Malformed, Value},
     start,
 };
 
 use crate::{
-    boundary::{Place, bytes, call, read, room},
+    boundary::{Place, bytes, call, concatenate, read, room},
     input::{kinds, tenure_input, tenure_reply},
     output::{tenure_request, tenure_request_kind::*},
     sql::ended,
@@ -143,6 +145,24 @@ pub enum tenure_redis_script_kind {
 use tenure_redis_script_kind::*;
 
 kinds!(tenure_redis_script_kind { TENURE_REDIS_INSTALL, TENURE_REDIS_WRITE, TENURE_REDIS_CENSUS });
+
+/// Writes the key under which Tenure's clients keep the fence `name`, without a NUL, and its length.
+/// After TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. `buffer` must not overlap `name`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_fence_key(
+    name: *const c_char,
+    name_length: usize,
+    buffer: *mut c_char,
+    capacity: usize,
+    length: *mut usize,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let name = unsafe { bytes(name.cast(), name_length) }?;
+        // SAFETY: as the header says.
+        unsafe { concatenate(key_prefix(name).as_bytes(), name, buffer.cast(), capacity, length) }
+    })
+}
 
 /// Describes an error reply from Redis and how to fix it. Writes at most `capacity` bytes to
 /// `text`, including the terminating NUL. The text is empty if the reply is not an error.

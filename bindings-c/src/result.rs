@@ -62,6 +62,12 @@ pub enum tenure_result {
     TENURE_ERROR_MALFORMED = 50,
     /// A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
+
+    /// A period is empty or not a whole number of seconds, a time is not in Unix seconds, or a field
+    /// of the schedule does not suit its kind.
+    TENURE_ERROR_SCHEDULE = 64,
+    /// The time limit is not longer than the grace period.
+    TENURE_ERROR_TIME_LIMIT = 65,
 }
 
 /// Returns a static description of a result. Never returns NULL.
@@ -107,6 +113,11 @@ fn text(result: u32) -> &'static CStr {
         ),
         (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: give it another"),
         (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not know this: see waiting and assurance"),
+        (
+            TENURE_ERROR_SCHEDULE,
+            c"invalid schedule: a period needs whole seconds, must contain its due time and set only the fields of its kind, and times are Unix seconds",
+        ),
+        (TENURE_ERROR_TIME_LIMIT, c"the time limit must be longer than the grace period"),
         (TENURE_ERROR_NODES, c"a quorum has 3, 5, 7 or 9 nodes"),
         (
             TENURE_ERROR_MALFORMED,

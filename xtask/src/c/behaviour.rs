@@ -38,6 +38,12 @@ pub(super) fn on_every_store() -> Result<()> {
     }))
 }
 
+pub(super) fn without_a_store() -> Result<()> {
+    let libraries = toolchain::pkg_config(&["--libs", "tenure"])?;
+    let options = [&toolchain::C[..], &toolchain::SANITISED].concat();
+    run(&mut command(toolchain::compiled("gcc", &options, "bindings-c/tests/rules.c", &libraries)?))
+}
+
 /// Makes a server what a client in Rust makes it when it forms a quorum.
 fn seat(server: &Server, number: u8) -> Result<()> {
     let (node, quorum) = (format!("{number:032x}"), format!("{:032x}", 9));

@@ -75,6 +75,7 @@ fn consumer_steps(report: &mut Report, profile: Profile) {
         replication::of_the_example()?;
         refusals::of_the_examples()
     });
+    report.step("c: periods and time limits without I/O", behaviour::without_a_store);
     report.step("c: the client's core cases, hostile calls, signals and fork", client::shared);
 }
 
