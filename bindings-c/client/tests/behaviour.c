@@ -484,7 +484,7 @@ static int postgres_has_activity(const char *condition)
 
 static void *cancel_the_check(void *canceller)
 {
-    EVENTUALLY(postgres_has_activity("wait_event = 'transactionid' AND query LIKE '%tenure_admit%'"));
+    EVENTUALLY(postgres_has_activity("pg_blocking_pids(pid) && ARRAY(SELECT pid FROM pg_stat_activity WHERE application_name = 'psql')"));
     OK(tenure_client_cancel(*(tenure_client_canceller *)canceller));
     return NULL;
 }
