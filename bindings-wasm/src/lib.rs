@@ -17,6 +17,7 @@
 
 extern crate alloc;
 
+mod access;
 #[cfg(feature = "full")]
 mod conversation;
 #[cfg(feature = "full")]
@@ -28,6 +29,7 @@ mod js;
 #[cfg(feature = "full")]
 mod leaders;
 mod machine;
+mod period;
 #[cfg(feature = "full")]
 mod postgres;
 #[cfg(feature = "full")]

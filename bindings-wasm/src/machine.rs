@@ -1,13 +1,17 @@
 //! The class that holds a state machine of any kind.
 
 use alloc::{boxed::Box, string::ToString as _};
+use core::time::Duration;
 
-use tenure_core::{Drift, Held, Instant, Lease, LeaseConfig, LeaseConfigBuilder, Token};
+use tenure_core::{
+    Drift, Event, Held, Instant, Lease, LeaseConfig, LeaseConfigBuilder, TimeLimit, Token,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
     js::{
         convert::{Converted, FromJs as _, ToJs as _},
+        declare::js_enum,
         host,
     },
     vocabulary::Config,
@@ -59,7 +63,11 @@ driven!(Lease);
 
 /// A state machine in the module's memory. `js/machine.ts` wraps it and manages its lifetime.
 #[wasm_bindgen]
-pub(crate) struct RawMachine(Box<dyn Driven>);
+pub(crate) struct RawMachine {
+    machine: Box<dyn Driven>,
+    config: LeaseConfig,
+    limit: Option<TimeLimit>,
+}
 
 impl RawMachine {
     pub(crate) fn new<M: Driven + 'static>(
@@ -67,31 +75,56 @@ impl RawMachine {
         config: &JsValue,
         instance: &JsValue,
     ) -> Converted<Self> {
-        Ok(Self(Box::new(new(read_config(config)?, u32::from_js(instance)?))))
+        let config = read_config(config)?;
+        Ok(Self { machine: Box::new(new(config, u32::from_js(instance)?)), config, limit: None })
     }
 }
 
 #[wasm_bindgen]
 impl RawMachine {
     pub fn handle(&mut self, now: f64, input: &JsValue) -> Result<(), JsValue> {
-        self.0.handle(instant(now), input)
+        self.machine.handle(instant(now), input)
     }
 
     pub fn poll(&mut self) -> JsValue {
-        self.0.poll()
+        self.machine.poll()
     }
 
     pub fn held(&self, now: f64) -> JsValue {
-        self.0.held(instant(now)).to_js()
+        self.machine.held(instant(now)).to_js()
     }
 
     pub fn remember(&mut self, token: &JsValue) -> Result<(), JsValue> {
-        Token::from_js(token).map(|token| self.0.remember(token))
+        Token::from_js(token).map(|token| self.machine.remember(token))
     }
 
     pub fn release_found_gone(&self) -> bool {
-        self.0.release_found_gone()
+        self.machine.release_found_gone()
     }
+
+    /// Starts a time limit of `micros` with the lease's grace period, which is shortened if it is long.
+    pub fn start_limit(&mut self, now: f64, micros: f64) {
+        let limit = Duration::from_micros((micros as u64).max(1));
+        let mut limit = TimeLimit::new(limit, None, &self.config)
+            .unwrap_or_else(|_| unreachable!("a limit is longer than half of itself"));
+        limit.start(instant(now));
+        self.limit = Some(limit);
+    }
+
+    /// Returns the next `LimitStep`.
+    pub fn poll_limit(&mut self, now: f64) -> JsValue {
+        let step = match self.limit.as_mut().and_then(|limit| limit.poll(instant(now))) {
+            None => LimitStep::Wait { until: self.limit.and_then(|limit| limit.due()) },
+            Some(Event::Stopping { .. }) => LimitStep::Warn,
+            Some(_) => LimitStep::End,
+        };
+        step.to_js()
+    }
+}
+
+js_enum! {
+    /// What the time limit of a lease asks of its driver.
+    enum LimitStep: ToJs { Wait { until: Option<Instant> }, Warn, End }
 }
 
 #[wasm_bindgen]

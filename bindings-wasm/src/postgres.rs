@@ -75,6 +75,11 @@ dialect! {
         Ok(run(lease::inspect(lock.as_bytes()), exchange)? != lease::Sight::Free)
     }
 
+    /// Returns whether readers hold a lock.
+    fn postgres_shared(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
+        Ok(matches!(run(lease::inspect(lock.as_bytes()), exchange)?, lease::Sight::Held { shared: true, .. }))
+    }
+
     /// Checks a reader's token, and may install it. Returns the token of a later writer.
     fn postgres_read(question: PostgresRead, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
         let (resource, token) = (question.resource.as_bytes(), ReadToken::from_grant(question.token));

@@ -67,6 +67,13 @@ dialect! {
         }
     }
 
+    /// Returns whether a lock is held.
+    fn record_taken(lock: String, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<bool, Stop> {
+        let (answer, _) = send(Id::of_lock(lock.as_bytes()), Operation::Read, None, None, exchange)?;
+        let Answer::Found(record, version, age) = answer else { return Ok(false) };
+        Ok(Seen::at(NOW, record, version, age).remaining(NOW).is_some())
+    }
+
     /// Returns the highest token if this one is stale.
     fn record_fence(question: FenceOffer, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Option<Token>, Stop> {
         let id = Id::of_fence(question.resource.as_bytes());

@@ -13,7 +13,7 @@ use tenure_core::{
 };
 use tenure_dialects::redis::{
     self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
-    fence, leader,
+    admin, fence, leader,
     queue::{self, Client},
     quorum::{self, Member, Standing},
     settings::{Concern, QUERIES, Query, Settings},
@@ -116,6 +116,11 @@ dialect! {
     fn redis_taken(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
         let RedisName { keyspace, name } = question;
         Ok(run(&keyspace, dialect::inspect(name.as_bytes()), exchange)? != dialect::Sight::Free)
+    }
+
+    /// Returns whether readers hold a lock.
+    fn redis_shared(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+        run(&question.keyspace, admin::status(question.name.as_bytes(), IsShared), exchange)
     }
 
     /// Checks a reader's token, and may install it or read `key`. Returns the token of a later writer.
@@ -284,6 +289,17 @@ impl RedisAnswer {
             (None, Some(text)) => Answer::Text(text.as_bytes()),
             (None, None) => Answer::Other,
         }
+    }
+}
+
+/// Reads only the mode out of a lock's status.
+struct IsShared;
+
+impl Ask for IsShared {
+    type Reply = bool;
+
+    fn read(&self, answer: Answer<'_>) -> Option<bool> {
+        admin::Status::read(answer).map(|status| status.is_shared())
     }
 }
 

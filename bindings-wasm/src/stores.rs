@@ -1,5 +1,7 @@
 //! Lock requests for etcd and Azure Blob Storage, and the fence of a page blob.
 
+use alloc::string::String;
+
 use tenure_core::{Reply, StaleToken, Token};
 use tenure_dialects::{
     azure_blob::{self, BlobName},
@@ -45,6 +47,12 @@ dialect! {
             .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
     }
 
+    /// Returns whether a lock is held.
+    fn etcd_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
+        let (mut look, step) = etcd::inspect(lock.as_bytes());
+        Ok(crate::etcd::run(step, exchange, |answer| look.next(answer))? != etcd::Sight::Free)
+    }
+
     /// Returns the highest token if this one is stale.
     fn etcd_fence(question: FenceOffer, exchange: Exchange<Message, Bytes>) -> Result<Option<Token>, Stop> {
         let (offer, step) = etcd::fence::install(question.resource.as_bytes(), question.token);
@@ -70,6 +78,13 @@ dialect! {
                 .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))?;
             step = conversation.next(azure_blob::Answer::read(text(&head)));
         }
+    }
+
+    /// Returns whether a lock is held.
+    fn azure_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
+        let head = exchange.send(|| Message::new(&BlobName::of(lock.as_bytes()), &azure_blob::inspect()))?;
+        let sight = azure_blob::Sight::read(azure_blob::Answer::read(text(&head)));
+        Ok(sight.map_err(|error| Stop::failed(error.failure(), &error))? != azure_blob::Sight::Free)
     }
 
     /// The fence of a page blob. The result is the rejection, if there is one.

@@ -17,7 +17,7 @@ use crate::{
     shell::{self, command, root, run, target},
 };
 
-/// The modules and their features: everything, and `Lease` and `Fence` alone.
+/// The modules and their features: everything, and the core without quorums and elections.
 const MODULES: [(&str, &str); 2] = [("tenure", "full"), ("lease", "")];
 
 /// What the compiler uses of WebAssembly beyond its first version.

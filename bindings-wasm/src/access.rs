@@ -1,0 +1,68 @@
+//! The plan for a reader, a writer or a permit, and the names of the locks that it uses.
+
+use alloc::string::ToString as _;
+
+use tenure_core::{Access, AccessPlan, Arrival, Hold, Role, SlotPlan, Turnstile, Waiting};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::js::{
+    convert::{FromJs as _, ToJs as _},
+    declare::{js_enum, js_strings, js_struct},
+};
+
+/// Returns the `AccessPlan` for an `Access`, or `undefined` if its limit is out of range.
+#[wasm_bindgen]
+pub fn plan_access(
+    access: &JsValue,
+    needs_turnstile: bool,
+    waiting: &JsValue,
+) -> Result<JsValue, JsValue> {
+    Ok(Access::from_js(access)?.plan(needs_turnstile, Waiting::from_js(waiting)?).to_js())
+}
+
+/// Returns the highest limit of a semaphore.
+#[wasm_bindgen]
+pub fn max_limit() -> JsValue {
+    Access::MAX_LIMIT.to_js()
+}
+
+/// Returns the suffix of a `Role`.
+#[wasm_bindgen]
+pub fn role_suffix(role: &JsValue) -> Result<JsValue, JsValue> {
+    Ok(Role::from_js(role)?.to_string().to_js())
+}
+
+js_enum! {
+    /// The mode in which a name is acquired.
+    Access: FromJs { Exclusive, Shared, Permit { limit: u32, slots_only: bool } }
+}
+
+js_struct! {
+    /// The leases of an `Access`: first any one slot, and then a hold on the name itself.
+    AccessPlan: ToJs { slots: Option<SlotPlan>, hold: Option<Hold> }
+}
+
+js_enum! {
+    /// How the name itself is held.
+    Hold: ToJs { Exclusive { turnstile: Option<Turnstile> }, Shared { behind_turnstile: bool } }
+}
+
+js_strings! {
+    /// When a waiting writer takes the turnstile.
+    Turnstile { AtFirstRefusal, WhenReadersHold }
+}
+
+js_struct! {
+    /// How a caller finds a free slot.
+    SlotPlan: ToJs { limit: u32, arrival: Arrival, tries_before_waiting: bool }
+}
+
+js_strings! {
+    /// What a caller does at a semaphore before it joins the queue.
+    Arrival { WaitBriefly, TryEach, InspectQueue }
+}
+
+js_enum! {
+    /// A lock or fence that belongs to a name.
+    Role: FromJs { Turnstile, Slot { number = 0: u32 }, Queue { limit = 0: u32 }, Done }
+}
