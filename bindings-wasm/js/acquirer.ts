@@ -1,27 +1,26 @@
-// Acquires single leases for one manager: exclusive ones, with the turnstile that keeps readers from starving them, and
-// shared ones. The names and their order are those of Tenure's other clients.
+// Acquires single leases for one manager, exclusive or shared, as the core's plan says.
+import { planAccess } from "./access.js";
 import { ErrorReporter } from "./error-reporter.js";
-import { StoreError, isPermanent } from "./errors.js";
+import type { Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LockRequest, type Role, type Shared } from "./lock-request.js";
-import type { LeaseOptions, LockOptions } from "./options.js";
+import type { LockOptions, ManagerOptions } from "./options.js";
 import { type Protocol, locking } from "./protocol.js";
-import type { Sharing, Store } from "./store.js";
+import type { Store } from "./store.js";
 import { outlastingFailover } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
-
-const TURNSTILE = "~turnstile";
+import { WaitingWriter, behindTurnstile } from "./turnstile.js";
 
 export class Acquirer {
   readonly store: Store;
   readonly shared: Shared;
   readonly #exclusive: Protocol;
-  readonly #readers: Protocol | undefined;
+  #exclusiveHold: Hold | undefined;
+  #readers: Protocol | undefined;
 
-  constructor(store: Store, defaults: LeaseOptions) {
+  constructor(store: Store, defaults: ManagerOptions) {
     this.store = store;
     this.#exclusive = locking(store);
-    this.#readers = store.sharing && locking(behindTurnstile(store.sharing));
     this.shared = {
       defaults,
       requests: new Set(),
@@ -40,31 +39,23 @@ export class Acquirer {
     });
   }
 
-  /** The store must have a shared mode. */
-  reader(name: string, options: LockOptions): Promise<HeldLease | null> {
-    return this.plain(name, options, this.#readers!, { shared: true });
+  /** Acquires a lock that may have readers. */
+  exclusive(name: string, options: LockOptions): Promise<HeldLease | null> {
+    return this.hold(name, (this.#exclusiveHold ??= planAccess(this.store, { kind: "exclusive" }).hold!), options);
   }
 
-  /** While readers may be in its way, a writer holds the turnstile, which keeps new readers out. */
-  writer(name: string, options: LockOptions): Promise<HeldLease | null> {
-    const turnstile = this.store.sharing?.turnstile;
-    if (!turnstile || options.ifAvailable) return this.plain(name, options);
-    let giveUp: AbortController | undefined;
-    let held: Promise<HeldLease | null> | undefined;
-    return this.plain(name, options, this.#exclusive, {
-      busy: (holder) => {
-        if (giveUp || (holder !== undefined && turnstile.readersHaveNoHolder)) return;
-        giveUp = new AbortController();
-        // It affects only the order. The writer's own requests report a store that fails.
-        const { ttl, grace } = options;
-        const waiting = { ttl, grace, signal: giveUp.signal, onError() {} };
-        held = this.plain(name + TURNSTILE, waiting, this.#exclusive, { hidden: true }).catch(() => null);
-      },
-      waited() {
-        giveUp?.abort();
-        void held?.then((lease) => lease?.release());
-      },
-    });
+  /** Acquires the name itself. For a shared `hold`, the store must have that mode. */
+  hold(name: string, hold: Hold, options: LockOptions): Promise<HeldLease | null> {
+    if (hold.kind === "shared") {
+      this.#readers ??= locking(hold.behindTurnstile ? behindTurnstile(this.store) : this.store.sharing!.readers);
+      return this.plain(name, options, this.#readers, { shared: true });
+    }
+    if (!hold.turnstile || options.ifAvailable) return this.plain(name, options);
+    const { ttl, grace } = options;
+    // The writer's own requests report a store that fails.
+    const take = (turnstile: string, signal: AbortSignal) =>
+      this.plain(turnstile, { ttl, grace, signal, onError() {} }, this.#exclusive, { hidden: true });
+    return this.plain(name, options, this.#exclusive, new WaitingWriter(this.store, name, hold.turnstile, take));
   }
 }
 
@@ -78,22 +69,4 @@ function waitingForPrimary(protocol: Protocol): Protocol {
     }
   };
   return { ...protocol, ask };
-}
-
-/** Returns the store for readers, which finds a lock busy while a writer has its turnstile. */
-function behindTurnstile({ readers, turnstile }: Sharing): Store {
-  if (!turnstile) return readers;
-  return {
-    ...readers,
-    async ask(call) {
-      if (call.request.kind !== "acquire") return readers.ask(call);
-      const isTaken = await turnstile.isTaken(call.lock + TURNSTILE, call).catch((cause: unknown) => {
-        // A store that refuses the turnstile's name refuses it to writers as well.
-        if (isPermanent(cause)) return false;
-        const { message, kind, code } = cause as StoreError;
-        throw new StoreError({ kind: "notSent" }, message, { cause, kind, code });
-      });
-      return isTaken ? { kind: "busy" } : readers.ask(call);
-    },
-  };
 }

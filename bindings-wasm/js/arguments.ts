@@ -1,5 +1,6 @@
 // Checks the arguments of `LockManager` and `Election`. No message repeats a value, which may be a misplaced secret.
 import type { Timing } from "./driver.js";
+import { wasm } from "./module.js";
 import type {
   LeaseOptions,
   LockMember,
@@ -13,9 +14,6 @@ import { storeFromUrl } from "./stores/url.js";
 
 /** The longest name that every store takes, in bytes. */
 const MAX_NAME = 1_024;
-
-/** The most slots of a semaphore. */
-const MAX_LIMIT = 64;
 
 export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
   if (typeof store === "string" || store instanceof URL) return storeFromUrl(`${store}`, { onWarning });
@@ -97,8 +95,9 @@ export function toMember(name: unknown, { mode, limit, slotsOnly }: ModeOptions,
     if (slotsOnly) throw new TypeError("slotsOnly needs a limit");
   } else {
     if (typeof limit !== "number") throw new TypeError(`limit must be a number, not ${describe(limit)}`);
-    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
-      throw new RangeError(`limit must be a whole number from 1 to ${MAX_LIMIT}, not ${limit}`);
+    const highest: number = wasm().max_limit();
+    if (!Number.isInteger(limit) || limit < 1 || limit > highest) {
+      throw new RangeError(`limit must be a whole number from 1 to ${highest}, not ${limit}`);
     }
     if (mode !== undefined) throw new TypeError("limit and mode cannot be combined");
   }
@@ -118,7 +117,7 @@ export function toMembers(given: unknown, options: RequestOptions, store: Store)
   if (options.mode === "shared" || options.limit !== undefined || options.slotsOnly) {
     throw new TypeError('give mode and limit for each name, as in ["a", { name: "b", mode: "shared" }]');
   }
-  if (hasPeriod(options)) throw new TypeError("oncePer and atLeast need a single exclusive lock");
+  if (hasPeriod(options)) throw new TypeError("oncePer, atLeast and period need a single exclusive lock");
   const members = Array.from(given as Iterable<unknown>, (one) => {
     const isMember = typeof one === "object" && one && "name" in one;
     return isMember ? toMember(one.name, one as ModeOptions, store) : toMember(one, {}, store);
@@ -130,23 +129,32 @@ export function toMembers(given: unknown, options: RequestOptions, store: Store)
   return members;
 }
 
-/** Checks the options of a period, and returns whether they ask for one. */
-export function hasPeriod({ oncePer, atLeast, offset, due, noRetry }: PeriodOptions): boolean {
-  if (oncePer === undefined && (offset !== undefined || noRetry))
-    throw new TypeError("offset and noRetry need oncePer");
-  if (oncePer === undefined && atLeast === undefined) {
-    if (due !== undefined) throw new TypeError("due needs oncePer or atLeast");
+/** Checks the types of a period's options, and returns whether they ask for one. */
+export function hasPeriod({ oncePer, atLeast, period, offset, due, noRetry }: PeriodOptions): boolean {
+  if (oncePer === undefined && (offset !== undefined || (noRetry && period === undefined))) {
+    throw new TypeError("offset and noRetry need oncePer; noRetry also works with period");
+  }
+  if (oncePer === undefined && atLeast === undefined && period === undefined) {
+    if (due !== undefined) throw new TypeError("due needs oncePer, atLeast or period");
     return false;
   }
-  if (oncePer !== undefined && atLeast !== undefined) throw new TypeError("oncePer and atLeast cannot be combined");
+  if ([oncePer, atLeast, period].filter((option) => option !== undefined).length > 1) {
+    throw new TypeError("oncePer, atLeast and period cannot be combined");
+  }
   checkPositive("oncePer", oncePer);
   checkPositive("atLeast", atLeast);
   checkMilliseconds("offset", offset);
-  if (due !== undefined) checkPositive("due", due instanceof Date ? due.getTime() : due);
-  if ((oncePer ?? 0) % 1_000 !== 0 || (offset ?? 0) % 1_000 !== 0) {
-    throw new RangeError("oncePer and offset are in milliseconds, and must be whole seconds, such as 60_000");
+  checkPositive("due", toMilliseconds(due));
+  for (const bound of period === undefined ? [] : (["start", "end"] as const)) {
+    const time = toMilliseconds(period?.[bound]);
+    if (time === undefined || time === null) throw new TypeError("period must be { start, end }, as dates or in ms");
+    checkMilliseconds(`period.${bound}`, time);
   }
   return true;
+}
+
+function toMilliseconds(time: unknown): unknown {
+  return time instanceof Date ? time.getTime() : time;
 }
 
 function checkPositive(option: string, value: unknown): void {

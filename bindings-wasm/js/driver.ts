@@ -2,6 +2,7 @@
 import { Alarm } from "./alarm.js";
 import { UNCOUNTED, clock } from "./clock.js";
 import { StoreError } from "./errors.js";
+import type { LimitStep } from "./generated/types.js";
 import { type Caller, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
@@ -101,6 +102,15 @@ export class Driver implements Caller {
 
   remember(token: Token): void {
     this.#machine.remember(token);
+  }
+
+  /** Starts a time limit for the lease, which must be held. The caller keeps its timer. */
+  startLimit(limit: Micros): void {
+    this.#machine.startLimit(clock.now(), limit);
+  }
+
+  pollLimit(): LimitStep {
+    return this.#machine.pollLimit(clock.now());
   }
 
   handle(input: AnyInput): void {

@@ -1,6 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Alarm } from "./alarm.js";
-import { clock } from "./clock.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError } from "./errors.js";
 import type { Event, Token } from "./vocabulary.js";
@@ -90,21 +89,23 @@ export class HeldLease implements AsyncDisposable {
     return this.#state !== "held";
   }
 
-  /** Ends the lease `atMost` ms from now, and aborts its signal `grace` ms before that. @internal */
-  limit(atMost: number, grace: number): void {
-    const end = clock.now() + atMost * 1_000;
-    const warning = end - Math.min(grace, atMost / 2) * 1_000;
+  /** Ends the lease `atMost` ms from now, and aborts its signal one grace period before that. @internal */
+  limit(atMost: number): void {
+    if (this.#state !== "held") return;
     const check = () => {
-      if (this.#state !== "held") return;
-      const now = clock.now();
-      if (now >= end) {
-        this.#lose(new TimeLimitError(this.name, atMost));
-        return this.#driver.handle({ kind: "release" });
+      while (this.#state === "held") {
+        const step = this.#driver.pollLimit();
+        if (step.kind === "wait") return alarm.set(step.until ?? Infinity);
+        if (step.kind === "warn") {
+          this.#abort(new TimeLimitError(this.name, atMost));
+        } else {
+          this.#lose(new TimeLimitError(this.name, atMost));
+          this.#driver.handle({ kind: "release" });
+        }
       }
-      alarm.set(now < warning ? warning : end);
-      if (now >= warning && !this.#controller?.signal.aborted) this.#abort(new TimeLimitError(this.name, atMost));
     };
     const alarm = (this.#limitAlarm = new Alarm(check));
+    this.#driver.startLimit(atMost * 1_000);
     (this.#checkLimit = check)();
   }
 

@@ -4,7 +4,7 @@ import { entropy } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
 import { acquireMembers } from "./members.js";
-import type { LockMember, LockOptions, ManagerOptions, MultiOptions, RequestOptions } from "./options.js";
+import type { LockMember, LockOptions, ManagerOptions, MultiOptions, PeriodBounds, RequestOptions } from "./options.js";
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
@@ -16,7 +16,7 @@ type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
 type Members = Iterable<string | LockMember>;
 type Mode = "exclusive" | "shared";
 
-type Periodic = { oncePer: number } | { atLeast: number };
+type Periodic = { oncePer: number } | { atLeast: number } | { period: PeriodBounds };
 /** Options that `LockOptions` does not cover. */
 type Extended = RequestOptions & (Periodic | { mode: "shared" } | { limit: number } | { atMost: number });
 type OrBusy<Options> = "ifAvailable" extends keyof Options
@@ -49,7 +49,7 @@ export interface LockInfo<Modes extends Mode = "exclusive"> {
 export interface Guarantees {
   /** Whether it has a shared mode, and if so, what keeps readers from starving writers. */
   readonly sharing: "none" | "turnstile" | "queued";
-  /** Whether it has fences, which `oncePer` and `atLeast` need. */
+  /** Whether it has fences, which `oncePer`, `atLeast` and `period` need. */
   readonly fences: boolean;
 }
 
@@ -161,10 +161,11 @@ export class LockManager {
     const isExclusive = member.limit === undefined && member.mode !== "shared";
     const isPeriodic = hasPeriod(options);
     if (isExclusive && !isPeriodic && options.atMost === undefined) {
-      return this.#acquirer.writer(member.name, options as LockOptions);
+      return this.#acquirer.exclusive(member.name, options as LockOptions);
     }
-    if (isPeriodic && !isExclusive) throw new TypeError("oncePer and atLeast need a single exclusive lock");
-    const period = isPeriodic ? new Period(this.#acquirer.store, member.name, options) : undefined;
+    if (isPeriodic && !isExclusive) throw new TypeError("oncePer, atLeast and period need a single exclusive lock");
+    const { store, shared } = this.#acquirer;
+    const period = isPeriodic ? new Period(store, shared, member.name, options) : undefined;
     return this.#acquireMembers([member], options).then<HeldLease | LeaseGroup | null>((held) => {
       const parts = held?.[0];
       if (!parts) return null;
@@ -176,10 +177,7 @@ export class LockManager {
   async #acquireMembers(members: LockMember[], options: RequestOptions): Promise<Parts[] | null> {
     const held = await acquireMembers(this.#acquirer, members, plainOptions(options));
     if (held && options.atMost !== undefined) {
-      const { defaults } = this.#acquirer.shared;
-      const ttl = options.ttl ?? defaults.ttl ?? 30_000;
-      const grace = options.grace ?? defaults.grace ?? Math.min(Math.max(ttl / 10, 100), 5_000);
-      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost), Number(grace));
+      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost));
     }
     return held;
   }
@@ -225,7 +223,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
     else await release();
     throw error;
   }
-  await ("done" in lease ? (lease as Turn).done() : lease.release());
+  await ("returned" in lease ? (lease as Turn).returned() : lease.release());
   lease.throwIfGone();
   return result;
 }

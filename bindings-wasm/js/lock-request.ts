@@ -6,7 +6,7 @@ import type { ErrorReporter } from "./error-reporter.js";
 import { LeaseDeniedError, LeaseLostError, abortReason } from "./errors.js";
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
 import { LocalQueue, type Queued } from "./local-queue.js";
-import type { LeaseOptions, LockOptions } from "./options.js";
+import type { LockOptions, ManagerOptions } from "./options.js";
 import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
 import type { TokenHistory } from "./token-history.js";
@@ -19,7 +19,7 @@ const workingStores = new WeakSet<Store>();
 
 /** What the requests of one manager share. */
 export interface Shared {
-  readonly defaults: LeaseOptions;
+  readonly defaults: ManagerOptions;
   /** The requests that wait or hold, in the order in which they were made. */
   readonly requests: Set<LockRequest>;
   readonly queues: Map<string, LocalQueue<LockRequest>>;
@@ -34,6 +34,8 @@ export interface Role {
   readonly hidden?: boolean;
   /** Called whenever the store finds the lock taken. */
   busy?(holder: Token | undefined): void;
+  /** Called whenever it turns out to be behind another request, of this manager or at the store. */
+  mustWait?(): void;
   /** Called when the wait has ended, in any way. */
   waited?(): void;
 }
@@ -89,6 +91,7 @@ export class LockRequest implements Listener, Queued {
     queues.set(this.name, queue);
     requests.add(this);
     this.#options.signal?.addEventListener("abort", this.#abort);
+    if (this.role.mustWait && queue.head) this.role.mustWait();
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
     if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
     if (ahead.role.shared && this.role.shared) return queue.bypass(this);
@@ -146,6 +149,7 @@ export class LockRequest implements Listener, Queued {
     workingStores.add(this.#store);
     // The store's own queue keeps the order from here on, also among other clients.
     if (kind === "enqueued") this.#queue?.pass(this);
+    if (kind === "busy" || kind === "enqueued") this.role.mustWait?.();
     if (reply.kind === "busy") this.role.busy?.("holder" in reply ? reply.holder : undefined);
     if (kind === "busy" && !this.#options.ifAvailable && this.#store.quorum?.watch && !this.#quorumWatch) {
       this.#quorumWatch = new AbortController();

@@ -1,6 +1,7 @@
 import type { Bindings } from "./generated/glue.js";
+import type { LimitStep } from "./generated/types.js";
 import { type Instance, instance, retireIfTrapped, wasm } from "./module.js";
-import type { Config, Held, Instant, Token } from "./vocabulary.js";
+import type { Config, Held, Instant, Micros, Token } from "./vocabulary.js";
 
 type RawMachine = ReturnType<Bindings["new_lease"]>;
 
@@ -52,6 +53,16 @@ export abstract class Machine<Input, Output> {
   /** Records a token seen earlier for this lock, so that the machine can detect a store that lost its data. */
   remember(seen: Token): void {
     this.#raw.remember(seen);
+  }
+
+  /** Counts a time limit from `now`. @internal */
+  startLimit(now: Instant, limit: Micros): void {
+    this.#raw.start_limit(now, limit);
+  }
+
+  /** Returns what the time limit asks for. Call it until it returns `wait`. @internal */
+  pollLimit(now: Instant): LimitStep {
+    return this.#raw.poll_limit(now);
   }
 
   /** Returns the machine's memory now. It must not be used afterwards. @internal */

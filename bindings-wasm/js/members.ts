@@ -1,12 +1,12 @@
 // Composes permits and multi-locks from single leases.
+import { planAccess } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
 import { LeaseDeniedError } from "./errors.js";
+import type { Access } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Parts, forwardAbort, leasesOf } from "./lease-group.js";
 import type { LockMember, LockOptions } from "./options.js";
-
-/** With more slots than this, waiting for all of them at once would briefly take every free one. */
-const FEW = 8;
+import { SlotSearch } from "./slots.js";
 
 /** The longest pause before a multi-lock starts again, in ms. */
 const RESTART_PAUSE = 200;
@@ -51,81 +51,27 @@ async function fill(
 ): Promise<boolean> {
   const options = { ...given, signal: stop.signal };
   const sorted = [...members.entries()].toSorted(([, a], [, b]) => compareUtf8(a.name, b.name));
-  for (const [index, { name, mode, limit, slotsOnly }] of sorted) {
+  for (const [index, member] of sorted) {
     const parts = held[index]!;
     const add = (role: "exclusive" | "shared", lease: HeldLease | null | undefined) => {
       if (lease) forwardAbort((parts[role] = lease).signal, stop);
       return lease;
     };
-    if (limit !== undefined) {
-      const slot = await acquireSlot(acquirer, name, limit, options);
+    const { slots, hold } = planAccess(acquirer.store, toAccess(member));
+    if (slots) {
+      const slot = await new SlotSearch(acquirer, member.name, slots, options).acquire();
       if (!add("exclusive", slot?.lease)) return false;
       parts.slot = slot!.number;
-      if (!slotsOnly && !add("shared", await acquirer.reader(name, options))) return false;
-    } else if (mode === "shared") {
-      if (!add("shared", await acquirer.reader(name, options))) return false;
-    } else if (!add("exclusive", await acquirer.writer(name, options))) return false;
+    }
+    if (hold && !add(hold.kind, await acquirer.hold(member.name, hold, options))) return false;
   }
   // Reading a signal checks the lease's clock.
   for (const lease of leasesOf(held)) lease.signal.throwIfAborted();
   return true;
 }
 
-interface Slot {
-  number: number;
-  lease: HeldLease;
-}
-
-/** Tries each slot once. If none is free, waits in the semaphore's queue, whose first waiter waits for all slots. */
-async function acquireSlot(
-  acquirer: Acquirer,
-  name: string,
-  limit: number,
-  options: LockOptions,
-): Promise<Slot | null> {
-  const first = Math.floor(Math.random() * limit);
-  const numbers = Array.from({ length: limit }, (_, offset) => (first + offset) % limit);
-  const take = async (number: number, extra: LockOptions) => {
-    const lease = await acquirer.plain(`${name}~slot~${number}`, { ...options, ...extra });
-    return lease && { number, lease };
-  };
-  const tryEach = async () => {
-    for (const number of numbers) {
-      const slot = await take(number, { ifAvailable: true });
-      if (slot) return slot;
-    }
-    return null;
-  };
-  if (options.ifAvailable) return tryEach();
-
-  // The waits below retry after a failure, or report it if it is permanent.
-  const tryQuietly = () => tryEach().catch(() => null);
-  const queue = `${name}~queue~${limit}`;
-  const found = acquirer.shared.queues.has(queue) ? null : await tryQuietly();
-  if (found) return found;
-  const turn = (await acquirer.plain(queue, options))!;
-  // Each wait has its own signal, because Node warns about more than ten listeners on one.
-  const controllers = numbers.map(() => new AbortController());
-  const cancel = () => controllers.forEach((controller) => controller.abort(options.signal?.reason));
-  let waits: Promise<Slot | null>[] = [];
-  let slot: Slot | null = null;
-  try {
-    if (limit > FEW && (slot = await tryQuietly())) return slot;
-    options.signal?.throwIfAborted();
-    options.signal?.addEventListener("abort", cancel);
-    waits = numbers.map((number, index) => take(number, { signal: controllers[index]!.signal }));
-    return (slot = await Promise.race(waits));
-  } finally {
-    options.signal?.removeEventListener("abort", cancel);
-    cancel();
-    const spare = waits.map((wait) =>
-      wait.then(
-        (one) => one !== slot && one?.lease.release(),
-        () => false,
-      ),
-    );
-    await Promise.all([turn.release(), ...spare]);
-  }
+function toAccess({ mode = "exclusive", limit, slotsOnly }: LockMember): Access {
+  return limit === undefined ? { kind: mode } : { kind: "permit", limit, slotsOnly: Boolean(slotsOnly) };
 }
 
 /** UTF-8 sorts as code points do, and JavaScript's own comparison does not. */

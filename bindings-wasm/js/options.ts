@@ -4,7 +4,7 @@
 export interface ErrorContext {
   /** The name of the lock. */
   lock: string;
-  /** The kind of request, such as `acquire`, `renew` or `release`. */
+  /** The kind of request, such as `acquire`, `renew` or `release`, or `record` for the record of a period. */
   request: string;
 }
 
@@ -28,13 +28,19 @@ export interface LeaseOptions {
 
 /** Defaults for all requests of a manager or an election. */
 export interface ManagerOptions extends LeaseOptions {
-  /** Receives the warnings of a store that is given as a URL. Default: `console.warn`. */
+  /**
+   * Receives the warnings about scheduled jobs, such as an unexpected skip, and those of a store that is given as a URL.
+   * Default: `console.warn`.
+   */
   onWarning?: ((message: string) => void) | undefined;
 }
 
 /** Options for one lock request. */
 export interface LockOptions extends LeaseOptions {
-  /** Cancels the wait. It has no effect once the lease is held. */
+  /**
+   * Cancels the wait, and the check whether a scheduled job is due. It does not end a lease that is held. If it aborts
+   * while a scheduled job's callback runs, other than by a timeout, that run is not recorded as a success.
+   */
   signal?: AbortSignal | undefined;
   /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;
@@ -62,23 +68,36 @@ export interface LockMember extends ModeOptions {
   name: string;
 }
 
+/** One period of your own calendar, as dates or milliseconds since 1970. Fractions of a second are dropped. */
+export interface PeriodBounds {
+  /** The time for which the job is scheduled. */
+  start: Date | number;
+  /** The start of the next period. */
+  end: Date | number;
+}
+
 /** Limits how often a job runs on all machines together. Times are in milliseconds. */
 export interface PeriodOptions {
   /** The lease is `null` if the job has succeeded in this period. Periods are whole seconds, from 1970 in UTC. */
   oncePer?: number | undefined;
   /** Moves the start of the periods of `oncePer`. */
   offset?: number | undefined;
-  /** With `oncePer`, a run that fails counts too. */
+  /** Instead of `oncePer`: the lease is `null` if the job has succeeded in this period. */
+  period?: PeriodBounds | undefined;
+  /** With `oncePer` or `period`, a run that fails counts too. */
   noRetry?: boolean | undefined;
   /** The lease is `null` if a run started less than this long ago. */
   atLeast?: number | undefined;
-  /** When the job was scheduled, if it may start late. Default: now. */
+  /** When the job was scheduled, if it may start late. Default: now, or the start of `period`. */
   due?: Date | number | undefined;
 }
 
 /** Options for `requestAll` and `acquireAll`. */
 export interface MultiOptions extends Omit<LockOptions, "mode"> {
-  /** Ends and releases the lease this many milliseconds after the grant. Its signal aborts one grace period earlier. */
+  /**
+   * Ends and releases the lease this many milliseconds after its last name is granted. Its signal aborts one grace
+   * period earlier, but not before half of the time has passed.
+   */
   atMost?: number | undefined;
 }
 

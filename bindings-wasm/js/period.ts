@@ -1,104 +1,180 @@
-// Runs a job once per period. As in Tenure's other clients, the record is the fence `NAME~done`, in Unix seconds.
-import { isPermanent, printable } from "./errors.js";
+// Runs a job once per period: sends the requests that the core's `PeriodCheck` asks for, and reports its decision.
+import { derivedName } from "./access.js";
+import { clock } from "./clock.js";
+import { askDirectly } from "./direct-request.js";
+import { abortReason, isPermanent, printable } from "./errors.js";
+import type { Bindings } from "./generated/glue.js";
+import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import type { PeriodOptions } from "./options.js";
+import type { Shared } from "./lock-request.js";
+import { instance } from "./module.js";
+import type { RequestOptions } from "./options.js";
+import { unlessAborted } from "./stores/self-check.js";
 import type { Store } from "./store.js";
 
-/** The timeout of one request, how long a failed one is retried, and the pause before each retry. In ms. */
-const TIMEOUT = 5_000;
-const RETRY_FOR = 30_000;
-const RETRY_PAUSE = 250;
+const REPAIR =
+  "check the clocks first; then `tenure period show` prints the record, and `tenure period reset` changes it";
+
+/** The latest time that a `Date` can hold, in ms. */
+const MAX_DATE = 8.64e15;
 
 /** The lease of a job that is due. */
 export type Turn = HeldLease & {
-  /** Records that the job succeeded, and releases the lease. `request` does this when its callback has succeeded. */
+  /** The period that this run belongs to. Its end is the start of the next. */
+  readonly period: { readonly start: Date; readonly end: Date };
+  /**
+   * Records that the job succeeded, and releases the lease. Do not call it for a job that was told to stop. `request`
+   * does this when its callback has run to its own end, with success.
+   */
   done(): Promise<boolean>;
+  /** Ends the turn of a callback that has returned. @internal */
+  returned(): Promise<boolean>;
 };
 
 /** The period in which a job was started. Create it before waiting for the lock. @internal */
 export class Period {
+  readonly #check: NonNullable<ReturnType<Bindings["new_period"]>>;
+  readonly #bounds: Turn["period"];
   readonly #raiseFence: NonNullable<Store["raiseFence"]>;
+  readonly #shared: Shared;
   readonly #name: string;
-  readonly #options: PeriodOptions;
-  /** In ms. */
-  readonly #time: number;
-  readonly #length: number;
-  /** In seconds. */
-  readonly #start: number;
-  readonly #end: number;
+  readonly #options: RequestOptions;
+  /** Set while the success is being recorded, and once it is. */
+  #recording: Promise<unknown> | undefined;
 
-  constructor(store: Store, name: string, options: PeriodOptions) {
+  constructor(store: Store, shared: Shared, name: string, options: RequestOptions) {
+    const { due, noRetry, period } = options;
+    const current = instance();
+    const scheduled = { periods: toPeriods(options), due: due === undefined ? due : Number(due), noRetry };
+    const check = current.bindings.new_period(scheduled, Date.now());
+    if (!check) {
+      throw new RangeError(
+        period
+          ? "period.end must be at least one second after period.start, and due must be between them"
+          : "oncePer and offset are in milliseconds, and must be whole seconds, such as 60_000",
+      );
+    }
+    // It is collected with its instance, like a machine that is not freed.
+    current.machines++;
     if (!store.raiseFence) {
-      const advice = "use Redis, PostgreSQL, etcd, D1 or R2";
+      const advice = "use Redis, PostgreSQL, etcd, Durable Objects, D1 or R2";
       throw new DOMException(`this store has no fences, in which periods are recorded: ${advice}`, "NotSupportedError");
     }
-    const { oncePer, atLeast, offset = 0, due = Date.now() } = options;
+    const { start, end }: Bounds = check.bounds();
+    this.#check = check;
+    this.#bounds = { start: toDate(start), end: toDate(end) };
     this.#raiseFence = store.raiseFence;
+    this.#shared = shared;
     this.#name = name;
     this.#options = options;
-    const [time, length] = ([this.#time, this.#length] = [Number(due), Number(oncePer ?? atLeast)]);
-    const start = oncePer === undefined ? time : Math.floor((time - offset) / length) * length + Number(offset);
-    this.#start = Math.floor(start / 1_000);
-    this.#end = Math.ceil((start + length) / 1_000);
   }
 
   /** Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. */
   async begin(lease: HeldLease): Promise<Turn | null> {
+    const { signal } = this.#options;
     let turn: Turn | null = null;
     try {
-      if (!(await this.#isDue())) return null;
+      if (!this.#isDue(await this.#drive(signal))) return null;
       lease.check();
-      return (turn = Object.assign(lease, { done: () => this.#done(lease) }));
+      const [done, returned] = [() => this.#done(lease), () => this.#returned(lease)];
+      return (turn = Object.assign(lease, { period: this.#bounds, done, returned }));
     } finally {
-      if (!turn) await lease.release();
+      const released = turn ? undefined : lease.release();
+      // The store may be silent, and the caller has stopped waiting for it.
+      if (!signal?.aborted) await released;
     }
   }
 
-  /** Whether a run counts from its start, and not only once it has succeeded. */
-  get #recordsFirst(): boolean {
-    return this.#options.oncePer === undefined || Boolean(this.#options.noRetry);
-  }
-
-  async #isDue(): Promise<boolean> {
-    const now = () => Math.max(Date.now(), this.#time);
-    let recorded = await this.#raise(this.#start);
-    if (recorded === undefined && this.#recordsFirst) {
-      const fromNow = this.#options.oncePer === undefined && this.#options.due === undefined;
-      recorded = await this.#raise(fromNow ? Math.ceil((now() + this.#length) / 1_000) : this.#end);
+  #isDue(step: PeriodStep): boolean {
+    if (step.kind !== "otherRecord" && step.kind !== "recordAhead") return step.kind === "run";
+    const job = `the job "${printable(this.#name)}"`;
+    const recorded = `is recorded as done until ${toDate(step.until).toISOString()}`;
+    if (step.kind === "recordAhead") {
+      const causes = "a machine's clock is wrong, or the period was shortened";
+      throw new RangeError(`${job} ${recorded}, which is more than two periods ahead: ${causes}; ${REPAIR}`);
     }
-    if (recorded === undefined) return true;
-    if (recorded <= Math.ceil((now() + 2 * this.#length) / 1_000)) return false;
-    const name = printable(this.#name);
-    throw new RangeError(
-      `the job "${name}" is recorded as done until ${recorded - Math.floor(now() / 1_000)} s from now, which is more ` +
-        "than two periods: a machine's clock is wrong, or the period was shortened; correct the clocks, and then " +
-        `wait, or delete the fence "${name}~done" in the store`,
+    this.#warn(
+      `${job} is skipped, but may not have run in this period, which ends at ${this.#bounds.end.toISOString()}: it ` +
+        `${recorded}, so a later period has begun, or the schedule was changed; ${REPAIR}`,
     );
+    return false;
+  }
+
+  #returned(lease: HeldLease): Promise<boolean> {
+    const { signal, atLeast, noRetry } = this.#options;
+    // A timeout limits the wait. It does not ask a job that has started to stop.
+    const wasCancelled = signal?.aborted && signal.reason?.name !== "TimeoutError";
+    const isRecorded = this.#recording || atLeast !== undefined || noRetry;
+    if (isRecorded || !(wasCancelled || lease.signal.aborted)) return this.#done(lease);
+    return lease.release().finally(() => {
+      this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
+    });
   }
 
   async #done(lease: HeldLease): Promise<boolean> {
     try {
-      if (!this.#recordsFirst) await this.#raise(this.#end, true);
+      if (!this.#recording) this.#check.succeeded();
+      await (this.#recording ??= this.#drive(undefined));
+    } catch (error) {
+      this.#recording = undefined;
+      throw error;
     } finally {
       await lease.release();
     }
     return lease.release();
   }
 
-  /** Raises the record, or returns it if it is higher. */
-  async #raise(seconds: number, hasRun = false): Promise<number | undefined> {
-    const giveUp = performance.now() + RETRY_FOR;
+  /** Sends the check's requests until it has decided, or `signal` aborts. */
+  async #drive(signal: AbortSignal | undefined): Promise<PeriodStep> {
     for (;;) {
-      try {
-        const token = BigInt(Math.max(seconds, 1));
-        const highest = await this.#raiseFence(`${this.#name}~done`, token, AbortSignal.timeout(TIMEOUT));
-        return highest === undefined ? undefined : Number(highest);
-      } catch (error) {
-        // Giving up after the job would repeat it, and these are often repaired within seconds.
-        const isFinal = isPermanent(error) && !(hasRun && ["authentication", "permission"].includes(error.kind));
-        if (isFinal || performance.now() >= giveUp) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE));
+      const step: PeriodStep = this.#check.poll();
+      if (step.kind !== "raise") return step;
+      const higher = await this.#raise(step.seconds, signal);
+      this.#check.handle(Date.now(), higher);
     }
   }
+
+  /** Raises the record, or returns it if it is higher. */
+  async #raise(seconds: bigint, signal: AbortSignal | undefined): Promise<bigint | undefined> {
+    const { defaults, errors } = this.#shared;
+    const { ttl = defaults.ttl, onError = defaults.onError } = this.#options;
+    const record = derivedName(this.#name, { kind: "done" });
+    const started = clock.now();
+    let lastError: unknown;
+    for (;;) {
+      try {
+        return await askDirectly((timeout) => this.#raiseFence(record, seconds, timeout), signal);
+      } catch (error) {
+        if (signal?.aborted) throw abortReason(signal, lastError);
+        lastError = error;
+      }
+      const failed: FailedRaise = { failure: classify(lastError), elapsed: (clock.now() - started) / 1_000, ttl };
+      const pause: number | undefined = this.#check.retry(failed);
+      errors.failed(lastError, { lock: this.#name, request: "record" }, onError, pause !== undefined);
+      if (pause === undefined) throw lastError;
+      const paused = new Promise((resolve) => setTimeout(resolve, pause / 1_000));
+      await (signal ? unlessAborted(signal, () => abortReason(signal, lastError), paused) : paused);
+    }
+  }
+
+  #warn(message: string): void {
+    const { onWarning } = this.#shared.defaults;
+    if (onWarning) onWarning(message);
+    else console.warn(`tenure: ${message}`);
+  }
+}
+
+function toPeriods({ oncePer, offset, atLeast, period }: RequestOptions): Periods {
+  if (period) return { kind: "between", start: Number(period.start), end: Number(period.end) };
+  if (oncePer === undefined) return { kind: "atLeast", interval: Number(atLeast) };
+  return { kind: "every", length: Number(oncePer), offset: Number(offset ?? 0) };
+}
+
+function classify(error: unknown): RecordFailure {
+  if (!isPermanent(error)) return "temporary";
+  return error.kind === "authentication" || error.kind === "permission" ? "denied" : "permanent";
+}
+
+function toDate(seconds: bigint): Date {
+  return new Date(Math.min(Number(seconds) * 1_000, MAX_DATE));
 }

@@ -18,6 +18,7 @@ export type {
   ManagerOptions,
   ModeOptions,
   MultiOptions,
+  PeriodBounds,
   PeriodOptions,
   RequestOptions,
 } from "./options.js";

@@ -34,6 +34,8 @@ export interface Store {
   readonly quorum?: QuorumNodes;
   /** Set if the store has a shared mode. @internal */
   readonly sharing?: Sharing;
+  /** Returns whether a lock is held, which may decide only the order of waiters. Set if the store can tell. @internal */
+  readonly isTaken?: (lock: string, timeout: Pick<Call, "signal">) => Promise<boolean>;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
 }
@@ -44,7 +46,7 @@ export interface Sharing {
   readonly readers: Store;
   /** Set unless the store's own queue keeps readers from starving writers. */
   readonly turnstile?: {
-    isTaken(lock: string, timeout: Pick<Call, "signal">): Promise<boolean>;
+    hasReaders(lock: string, timeout: Pick<Call, "signal">): Promise<boolean>;
     /** Whether a `busy` reply that names a holder proves that the holder is no reader. */
     readonly readersHaveNoHolder: boolean;
   };

@@ -11,6 +11,7 @@ import { build } from "esbuild";
 import workerd from "workerd";
 
 import { cases } from "./behaviour/cases.mjs";
+import { groupCases, periodCases } from "./behaviour/sharing.mjs";
 import { folder, startRedis } from "./servers.mjs";
 
 const cwd = folder();
@@ -68,9 +69,11 @@ function inWorker(title, request) {
 
 describe("in workerd", { concurrency: true }, () => {
   for (const store of ["sqlite", "keyValue", "redis"]) {
-    for (const name of Object.keys(cases)) inWorker(`${store}: ${name}`, { store, name });
+    for (const name of Object.keys({ ...cases, ...groupCases, ...periodCases }))
+      inWorker(`${store}: ${name}`, { store, name });
   }
   inWorker("a fence in an object's storage rejects an older holder", { name: "fence" });
   inWorker("a lease, its token and its waiter survive a reset of the object", { name: "reset" });
+  inWorker("the record of a period survives a reset of its object, and a subclass can change it", { name: "record" });
   inWorker("a wrong binding or request is refused", { name: "misuse" });
 });

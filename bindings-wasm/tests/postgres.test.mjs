@@ -115,7 +115,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
       }
       assert.deepEqual(replies, ["granted", "renewed", "released"]);
     }
-    assert.equal(await store.sharing.turnstile.isTaken("cached", call), false);
+    assert.equal(await store.isTaken("cached", call), false);
     assert.equal(await store.leaders.look("cached", call.signal), undefined);
     await fence.installRead(client, 1n);
     await fence.admitRead(client, 1n);

@@ -9,7 +9,7 @@ import { createClient } from "redis";
 import { LockManager, PostgresFence, RedisFence, etcd, postgres, redis, redlock } from "tenure";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
-import { groupCases, periodCases, readerCases } from "./behaviour/sharing.mjs";
+import { groupCases, locksOfWaiter, periodCases, readerCases, turnstileCases } from "./behaviour/sharing.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 
 // Hooks run in order, and the clients must close before their servers.
@@ -106,13 +106,25 @@ const commandCases = {
 
 describe("sharing", () => {
   for (const [index, [title, [connect, address]]] of Object.entries(stores).entries()) {
-    const all = { ...readerCases, ...groupCases, ...periodCases, ...(address && commandCases) };
+    const hasTurnstile = new LockManager(connect()).guarantees.sharing === "turnstile";
+    const all = {
+      ...readerCases,
+      ...(hasTurnstile && turnstileCases),
+      ...groupCases,
+      ...periodCases,
+      ...(address && commandCases),
+    };
     describe(title, { concurrency: 3 }, () => {
       for (const [number, [behaviour, check]] of Object.entries(all).entries()) {
         test(`${title}: ${behaviour}`, patience, () => check(connect, `case-${index}-${number}-`, address));
       }
     });
   }
+});
+
+test("no_turnstile_without_readers: the holder of a plain Redis lock is no reader", patience, async () => {
+  await nodeClient.set("foreign", "another library", { PX: 600_000 });
+  assert.deepEqual(await locksOfWaiter(redis(url, quiet), "foreign", () => nodeClient.del("foreign")), ["foreign"]);
 });
 
 test("a RedLock has multi-locks and slots, but no readers", patience, async () => {

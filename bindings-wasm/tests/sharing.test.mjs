@@ -6,7 +6,9 @@ import { test } from "node:test";
 import { LeaseLostError, LockManager, SharedFence, TimeLimitError } from "tenure";
 
 import { deferred, until } from "./behaviour/helpers.mjs";
+import { groupCases } from "./behaviour/sharing.mjs";
 import { memory } from "./portable/memory-store.mjs";
+import { skipper } from "./skip-time.mjs";
 
 const patience = { timeout: 60_000 };
 const never = () => assert.fail("it ran");
@@ -101,6 +103,56 @@ test("atMost stops a job that hangs, and releases its lock", patience, async () 
   const leases = await new LockManager(store).acquireAll(["a", "b"], { atMost: 200 });
   if (!leases.signal.aborted) await once(leases.signal, "abort");
   await until(() => store.holders.size === 0);
+});
+
+test("at_most_starts_at_the_last_grant", patience, async (t) => {
+  const [skip, store] = [skipper(t), memory()];
+  const blocker = await new LockManager(store, { ttl: 3_600_000 }).acquire("b");
+  const acquiring = new LockManager(store, { ttl: 3_600_000 }).acquireAll(["a", "b"], { atMost: 200_000 });
+  await until(() => store.holders.has("a"));
+  const { token } = store.holders.get("a");
+  skip(300_000);
+  await blocker.release();
+  const leases = await acquiring;
+  skip(100_000);
+  assert.deepEqual([leases.signal.aborted, leases.get("a").token], [false, token]);
+  skip(100_000);
+  assert.throws(() => leases.check(), TimeLimitError);
+  await leases.release();
+});
+
+/** Checks that a lease with a limit of 600 s is warned between `quiet` and `warned` ms after its grant. */
+async function checkWarning(skip, [defaults, options], quiet, warned) {
+  const store = memory();
+  const locks = new LockManager(store, { ttl: 3_600_000, ...defaults });
+  const lease = await locks.acquire("a", { atMost: 600_000, ...options });
+  skip(quiet);
+  assert.equal(lease.signal.aborted, false);
+  skip(warned - quiet);
+  assert.ok(lease.signal.reason instanceof TimeLimitError);
+  lease.check();
+  skip(600_000 - warned);
+  assert.throws(() => lease.check(), TimeLimitError);
+  await until(() => store.holders.size === 0);
+}
+
+test("at_most_warns_one_grace_before", patience, async (t) => {
+  const skip = skipper(t);
+  await checkWarning(skip, [], 590_000, 595_000);
+  await checkWarning(skip, [{ grace: 100_000 }], 480_000, 500_000);
+  await checkWarning(skip, [{ grace: 100_000 }, { grace: 200_000 }], 380_000, 400_000);
+});
+
+test("at_most_within_the_grace: the grace period is shortened to half of the limit", patience, async (t) => {
+  const skip = skipper(t);
+  for (const grace of [400_000, 600_000, 700_000]) await checkWarning(skip, [{}, { grace }], 280_000, 300_000);
+  const lease = await new LockManager(memory()).acquire("a", { atMost: 1e-6 });
+  await assert.rejects(Promise.all([lease.lost(), until(() => lease.signal.aborted)]), TimeLimitError);
+});
+
+test("a_newcomer_does_not_overtake_waiters in a custom store", patience, () => {
+  const store = memory();
+  return groupCases["a_newcomer_does_not_overtake_waiters that cannot compete"](() => store, "a");
 });
 
 test("a shared fence rejects deposed readers and writers, but no reader because of another", () => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Fence, Lease, LockManager, etcd, init } from "tenure/slim";
 
-import { memory } from "./portable/memory-store.mjs";
+import { fencedMemory, memory } from "./portable/memory-store.mjs";
 
 test("the slim package says what it lacks, until it has it", async () => {
   assert.throws(() => new Fence().admit(1n), /call init\(\) first/);
@@ -15,6 +15,10 @@ test("the slim package says what it lacks, until it has it", async () => {
   assert.throws(() => new Fence(2n).admit(1n), { name: "StaleTokenError" });
   assert.throws(() => new Lease({ term: 1 }), RangeError);
   assert.equal(await new LockManager(memory()).request("nightly", (lease) => lease.token), 1n);
+  const locks = new LockManager(fencedMemory());
+  const run = () => locks.request("job", { atLeast: 3_600_000, atMost: 600_000 }, Boolean);
+  assert.deepEqual([await run(), await run()], [true, false]);
+  assert.equal(await locks.request("exports", { limit: 1, slotsOnly: true }, (permit) => permit.slot), 0);
   const store = etcd("http://127.0.0.1", { fetch: () => assert.fail("it sent a request") });
   await assert.rejects(new LockManager(store).acquire("nightly"), /lease.wasm has no stores/);
 

@@ -11,6 +11,7 @@ import { LeaseDeniedError, LockManager, PageBlobFence, azureBlob, etcd, redis } 
 import { Election } from "tenure/election";
 
 import { ACCOUNT, KEY, azurite } from "./azurite.mjs";
+import { groupCases } from "./behaviour/sharing.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 import { freePort, startEtcd } from "./servers.mjs";
 
@@ -79,6 +80,12 @@ describe("stores", { concurrency: true }, () => {
       assert.equal(await locks.request(name, () => run("true")), 75);
       assert.equal(await run("true"), 0);
     });
+  }
+});
+
+describe("Azure Blob", { concurrency: true }, () => {
+  for (const [number, [behaviour, check]] of Object.entries(groupCases).entries()) {
+    test(`Azure Blob: ${behaviour}`, patience, () => check(stores["Azure Blob"][0], `group-${number}`));
   }
 });
 

@@ -31,6 +31,11 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store {
         ),
       look: (lock, signal) => perform((http) => run("azure_look", lock, checked(signal, http))).then(toSight),
     },
+    isTaken: (lock, { signal }) =>
+      perform(async (http) => {
+        await ensure(signal, http);
+        return ask("azure_taken", lock, overHttp(container, http, signal));
+      }),
     ask: (call) =>
       perform(async (http) => {
         if (acquires(call)) await ensure(call.signal, http);

@@ -55,6 +55,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
     },
     waiting: "queue",
     ask: (call) => perform(`${call.lock}/`, (http) => converse("etcd_gateway", call, forLock(call, http))),
+    isTaken: (lock, { signal }) => perform(`${lock}/`, (http) => ask("etcd_taken", lock, checked(signal, http))),
     sharing: { readers },
     raiseFence: (resource, token, signal) =>
       perform(`${resource}:fence:1`, (http) => ask("etcd_fence", { resource, token }, checked(signal, http))),

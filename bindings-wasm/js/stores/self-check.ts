@@ -122,7 +122,7 @@ function timedOut(): StoreError {
 }
 
 /** Waits for `awaited`, or throws `late()` once the signal aborts. */
-export async function unlessAborted<T>(signal: AbortSignal, late: () => StoreError, awaited: Promise<T>): Promise<T> {
+export async function unlessAborted<T>(signal: AbortSignal, late: () => unknown, awaited: Promise<T>): Promise<T> {
   let giveUp!: () => void;
   const aborted = new Promise<never>((_, reject) => (giveUp = () => reject(late())));
   signal.addEventListener("abort", giveUp);

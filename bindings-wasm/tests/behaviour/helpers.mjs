@@ -20,14 +20,14 @@ export function deferred() {
 }
 
 /**
- * Returns the store with `around(request, send)` in front of each request, on a RedLock to each node. `onHint` is
+ * Returns the store with `around(request, send, lock)` in front of each request, on a RedLock to each node. `onHint` is
  * called for each wake-up.
  */
 export function intercepted(store, around, onHint = () => {}) {
   const counting = (hint) => () => (onHint(), hint());
   const pass = (call, ask) => {
     const { lock, request, signal, finished } = call;
-    return around(request, () => ask({ lock, request, signal, finished, hint: counting(call.hint) }));
+    return around(request, () => ask({ lock, request, signal, finished, hint: counting(call.hint) }), lock);
   };
   const { quorum } = store;
   return {

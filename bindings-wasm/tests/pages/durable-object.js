@@ -5,18 +5,23 @@ import { DurableObjectFence, LockManager, LockObject, durableObject, redis } fro
 
 import { cases } from "../behaviour/cases.mjs";
 import { quiet, sleep } from "../behaviour/helpers.mjs";
+import { groupCases, periodCases } from "../behaviour/sharing.mjs";
 
 export { LockObject };
 
-/** A lock object that can be reset, as a deployment does. */
+/** A lock object that can be reset, as a deployment does, and whose period's record can be read and changed. */
 export class KeyValueLockObject extends LockObject {
   constructor(state) {
     super(state);
     this.state = state;
   }
 
-  fetch(request) {
-    return request.method === "DELETE" ? this.state.abort() : super.fetch(request);
+  async fetch(request) {
+    if (request.method === "DELETE") return this.state.abort();
+    if (request.method !== "PUT") return super.fetch(request);
+    const before = await this.state.storage.get("__tenure:1:fence");
+    await this.state.storage.put("__tenure:1:fence", BigInt(await request.text()));
+    return new Response(`${before}`);
   }
 }
 
@@ -74,20 +79,36 @@ const others = {
     assert.equal(await next, held + 1n);
   },
 
+  async record({ KEY_VALUE: namespace }) {
+    const period = { start: 1_000_000, end: 2_000_000 };
+    const run = () => new LockManager(durableObject(namespace)).request("job", { period }, Boolean);
+    const send = (init) => namespace.get(namespace.idFromName("job~done")).fetch("https://lock.invalid", init);
+    assert.equal(await run(), true);
+    await assert.rejects(send({ method: "DELETE" }));
+    assert.equal(await run(), false);
+    assert.equal(await (await send({ method: "PUT", body: "1000" })).text(), "2000");
+    assert.equal(await run(), true);
+  },
+
   async misuse(env) {
     assert.throws(() => durableObject(env.MISSING), /binding/);
     await assert.rejects(new LockManager(durableObject(env.ORDERS)).acquire("a"), /class LockObject/);
     const stub = env.LOCKS.get(env.LOCKS.idFromName("a"));
-    const body = JSON.stringify({ kind: "acquire", nonce: "1", ttl: "for ever" });
-    assert.equal((await stub.fetch("https://tenure.invalid/v1", { method: "POST", body })).status, 400);
+    const raises = ["0", "-1", "1e3", `${2n ** 63n}`, 5].map((token) => ({ kind: "raise", token }));
+    for (const message of [{ kind: "acquire", nonce: "1", ttl: "for ever" }, ...raises]) {
+      const body = JSON.stringify(message);
+      assert.equal((await stub.fetch("https://tenure.invalid/v1", { method: "POST", body })).status, 400);
+    }
   },
 };
+
+const everyStore = { ...cases, ...groupCases, ...periodCases };
 
 export default {
   async fetch(request, env) {
     const { store, name } = await request.json();
     try {
-      await (store ? cases[name](() => stores[store](env), name) : others[name](env));
+      await (store ? everyStore[name](() => stores[store](env), name) : others[name](env));
       return new Response("ok");
     } catch (error) {
       return new Response(`${error.stack}\n${error.cause?.stack}`, { status: 500 });

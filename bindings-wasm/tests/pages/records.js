@@ -62,6 +62,15 @@ const others = {
     assert.deepEqual(await (await env.BUCKET.get("locks/layout.lock")).json(), { tenure: 1, writes: "2", token: "1" });
   },
 
+  async "SQL can read and change the record of a period in D1"(env) {
+    const run = () => new LockManager(d1(env.DB)).request("repair", { period: { start: 1e6, end: 2e6 } }, Boolean);
+    const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode("repair~done"));
+    const id = `~${Array.from(new Uint8Array(hash), (byte) => byte.toString(16).padStart(2, "0")).join("")}~fence`;
+    assert.deepEqual([await run(), await run()], [true, false]);
+    await env.DB.prepare("UPDATE tenure_records SET token = 1000 WHERE id = ? AND token = 2000").bind(id).run();
+    assert.equal(await run(), true);
+  },
+
   async "a foreign object or a wrong binding is refused"(env) {
     await env.BUCKET.put("locks/foreign.lock", "{}");
     await assert.rejects(new LockManager(stores.R2(env)).acquire("foreign"), /token, nonce or term is malformed/);

@@ -20,3 +20,15 @@ export function memory() {
   const store = { ask, holders, forget: () => (token = 0n) };
   return store;
 }
+
+/** Like `memory`, with the fences that periods need. `store.fenceFault()` may throw, or delay a request. */
+export function fencedMemory() {
+  const store = Object.assign(memory(), { fences: new Map() });
+  store.raiseFence = async (resource, token) => {
+    await store.fenceFault?.();
+    const highest = store.fences.get(resource) ?? 0n;
+    if (token < highest) return highest;
+    store.fences.set(resource, token);
+  };
+  return store;
+}

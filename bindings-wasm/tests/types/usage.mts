@@ -41,6 +41,9 @@ await locks.request("nightly", { atMost: 1_000 }, (lease) => lease.token);
 // @ts-expect-error The period may be done.
 await locks.request("nightly", { oncePer: 86_400_000 }, (turn) => turn.token);
 await (await locks.acquire("nightly", { oncePer: 86_400_000, due: new Date() }))?.done();
+await locks.request("monthly", { period: { start: new Date(), end: 0 } }, (turn) => turn?.period.end.getTime());
+// @ts-expect-error An explicit period may be done too.
+await locks.request("monthly", { period: { start: 0, end: 1_000 } }, (turn) => turn.token);
 // @ts-expect-error Nobody can steal a lease.
 await locks.request("nightly", { steal: true }, () => {});
 

@@ -26,8 +26,12 @@ declare const WebSocketPair: new () => [unknown, unknown];
 
 const KEY = "__tenure:1:lock";
 
+/** The highest token of the fence with the object's name, which is how a period is recorded. */
+const FENCE_KEY = "__tenure:1:fence";
+
 /**
- * The Durable Object behind `durableObject()`. Each instance keeps one lock. Export it from your Worker, and bind it.
+ * The Durable Object behind `durableObject()`. Each instance keeps one lock, or the record of one scheduled job. Export
+ * it from your Worker, and bind it.
  *
  * The runtime delivers no other request while this one waits for storage, which makes each request atomic, and it
  * holds a response back until the writes before it are durable.
@@ -61,6 +65,12 @@ export class LockObject {
 
   async #execute(request: ObjectRequest): Promise<ObjectReply> {
     const { storage } = this.#state;
+    if (request.kind === "raise") {
+      const [token, highest] = [BigInt(request.token), ((await storage.get(FENCE_KEY)) ?? 0n) as bigint];
+      if (token < highest) return { kind: "stale", highest: `${highest}` };
+      if (token > highest) await storage.put(FENCE_KEY, token);
+      return { kind: "raised" };
+    }
     const lock = ((await storage.get(KEY)) ?? { token: 0n, nonce: "", expires: 0 }) as StoredLock;
     const now = Date.now();
     const [remaining, token] = [lock.expires - now, `${lock.token}`];
@@ -96,8 +106,9 @@ export class LockObject {
 const GONE = { kind: "gone" } as const;
 
 function isRequest(message: unknown): message is ObjectRequest {
-  const { kind, nonce, ttl, edition, value } = Object(message) as Record<string, unknown>;
+  const { kind, nonce, ttl, edition, value, token } = Object(message) as Record<string, unknown>;
   if (kind === "look") return true;
+  if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
   return (

@@ -5,13 +5,15 @@ export type ObjectRequest =
   | { kind: "acquire" | "renew"; nonce: string; ttl: number }
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
-  | { kind: "look" };
+  | { kind: "look" }
+  | { kind: "raise"; token: string };
 
 export type ObjectReply =
   | { kind: "granted"; token: string }
   | { kind: "busy"; token: string; remaining: number }
   | { kind: "leader"; nonce: string; token: string; remaining: number; edition: number; value: string }
-  | { kind: "renewed" | "released" | "proclaimed" | "gone" };
+  | { kind: "stale"; highest: string }
+  | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };
 
 /** A POST carries a request, and a WebSocket receives a message for each release. The host is never resolved. */
 export const OBJECT_URL = "https://tenure.invalid/v1";

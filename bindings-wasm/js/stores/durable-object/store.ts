@@ -29,7 +29,11 @@ export function durableObject(namespace: ObjectNamespace): Store {
     const response = (await open(lock, { method: "POST", body: JSON.stringify(request) }).catch(rethrow)) as Response;
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
-    if (!response.ok) throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}`);
+    if (!response.ok) {
+      const advice =
+        request.kind === "raise" ? "; for periods, deploy LockObject from a current version of Tenure" : "";
+      throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
+    }
     return JSON.parse(body) as ObjectReply;
   }
 
@@ -73,6 +77,10 @@ export function durableObject(namespace: ObjectNamespace): Store {
       if (reply.kind === "busy")
         return { kind: "busy", retryAfter: reply.remaining * 1_000, holder: BigInt(reply.token) };
       return reply.kind === "renewed" ? { kind: "renewed", term } : { kind: "gone" };
+    },
+    async raiseFence(resource, token, signal) {
+      const reply = await send(resource, { kind: "raise", token: `${token}` }, signal);
+      return reply.kind === "stale" ? BigInt(reply.highest) : undefined;
     },
     leaders: {
       async proclaim(lock, { nonce, edition }, value, signal) {

@@ -51,10 +51,11 @@ export function postgres(client: PostgresClient, options: StoreOptions = {}): Po
   return {
     ...locks("postgres_lock"),
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
+    isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
     sharing: {
       readers: locks("postgres_reader"),
       turnstile: {
-        isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
+        hasReaders: (lock, timeout) => database.run("postgres_shared", lock, sender(timeout, true)),
         readersHaveNoHolder: false,
       },
     },

@@ -29,7 +29,7 @@ interface Known {
   written: number;
 }
 
-type Operation = "record_lock" | "record_fence" | "record_proclaim" | "record_look";
+type Operation = "record_lock" | "record_taken" | "record_fence" | "record_proclaim" | "record_look";
 
 /** @internal */
 export function recordStore(records: Records): Store {
@@ -78,6 +78,7 @@ export function recordStore(records: Records): Store {
       const known = locks.get(lock);
       return perform("record_lock", { lock, request, known: known && toStored(known) }, lock, signal);
     },
+    isTaken: (lock, { signal }) => perform("record_taken", lock, lock, signal),
     raiseFence: (resource, token, signal) => perform("record_fence", { resource, token }, resource, signal),
     leaders: {
       proclaim: (lock, leader, value, signal) => perform("record_proclaim", { lock, leader, value }, lock, signal),

@@ -51,6 +51,10 @@ export function redlock(nodes: readonly (string | URL | RedisClient)[], options:
 
   return {
     ask: () => Promise.reject(new TypeError("a RedLock is asked server by server: use it with a LockManager")),
+    isTaken(name, timeout) {
+      const answers = servers.map((server) => server.run("redis_taken", { name }, timeout, { checked: true }));
+      return byMajority(answers.map((answer) => answer.catch(() => false)));
+    },
     quorum: {
       size,
       async ask(index, call) {
@@ -73,4 +77,16 @@ export function redlock(nodes: readonly (string | URL | RedisClient)[], options:
       leaders: (index) => servers[index]!.leaders(),
     },
   };
+}
+
+/** Resolves as soon as a majority agrees, so that a silent server delays nothing. */
+function byMajority(votes: Promise<boolean>[]): Promise<boolean> {
+  const cast: boolean[] = [];
+  return new Promise((resolve) => {
+    const count = (vote: boolean) => {
+      cast.push(vote);
+      if (cast.filter((other) => other === vote).length > votes.length / 2) resolve(vote);
+    };
+    for (const vote of votes) void vote.then(count);
+  });
 }

@@ -15,6 +15,7 @@ type Operation =
   | "redis_lock"
   | "redis_reader"
   | "redis_taken"
+  | "redis_shared"
   | "redis_read"
   | "redis_node"
   | "redis_member"

@@ -24,6 +24,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
     waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
     ask: isFair ? fairQueue(server) : race(server),
     leaders: server.leaders(),
+    isTaken: (name, timeout) => server.run("redis_taken", { name }, timeout, { checked: true }),
     sharing: sharing(server, isFair),
     raiseFence: (name, token, signal) => server.run("redis_fence", { name, token }, { signal }, { checked: true }),
   };
@@ -73,6 +74,7 @@ function sharing(server: RedisServer, isFair: boolean): Sharing {
     },
   };
   if (isFair) return { readers };
-  const isTaken = (name: string, timeout: Timeout) => server.run("redis_taken", { name }, timeout, { checked: true });
-  return { readers, turnstile: { isTaken, readersHaveNoHolder: true } };
+  const hasReaders = (name: string, timeout: Timeout) =>
+    server.run("redis_shared", { name }, timeout, { checked: true });
+  return { readers, turnstile: { hasReaders, readersHaveNoHolder: true } };
 }

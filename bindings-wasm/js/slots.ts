@@ -1,0 +1,109 @@
+// Finds a free slot of a semaphore, as the core's plan says.
+import { derivedName } from "./access.js";
+import type { Acquirer } from "./acquirer.js";
+import { askDirectly } from "./direct-request.js";
+import type { SlotPlan } from "./generated/types.js";
+import type { HeldLease } from "./held-lease.js";
+import type { Role } from "./lock-request.js";
+import type { LockOptions } from "./options.js";
+
+/** How long a newcomer waits at the slots after all have refused, in ms. */
+const BRIEF_WAIT = 100;
+
+export interface Slot {
+  number: number;
+  lease: HeldLease;
+}
+
+/** One caller's search for a slot. */
+export class SlotSearch {
+  readonly #acquirer: Acquirer;
+  readonly #name: string;
+  readonly #plan: SlotPlan;
+  readonly #options: LockOptions;
+  /** The slots in the order in which they are asked for. */
+  readonly #numbers: number[];
+
+  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: LockOptions) {
+    this.#acquirer = acquirer;
+    this.#name = name;
+    this.#plan = plan;
+    this.#options = options;
+    const first = Math.floor(Math.random() * plan.limit);
+    this.#numbers = Array.from({ length: plan.limit }, (_, offset) => (first + offset) % plan.limit);
+  }
+
+  /** Resolves to `null` if every slot is taken and `ifAvailable` is set. */
+  async acquire(): Promise<Slot | null> {
+    if (this.#options.ifAvailable) return this.#tryEach();
+    const { store, shared } = this.#acquirer;
+    const queue = derivedName(this.#name, { kind: "queue", limit: this.#plan.limit });
+    // A custom store cannot show that the queue is free, except by granting it.
+    const joinsFirst = this.#plan.arrival === "inspectQueue" && !store.isTaken;
+    const found = joinsFirst || shared.queues.has(queue) ? null : await this.#arrive(queue);
+    if (found) return found;
+    const turn = (await this.#acquirer.plain(queue, this.#options))!;
+    try {
+      const tried = joinsFirst || this.#plan.triesBeforeWaiting ? await this.#tryQuietly() : null;
+      return tried ?? (await this.#waitForAny(false));
+    } finally {
+      await turn.release();
+    }
+  }
+
+  async #arrive(queue: string): Promise<Slot | null> {
+    if (this.#plan.arrival === "waitBriefly") return this.#waitForAny(true);
+    if (this.#plan.arrival === "inspectQueue") {
+      const inspect = (signal: AbortSignal) => this.#acquirer.store.isTaken!(queue, { signal });
+      if (await askDirectly(inspect, this.#options.signal).catch(() => false)) return null;
+    }
+    return this.#tryQuietly();
+  }
+
+  /** The wait that follows retries after a failure, or reports it if it is permanent. */
+  #tryQuietly(): Promise<Slot | null> {
+    return this.#tryEach().catch(() => null);
+  }
+
+  async #tryEach(): Promise<Slot | null> {
+    for (const number of this.#numbers) {
+      const slot = await this.#take(number, { ifAvailable: true });
+      if (slot) return slot;
+    }
+    return null;
+  }
+
+  /** If `briefly`, it asks for the next slot only after a refusal, and gives up a moment after the last. */
+  async #waitForAny(briefly: boolean): Promise<Slot | null> {
+    const { signal } = this.#options;
+    // Each wait has its own signal, because Node warns about more than ten listeners on one.
+    const controllers = this.#numbers.map(() => new AbortController());
+    const cancel = () => controllers.forEach((controller) => controller.abort(signal?.reason));
+    const waits: Promise<Slot | null>[] = [];
+    let slot: Slot | null = null;
+    try {
+      signal?.throwIfAborted();
+      signal?.addEventListener("abort", cancel);
+      for (const [index, number] of this.#numbers.entries()) {
+        const refused = new Promise<null>((resolve) => {
+          const role = { mustWait: () => resolve(null) };
+          waits.push(this.#take(number, { signal: controllers[index]!.signal }, role));
+        });
+        if (briefly && (slot = await Promise.race([...waits, refused]))) return slot;
+      }
+      const moment = briefly ? [new Promise<null>((resolve) => setTimeout(() => resolve(null), BRIEF_WAIT))] : [];
+      return (slot = await Promise.race([...waits, ...moment]));
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+      cancel();
+      const releaseSpare = (one: Slot | null) => one !== slot && one?.lease.release();
+      await Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
+    }
+  }
+
+  async #take(number: number, extra: LockOptions, role?: Role): Promise<Slot | null> {
+    const name = derivedName(this.#name, { kind: "slot", number });
+    const lease = await this.#acquirer.plain(name, { ...this.#options, ...extra }, undefined, role);
+    return lease && { number, lease };
+  }
+}

@@ -1,0 +1,82 @@
+// The lock that a waiting writer holds to keep new readers out.
+import { derivedName } from "./access.js";
+import { askDirectly } from "./direct-request.js";
+import { StoreError, isPermanent } from "./errors.js";
+import type { Turnstile } from "./generated/types.js";
+import type { HeldLease } from "./held-lease.js";
+import type { Role } from "./lock-request.js";
+import type { Store } from "./store.js";
+import type { Token } from "./vocabulary.js";
+
+type Take = (name: string, signal: AbortSignal) => Promise<HeldLease | null>;
+
+/**
+ * Holds the turnstile for one writer until its wait ends. It affects only the order, so it reports no failure: it tries
+ * again at the writer's next refusal.
+ */
+export class WaitingWriter implements Role {
+  readonly #store: Store;
+  readonly #name: string;
+  readonly #take: Take;
+  #isNeeded: boolean;
+  /** The last holder that was found to be no reader. */
+  #otherWriter: Token | undefined;
+  /** Set while it inspects the lock, waits for the turnstile or holds it. */
+  #attempt: AbortController | undefined;
+  #held: HeldLease | undefined;
+
+  constructor(store: Store, name: string, when: Turnstile, take: Take) {
+    this.#store = store;
+    this.#name = name;
+    this.#take = take;
+    this.#isNeeded = when === "atFirstRefusal";
+  }
+
+  busy(holder: Token | undefined): void {
+    if (this.#attempt) return;
+    const ended = () => (this.#attempt = undefined);
+    this.#attempt = new AbortController();
+    void this.#keepReadersOut(holder, this.#attempt.signal).then(ended, ended);
+  }
+
+  waited(): void {
+    this.#attempt?.abort();
+    void this.#held?.release();
+  }
+
+  async #keepReadersOut(holder: Token | undefined, signal: AbortSignal): Promise<void> {
+    this.#isNeeded ||= await this.#readersHold(holder);
+    while (this.#isNeeded && !signal.aborted) {
+      const held = (this.#held = (await this.#take(derivedName(this.#name, { kind: "turnstile" }), signal))!);
+      if (signal.aborted) await held.release();
+      else await held.lost().catch(() => {});
+    }
+  }
+
+  async #readersHold(holder: Token | undefined): Promise<boolean> {
+    const turnstile = this.#store.sharing!.turnstile!;
+    if (holder !== undefined && (turnstile.readersHaveNoHolder || holder === this.#otherWriter)) return false;
+    if (await askDirectly((signal) => turnstile.hasReaders(this.#name, { signal }))) return true;
+    this.#otherWriter = holder;
+    return false;
+  }
+}
+
+/** Returns the store for readers that finds a lock busy while a writer has its turnstile. */
+export function behindTurnstile(store: Store): Store {
+  const { readers } = store.sharing!;
+  return {
+    ...readers,
+    async ask(call) {
+      if (call.request.kind !== "acquire") return readers.ask(call);
+      const turnstile = derivedName(call.lock, { kind: "turnstile" });
+      const isTaken = await store.isTaken!(turnstile, call).catch((cause: unknown) => {
+        // A store that refuses the turnstile's name refuses it to writers as well.
+        if (isPermanent(cause)) return false;
+        const { message, kind, code } = cause as StoreError;
+        throw new StoreError({ kind: "notSent" }, message, { cause, kind, code });
+      });
+      return isTaken ? { kind: "busy" } : readers.ask(call);
+    },
+  };
+}

@@ -1,0 +1,150 @@
+// What scheduled jobs do on any store: their options, what counts as a success, and failures of the record.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { LockManager, StoreError } from "tenure";
+
+import { deferred, until } from "./behaviour/helpers.mjs";
+import { fencedMemory } from "./portable/memory-store.mjs";
+import { skipper } from "./skip-time.mjs";
+
+const limit = { timeout: 60_000 };
+const never = () => assert.fail("it ran");
+const [HOUR, DAY] = [3_600_000, 86_400_000];
+const midnight = Date.UTC(2024, 0, 10);
+const daily = { oncePer: DAY, due: midnight };
+const unreachable = () => new StoreError({ kind: "notSent" }, "connection refused", { kind: "unreachable" });
+
+function setUp(defaults) {
+  const [store, warnings, errors] = [fencedMemory(), [], []];
+  const hooks = { onWarning: (text) => warnings.push(text), onError: (_, context) => errors.push(context) };
+  const record = () => Number(store.fences.get("job~done")) * 1_000;
+  return { store, warnings, errors, record, locks: new LockManager(store, { ...hooks, ...defaults }) };
+}
+
+test("an explicit period that is not valid is refused", limit, async () => {
+  const { locks } = setUp();
+  const period = { start: midnight, end: midnight + DAY };
+  for (const [options, name, message] of [
+    [{ period: "daily" }, "TypeError", /\{ start, end \}/],
+    [{ period: null }, "TypeError", /\{ start, end \}/],
+    [{ period: { start: midnight } }, "TypeError", /\{ start, end \}/],
+    [{ period: { start: new Date(NaN), end: midnight } }, "RangeError", /period.start must be a finite/],
+    [{ period: { start: midnight, end: midnight + 999 } }, "RangeError", /at least one second after/],
+    [{ period, due: midnight + DAY }, "RangeError", /due must be between/],
+    [{ period, offset: 1_000 }, "TypeError", /need oncePer/],
+    [{ period, oncePer: DAY }, "TypeError", /cannot be combined/],
+    [{ period, limit: 2, slotsOnly: true }, "TypeError", /single exclusive/],
+    [{ oncePer: DAY, offset: 1_500 }, "RangeError", /whole seconds/],
+  ]) {
+    await assert.rejects(locks.request("job", options, never), { name, message });
+  }
+  await assert.rejects(locks.requestAll(["a", "b"], { period }, never), /single exclusive/);
+});
+
+test("a turn has its period, for any length and offset", limit, async () => {
+  for (const [options, start, end] of [
+    [{ ...daily, due: new Date(midnight + HOUR) }, midnight, midnight + DAY],
+    [{ oncePer: `${DAY}`, offset: `${HOUR}`, due: `${midnight}` }, midnight - 23 * HOUR, midnight + HOUR],
+    [{ ...daily, offset: 10 ** 9 * DAY + HOUR }, midnight - 23 * HOUR, midnight + HOUR],
+    [{ ...daily, offset: null }, midnight, midnight + DAY],
+    [{ oncePer: 10 ** 15 + 1_000 }, 0, 10 ** 15 + 1_000],
+    [{ oncePer: 10 ** 21 }, 0, 8.64e15],
+    [{ atLeast: 1e-9, due: midnight }, midnight, midnight + 1_000],
+  ]) {
+    const period = await setUp().locks.request("job", options, (turn) => turn.period);
+    assert.deepEqual(period, { start: new Date(start), end: new Date(end) });
+  }
+});
+
+test("a failed run leaves the record as it was", limit, async () => {
+  const { locks, record } = setUp();
+  await locks.request("job", daily, () => {});
+  await assert.rejects(locks.request("job", { ...daily, due: midnight + 2 * DAY }, never), /it ran/);
+  assert.equal(record(), midnight + DAY);
+  assert.equal(await locks.request("job", { ...daily, due: midnight + DAY }, Boolean), true);
+});
+
+test("an unexpected skip goes to the console each time, unless there is a hook", limit, async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const locks = new LockManager(fencedMemory());
+  await locks.request("job", { ...daily, due: midnight + DAY }, () => {});
+  for (const count of [1, 2]) {
+    assert.equal(await locks.request("job", daily, Boolean), false);
+    assert.equal(mock.callCount(), count);
+  }
+  assert.match(mock.calls[0].arguments[0], /^tenure: the job "job" is skipped.*2024-01-11T00.*2024-01-12T00/);
+});
+
+test("a job that was told to stop is not recorded, whatever it returns", limit, async (t) => {
+  const skip = skipper(t);
+  const caller = new AbortController();
+  for (const [options, stop] of [
+    [{ atMost: 600_000 }, () => skip(550_000)],
+    [{ signal: caller.signal }, () => caller.abort()],
+    [{}, (store) => ((store.fault = ({ kind }) => kind === "renew" && new Promise(() => {})), skip(HOUR - 60_000))],
+  ]) {
+    const { store, locks, warnings } = setUp({ ttl: HOUR, grace: 100_000 });
+    const job = async (turn) => {
+      stop(store);
+      // With only the grace period left, a lease's own timer tells it to stop.
+      await until(() => turn.signal.aborted || options.signal?.aborted);
+      return "stopped";
+    };
+    assert.equal(await locks.request("job", { ...daily, ...options }, job), "stopped");
+    assert.equal(await locks.request("job", daily, Boolean), true);
+    assert.deepEqual(warnings, ['the job "job" was told to stop, so it is not recorded, and may run again']);
+  }
+});
+
+test("a job that outlasts the timeout of its wait, or calls done() itself, is recorded", limit, async () => {
+  for (const stop of [
+    (_, caller) => caller.abort(new DOMException("timed out", "TimeoutError")),
+    (turn, caller) => (caller.abort(), turn.done()),
+  ]) {
+    const [{ locks, warnings, record }, caller] = [setUp(), new AbortController()];
+    await locks.request("job", { ...daily, signal: caller.signal }, (turn) => stop(turn, caller));
+    assert.deepEqual([record(), warnings], [midnight + DAY, []]);
+  }
+});
+
+test("the record is retried for 30 s or one TTL, also after a loss and an abort", limit, async (t) => {
+  const skip = skipper(t);
+  for (const [ttl, steps, isRecorded] of [
+    [HOUR, [100_000, HOUR / 2], true],
+    [HOUR, [100_000, HOUR], false],
+    [6_000, [7_000, 0], true],
+    [6_000, [7_000, 24_000], false],
+  ]) {
+    const [{ store, locks, errors, record }, caller] = [setUp({ ttl }), new AbortController()];
+    let turn;
+    const job = (given) => {
+      turn = given;
+      store.fenceFault = () => {
+        if (steps.length === 0) return;
+        skip(steps.shift());
+        caller.abort();
+        throw unreachable();
+      };
+    };
+    const request = locks.request("job", { ...daily, signal: caller.signal }, job);
+    await (isRecorded ? request : assert.rejects(request, /connection refused/));
+    assert.equal(record() === midnight + DAY, isRecorded);
+    if (ttl < HOUR) assert.equal(turn.signal.reason.reason, "expired");
+    const failure = { lock: "job", request: "record" };
+    assert.deepEqual(errors, [failure, failure]);
+  }
+});
+
+test("the check before the job obeys the caller's signal, and frees the lock", limit, async () => {
+  for (const isSilent of [true, false]) {
+    const [{ store, locks, errors }, caller, asked] = [setUp(), new AbortController(), deferred()];
+    store.fenceFault = () => (asked.resolve(), isSilent ? new Promise(() => {}) : Promise.reject(unreachable()));
+    const request = locks.request("job", { ...daily, signal: caller.signal }, never);
+    await (isSilent ? asked.promise : until(() => errors.length > 0));
+    caller.abort();
+    await assert.rejects(request, (error) => error === caller.signal.reason);
+    assert.equal(caller.signal.reason.cause?.message, isSilent ? undefined : "connection refused");
+    await until(() => store.holders.size === 0);
+  }
+});
