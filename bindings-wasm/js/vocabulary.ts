@@ -26,11 +26,11 @@ export type {
   Wait,
 } from "./generated/types.js";
 
-type Derived = "grace" | "attemptTimeout";
-type Fixed = { [Name in Exclude<keyof Config, Derived>]: NonNullable<Config[Name]> };
+type Optional = "grace" | "attemptTimeout" | "retryRefusals";
+type Fixed = { [Name in Exclude<keyof Config, Optional>]: NonNullable<Config[Name]> };
 
-/** All settings of a state machine. Those whose defaults follow from the TTL are optional. */
-export interface Settings extends Fixed, Pick<Config, Derived> {}
+/** All settings of a state machine. Those whose defaults follow from the TTL, and `retryRefusals`, are optional. */
+export interface Settings extends Fixed, Pick<Config, Optional> {}
 
 /** Success, or an error message. */
 export type Outcome = { kind: "ok" } | { kind: "error"; message: string };
