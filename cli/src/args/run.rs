@@ -6,12 +6,13 @@ use std::{
 };
 
 use clap::{Args, ValueHint, value_parser};
+use tenure::Access;
 
 use super::store::StoreArgs;
 use crate::{duration, exit, timestamp};
 
 /// The most holders that `--limit` allows.
-pub(crate) const MAX_LIMIT: u8 = 64;
+pub(crate) const MAX_LIMIT: u8 = Access::MAX_LIMIT as u8;
 
 #[derive(Args)]
 pub(crate) struct Run {

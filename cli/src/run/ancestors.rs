@@ -17,9 +17,9 @@ use nix::{
     sys::{prctl, signal::Signal},
     unistd::{Pid, getppid},
 };
-use tenure::Store;
+use tenure::{Access, Store};
 
-use super::{descendants::parent_of, grant::Tokens, request::Access, target::Target};
+use super::{descendants::parent_of, grant::Tokens, target::Target};
 use crate::{
     args::WATCHDOG,
     holders::Holders,
@@ -91,14 +91,14 @@ impl Place {
                 rest.strip_prefix(&name)?.strip_prefix(':').filter(|_| is_named || key == self.key)
             });
             let Some(mode) = mode else { continue };
-            slots.extend(mode.trim_start_matches('s').parse::<u8>().ok().filter(|_| waits));
+            slots.extend(mode.trim_start_matches('s').parse::<u32>().ok().filter(|_| waits));
             let conflicts = match target.access {
-                Access::Exclusive => mode.starts_with(['x', 's']),
                 Access::Shared => mode == "x",
                 Access::Permit { limit, .. } => {
                     (mode == "x" && target.lock.store().shared().is_some())
                         || (0..limit).all(|slot| slots.contains(&slot))
                 }
+                Access::Exclusive | Access::Writer | _ => mode.starts_with(['x', 's']),
             };
             if conflicts && waits {
                 return Some(Obstacle::EnclosingRun(holder));

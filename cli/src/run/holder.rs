@@ -3,9 +3,10 @@
 use std::{ffi::OsString, time::Duration};
 
 use tenure::{
-    AcquireError, Clock as _, ErrorKind, Instant, Lock, LockBuilder, LossReason, MultiLock,
-    ReadToken, Released, SystemClock,
+    Access, AcquireError, Clock as _, ErrorKind, Instant, Lock, LockBuilder, LossReason, ReadToken,
+    Released, SystemClock,
 };
+use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
 
 use super::{
@@ -15,9 +16,9 @@ use super::{
     keeper::{Briefing, Keeper},
     release::Releases,
     report::Report,
-    request::{Access, Request},
+    request::Request,
     signals::Signals,
-    supervision::{self, Ending, Plan, TimeLimit},
+    supervision::{self, Ending, Plan},
     target::{self, Target},
     waiting,
     wire::Leftovers,
@@ -38,8 +39,8 @@ pub(crate) struct Holder<'a> {
     targets: Vec<Target>,
     /// What is left of `--wait` after connecting.
     wait: Option<Duration>,
-    /// The limit of `--at-most`, and the grace period before it.
-    at_most: Option<(Duration, Duration)>,
+    /// The value of `--at-most`, and its limit, which is not counting yet.
+    at_most: Option<(Duration, TimeLimit)>,
     granted_at: Instant,
     /// The index of the target that the store has last refused.
     contended: watch::Receiver<usize>,
@@ -120,12 +121,13 @@ impl<'a> Holder<'a> {
             })
         });
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
-        let with_grace = |limit| {
-            target::grace_before(limit, request, &targets[0].lock).map(|grace| (limit, grace))
+        let time_limit = |length| {
+            target::time_limit(length, request.lease.grace, targets[0].lock.config())
+                .map(|limit| (length, limit))
         };
         Ok(Ok(Self {
             place: Place::of(&address, &*store),
-            at_most: request.at_most.map(with_grace).transpose()?,
+            at_most: request.at_most.map(time_limit).transpose()?,
             granted_at: Instant::NEVER,
             address,
             targets,
@@ -146,9 +148,8 @@ impl<'a> Holder<'a> {
     }
 
     /// Returns all locks, each in its mode.
-    pub(super) fn multi_lock(&self) -> Result<MultiLock, Failure> {
-        let members = self.targets.iter().map(Target::member).collect::<Result<Vec<_>, _>>()?;
-        MultiLock::new(members).map_err(Failure::usage)
+    pub(super) fn request(&self) -> Result<tenure::Request, Failure> {
+        target::request(&self.targets)
     }
 
     pub(crate) const fn report(&self) -> &'a Report {
@@ -228,9 +229,9 @@ impl<'a> Holder<'a> {
         started: impl FnOnce(),
     ) -> Result<Ending, Failure> {
         let grace = self.lock().config().grace();
-        let time_limit =
-            self.at_most.map(|(limit, grace)| TimeLimit::new(self.granted_at, limit, grace));
-        let plan = Plan { grace, leftovers, time_limit, on_file_store: self.address.is_folder() };
+        let mut at_most = self.at_most;
+        at_most.iter_mut().for_each(|(_, limit)| limit.start(self.granted_at));
+        let plan = Plan { grace, leftovers, at_most, on_file_store: self.address.is_folder() };
         let Some(basis) = grant.basis() else {
             self.report.lost(plan.reported(grant.loss().unwrap_or(LossReason::Expired)));
             return Ok(Ending::Lost);

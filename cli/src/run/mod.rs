@@ -41,19 +41,19 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let request = Request::new(lease, name, mode, wait, args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
     Holder::attend(request, command, async |holder, command| {
-        let due = schedule::due(&schedule, started, holder.lock(), holder.report())?;
-        let locks = holder.multi_lock()?;
-        let guard = match holder.wait(async |wait| waiting::acquire(&locks, wait).await).await {
-            Outcome::Granted(guard) => guard,
-            Outcome::Denied(AcquireError::Busy(_)) => {
-                holder.report_busy().await;
-                return Ok(args.conflict_exit_code);
-            }
-            Outcome::Denied(error) => return Err(error.into()),
-            Outcome::Failed(failure) => return Err(failure),
-            Outcome::Hopeless => return Ok(args.conflict_exit_code),
-            Outcome::Interrupted(code) => return Ok(code),
-        };
+        let locks = schedule::apply(&schedule, started, holder.request()?, holder.report())?;
+        let (guard, due) =
+            match holder.wait(async |wait| waiting::acquire(&locks, wait).await).await {
+                Outcome::Granted(granted) => granted,
+                Outcome::Denied(AcquireError::Busy(_)) => {
+                    holder.report_busy().await;
+                    return Ok(args.conflict_exit_code);
+                }
+                Outcome::Denied(error) => return Err(error.into()),
+                Outcome::Failed(failure) => return Err(failure),
+                Outcome::Hopeless => return Ok(args.conflict_exit_code),
+                Outcome::Interrupted(code) => return Ok(code),
+            };
         holder.announce(&guard);
         let code = run_if_due(holder, &guard, command, leftovers, due).await;
         // The command's result matters more than a signal that only ended the release.

@@ -2,6 +2,8 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use tenure::Access;
+
 use crate::{args, exit::Failure, secrets, variables};
 
 /// The most bytes that Linux passes in one environment variable, with its name.
@@ -14,13 +16,6 @@ pub(crate) struct Request {
     /// `None` waits as long as necessary.
     pub(super) wait: Option<Duration>,
     pub(super) at_most: Option<Duration>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
-    Exclusive,
-    Shared,
-    Permit { limit: u8, allow_slots_only: bool },
 }
 
 impl Request {
@@ -37,7 +32,8 @@ impl Request {
         at_most: Option<Duration>,
     ) -> Self {
         let access = if mode.shared { Access::Shared } else { Access::Exclusive };
-        let permit = |limit| Access::Permit { limit, allow_slots_only: mode.slots_only };
+        let permit =
+            |limit: u8| Access::Permit { limit: limit.into(), slots_only: mode.slots_only };
         let main = (name, mode.limit.map_or(access, permit));
         let others = mode.also.into_iter().map(|name| (name, access));
         Self { lease, locks: [main].into_iter().chain(others).collect(), wait, at_most }

@@ -2,19 +2,19 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure::{Due, ErrorKind, Lock, Period};
+use tenure::{ErrorKind, Period, Request};
 
 use super::report::Report;
 use crate::{args::Schedule, exit::Failure, timestamp};
 
-/// Returns the period that this run is for, if it has a schedule. A run belongs to the period in
+/// Adds the period of this run to `request`, if it has a schedule. A run belongs to the period in
 /// which it was `started`, however long it then waits for the store and the lock.
-pub(super) fn due(
+pub(super) fn apply(
     schedule: &Schedule,
     started: SystemTime,
-    lock: &Lock,
+    request: Request,
     report: &Report,
-) -> Result<Option<Due>, Failure> {
+) -> Result<Request, Failure> {
     let (option, period) = match (schedule.once_per, schedule.at_least) {
         (Some(length), _) => {
             let offset = whole_seconds("--offset", schedule.offset.unwrap_or_default())?;
@@ -31,10 +31,10 @@ pub(super) fn due(
             ("--once-per", if schedule.no_retry { period.no_retry() } else { period })
         }
         (None, Some(interval)) => ("--at-least", Period::at_least(interval)),
-        (None, None) => return Ok(None),
+        (None, None) => return Ok(request),
     };
-    match period.current(lock.store().clone(), lock.name().as_bytes()) {
-        Ok(due) => Ok(Some(due)),
+    match request.period(period) {
+        Ok(request) => Ok(request),
         Err(error) if error.kind() == ErrorKind::Unsupported => {
             Err(Failure::unsupported(format_args!(
                 "this store has no fences, in which {option} records a run: use another store, such as \

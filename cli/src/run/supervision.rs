@@ -6,6 +6,7 @@ use nix::{
     unistd::{Pid, getpid},
 };
 use tenure::{Basis, Clock, Instant, LossReason, Status, SystemClock};
+use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -46,8 +47,8 @@ pub(super) async fn supervise(
         if standing.is_final() {
             return standing;
         }
-        if let Some(time_limit) = plan.time_limit.filter(|it| it.stop.term_at == limits.term_at) {
-            report.timed_out(time_limit.length);
+        if let Some((length, _)) = plan.at_most.filter(|(_, it)| it.due() == Some(limits.term_at)) {
+            report.timed_out(length);
             return Standing::TimedOut;
         }
         let error = (standing == Standing::AtRisk).then(|| trouble.borrow().clone());
@@ -145,7 +146,7 @@ pub(super) async fn supervise(
             signal = signals.next() => keeper.order(Order::Signal(signal)),
             () = plan.overdue(limits) => {
                 keeper.kill();
-                if plan.time_limit.is_some_and(|it| it.stop == limits) {
+                if plan.time_limit() == limits {
                     standing = stopping(standing, limits, Duration::ZERO);
                 }
             }
@@ -179,27 +180,14 @@ impl Standing {
     }
 }
 
-/// The limit of `--at-most`. The watchdog enforces it like the end of the lease, and the lock is
-/// released only when the command is gone.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct TimeLimit {
-    length: Duration,
-    stop: Limits,
-}
-
-impl TimeLimit {
-    pub(super) fn new(granted_at: Instant, length: Duration, grace: Duration) -> Self {
-        let end = granted_at.checked_add(length);
-        Self { length, stop: end.map_or(Limits::NONE, |end| ending_by(end, grace)) }
-    }
-}
-
 /// When a command is to be stopped, as its lease stands.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub(super) grace: Duration,
     pub(super) leftovers: Leftovers,
-    pub(super) time_limit: Option<TimeLimit>,
+    /// The value of `--at-most`, and its limit. The watchdog enforces that like the end of the lease,
+    /// and the lock is released only when the command is gone.
+    pub(super) at_most: Option<(Duration, TimeLimit)>,
     pub(super) on_file_store: bool,
 }
 
@@ -220,11 +208,19 @@ impl Plan {
             // A session ends without notice.
             Basis::Session { .. } | _ => Limits::NONE,
         };
-        let limit = self.time_limit.map_or(Limits::NONE, |limit| limit.stop);
+        let limit = self.time_limit();
         Limits {
             term_at: lease.term_at.min(limit.term_at),
             kill_at: lease.kill_at.min(limit.kill_at),
         }
+    }
+
+    fn time_limit(self) -> Limits {
+        let limits = |(_, limit): (_, TimeLimit)| {
+            let kill_at = before(limit.end(), margin(limit.grace()));
+            Some(Limits { term_at: limit.due()?, kill_at })
+        };
+        self.at_most.and_then(limits).unwrap_or(Limits::NONE)
     }
 
     /// TERM now, and KILL after no more than the grace.

@@ -2,12 +2,11 @@
 
 use std::{ffi::OsString, sync::Arc, time::Duration};
 
-use tenure::{
-    ConfigError, Fencing, LeaseConfig, Lock, LockBuilder, LockError, Member, Semaphore, Store,
-};
+use tenure::{Access, ConfigError, Fencing, LeaseConfig, Lock, LockBuilder, LockError, Store};
+use tenure_core::TimeLimit;
 use tokio::time::timeout;
 
-use super::request::{Access, Request};
+use super::request::Request;
 use crate::{
     duration::{millis, typed},
     exit::Failure,
@@ -29,7 +28,7 @@ pub(super) struct Target {
 impl Target {
     /// `observe` adds the callbacks.
     pub(super) fn new(
-        (name, access): (OsString, Access),
+        (name, mut access): (OsString, Access),
         request: &Request,
         address: &Address,
         store: &Arc<dyn Store>,
@@ -53,6 +52,11 @@ impl Target {
             in_terms_of_options(&error, lease.ttl, lease.grace, |ttl| builder(ttl).build().is_ok())
         })?;
 
+        if let Access::Permit { slots_only, .. } = &mut access {
+            // The option only allows it, where the store has no shared locks.
+            *slots_only &= store.shared().is_none();
+        }
+
         // The counters of a folder in memory restart at every boot, and each slot has its own.
         let volatile = address.is_folder() && store.guarantees().fencing != Fencing::Durable;
         let tracked = !volatile && !matches!(access, Access::Permit { .. });
@@ -64,42 +68,13 @@ impl Target {
         Ok(Self { name, access, lock, seen })
     }
 
-    /// An exclusive run is a writer, so that a stream of readers cannot starve it. It is a lazy
-    /// one, because most locks have no readers, and a turnstile costs a token and a row or file.
-    pub(super) fn member(&self) -> Result<Member, Failure> {
-        let lock = || self.lock.clone();
-        let refusal = |consequence: &str| {
-            Failure::unsupported(format_args!(
-                "this store has no shared locks, {consequence} (`tenure doctor` shows what a store \
-                 offers; a database may need `tenure store init` after an upgrade)"
-            ))
-        };
-        match self.access {
-            Access::Exclusive => Ok(Member::lazy_writer(lock())),
-            Access::Shared => Member::reader(lock())
-                .map_err(|_| refusal("so --shared cannot be used: leave it out to run exclusively")),
-            Access::Permit { limit, allow_slots_only } => {
-                match Semaphore::from_lock(lock(), limit.into()) {
-                    Err(LockError::NeedsSlotsOnly) if allow_slots_only => {
-                        Semaphore::slots_only(lock(), limit.into()).map_err(Failure::usage)
-                    }
-                    Err(LockError::NeedsSlotsOnly) => Err(refusal(
-                        "so --limit would not exclude a run without it: add --slots-only to accept that",
-                    )),
-                    other => other.map_err(Failure::usage),
-                }
-                .map(Member::from)
-            }
-        }
-    }
-
     /// Reads who holds the lock. Returns no holder if the store does not answer.
     pub(super) async fn holders(&self) -> Holders {
         let (store, name) = (self.lock.store(), self.lock.name());
         let read = async {
             let mut holders = Holders::read(&**store, name).await.ok()?;
             if let Access::Permit { limit, .. } = self.access {
-                holders.add_permits(store, name, limit).await.ok()?;
+                holders.add_permits(store, name, limit.try_into().ok()?).await.ok()?;
             }
             Some(holders)
         };
@@ -107,20 +82,43 @@ impl Target {
     }
 }
 
-/// Returns how long before the limit of `--at-most` the command gets TERM.
-pub(super) fn grace_before(
-    limit: Duration,
-    request: &Request,
-    lock: &Lock,
-) -> Result<Duration, Failure> {
-    match request.lease.grace {
-        Some(grace) if grace >= limit => Err(Failure::usage(format_args!(
-            "--at-most must be longer than --grace, which is {}",
-            typed(grace)
-        ))),
-        Some(grace) => Ok(grace),
-        None => Ok((limit / 10).max(MIN_GRACE).min(limit / 2).min(lock.config().grace())),
+/// Combines `targets`, each in its mode.
+pub(super) fn request(targets: &[Target]) -> Result<tenure::Request, Failure> {
+    let refusal = |consequence: &str| {
+        Failure::unsupported(format_args!(
+            "this store has no shared locks, {consequence} (`tenure doctor` shows what a store \
+             offers; a database may need `tenure store init` after an upgrade)"
+        ))
+    };
+    match tenure::Request::new(targets.iter().map(|it| (it.lock.clone(), it.access))) {
+        Err(LockError::NoSharedMode) => {
+            Err(refusal("so --shared cannot be used: leave it out to run exclusively"))
+        }
+        Err(LockError::NeedsSlotsOnly) => Err(refusal(
+            "so --limit would not exclude a run without it: add --slots-only to accept that",
+        )),
+        other => other.map_err(Failure::usage),
     }
+}
+
+/// Returns the limit of `--at-most`. Without `--grace`, the command gets TERM no earlier than a
+/// tenth of the limit before it.
+pub(super) fn time_limit(
+    limit: Duration,
+    grace: Option<Duration>,
+    config: &LeaseConfig,
+) -> Result<TimeLimit, Failure> {
+    let tenth = (limit / 10).max(MIN_GRACE);
+    let time_limit = match TimeLimit::new(limit, grace, config) {
+        Ok(default) if grace.is_none() && default.grace() > tenth => {
+            TimeLimit::new(limit, Some(tenth), config)
+        }
+        other => other,
+    };
+    time_limit.map_err(|error| {
+        let grace = typed(error.grace);
+        Failure::usage(format_args!("--at-most must be longer than --grace, which is {grace}"))
+    })
 }
 
 /// Explains invalid settings by the options to change. `works` tries another TTL.

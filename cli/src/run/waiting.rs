@@ -13,7 +13,7 @@ use nix::{
     libc,
     unistd::{getpgrp, getpid, tcgetpgrp},
 };
-use tenure::{AcquireError, Clock as _, ErrorKind, MultiGuard, MultiLock, Store, SystemClock};
+use tenure::{AcquireError, Clock as _, Due, ErrorKind, MultiGuard, Request, Store, SystemClock};
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
     sync::watch,
@@ -111,20 +111,19 @@ pub(super) async fn outlasting_refused_logins<G>(
 /// Acquires `locks` within `wait`. A short wait gets one whole attempt, like `--no-wait`, so that it
 /// does not fail on a free lock.
 pub(super) async fn acquire(
-    locks: &MultiLock,
+    locks: &Request,
     wait: Option<Duration>,
-) -> Result<MultiGuard, AcquireError> {
-    let Some(limit) = wait else { return locks.acquire().await };
-    if limit >= SHORT_WAIT {
-        return locks.acquire_timeout(limit).await;
-    }
+) -> Result<(MultiGuard, Option<Due>), AcquireError> {
+    let Some(limit) = wait.filter(|limit| *limit < SHORT_WAIT) else {
+        return locks.acquire_locks(wait).await;
+    };
     let started = SystemClock::default().now();
-    let first = locks.try_acquire().await;
+    let first = locks.acquire_locks(Some(Duration::ZERO)).await;
     let left = limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     if left.is_zero() || !matches!(first, Err(AcquireError::Busy(_))) {
         return first;
     }
-    match locks.acquire_timeout(left).await {
+    match locks.acquire_locks(Some(left)).await {
         Err(AcquireError::Failed(error)) if !store::is_permanent(&error) => first,
         second => second,
     }
