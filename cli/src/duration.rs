@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 const EXPECTED: &str = "write a duration as 30s, 500ms, 1m30s or 2h, or as a number of seconds";
+const CALENDAR: &str = "months and years have no fixed length, so run a monthly or yearly job with \
+    --schedule, as in --schedule '0 3 1 * *'";
 const TOO_LONG: &str = "this duration is too long, or has too many decimals";
 
 /// Like [`parse_or_zero`], but refuses zero.
@@ -18,13 +20,13 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
     let lower = text.to_ascii_lowercase();
     let mut units = lower.split(|c: char| !c.is_ascii_alphabetic());
-    let duration = parse(text)?;
     if units.any(|unit| unit.starts_with("mo") || unit.starts_with('y')) {
-        return Err("months and years have no fixed length: for a job that is started once a \
-                    month, --once-per 1d or --at-least 20d prevents a second run"
-            .to_owned());
+        return Err(CALENDAR.to_owned());
     }
-    Ok(duration)
+    if text.contains(['*', '@']) {
+        return Err("give a cron expression with --schedule".to_owned());
+    }
+    parse(text)
 }
 
 /// Reads `30` (seconds), `1.5s`, `1m 30s`, `90 seconds`, `PT1M30S` or `00:01:30`.
@@ -41,7 +43,7 @@ pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     } else if text.contains(':') {
         from_clock(text)?
     } else if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M") {
-        return Err("M is ambiguous: write m for minutes, or d for days".to_owned());
+        return Err(format!("M is ambiguous: write m for minutes; {CALENDAR}"));
     } else {
         text.to_ascii_lowercase()
     };
@@ -96,11 +98,9 @@ fn bare_number(text: &str) -> Option<f64> {
 fn from_iso_8601(text: &str) -> Result<String, String> {
     let (date, time) = text.split_once('t').unwrap_or((text, ""));
     if date.contains(['m', 'y']) {
-        return Err(
-            "before the T, M is a month and Y a year: write PT1M for a minute, or P30D for \
-                    30 days"
-                .to_owned(),
-        );
+        return Err(format!(
+            "before the T, M is a month and Y a year: write PT1M for a minute; {CALENDAR}"
+        ));
     }
     let is_part = |part: &str, units: &[char]| part.is_empty() || part.ends_with(units);
     if is_part(date, &['w', 'd']) && is_part(time, &['h', 'm', 's']) {
@@ -187,8 +187,9 @@ mod tests {
     #[test]
     fn a_period_is_not_a_calendar_month() {
         assert_eq!(parse_period("1 day"), Ok(Duration::from_secs(86_400)));
-        for text in ["1month", "1y", "2 Years"] {
-            assert!(parse_period(text).unwrap_err().contains("no fixed length"), "{text}");
+        for text in ["1month", "1y", "2 Years", "monthly", "1M", "P1M", "P1Y", "0 3 1 * *"] {
+            let advice = parse_period(text).unwrap_err();
+            assert!(advice.contains("--schedule") && !advice.contains("30"), "{text}: {advice}");
         }
     }
 

@@ -5,24 +5,30 @@ use std::time::{Duration, SystemTime};
 /// The last second that RFC 3339 can express.
 const LAST: Duration = Duration::from_secs(253_402_300_799);
 
+const EXPECTED: &str = "write a time with its zone, as 2030-01-31T03:00:00Z or \
+    2030-01-31T04:00:00+01:00, or in Unix seconds, as @1896058800";
+
 #[expect(clippy::disallowed_methods, reason = "the time of day is meant")]
 pub(crate) fn now() -> SystemTime {
     SystemTime::now()
 }
 
-/// Reads Unix seconds, with or without `@`, or an RFC 3339 time.
+/// Reads an RFC 3339 time, or Unix seconds. These need an `@` if they look like a compact date.
 pub(crate) fn parse(text: &str) -> Result<SystemTime, String> {
     let text = text.trim().to_ascii_uppercase();
+    let refusal = |cause: &str| Err(format!("{cause}: {EXPECTED}"));
+    // YYYYMMDD, YYYYMMDDhhmm and YYYYMMDDhhmmss.
+    if matches!(text.len(), 8 | 12 | 14) && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return refusal(&format!("a number of {} digits could be a date", text.len()));
+    }
     let time = match text.trim_start_matches('@').parse().map(Duration::from_secs) {
-        Ok(seconds) if seconds > LAST => return Err("write Unix time in seconds".to_owned()),
+        Ok(seconds) if seconds > LAST => {
+            return refusal("this is too large for Unix seconds, and may be milliseconds");
+        }
         Ok(seconds) => SystemTime::UNIX_EPOCH.checked_add(seconds),
         Err(_) => with_zone(&text),
     };
-    time.ok_or_else(|| {
-        "write a time with its zone, as 2030-01-31T03:00:00Z or 2030-01-31T04:00:00+01:00, or in \
-         Unix seconds"
-            .to_owned()
-    })
+    time.ok_or_else(|| EXPECTED.to_owned())
 }
 
 /// Writes `2030-01-31T03:00:00Z`.
@@ -88,6 +94,17 @@ mod tests {
     fn refuses_a_time_without_a_zone_or_in_milliseconds() {
         for text in ["2030-01-31T03:00:00", "2030-01-31", "03:00", "", "1896058800000", "1-é"] {
             assert!(parse(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_number_that_looks_like_a_date_needs_an_at_sign() {
+        for text in ["20240110", " 20240110\r", "202401100300", "20240110030000"] {
+            assert!(parse(text).unwrap_err().contains("could be a date"), "{text}");
+        }
+        for text in ["@20240110", "@202401100300", "2024011003", "999999999", "0"] {
+            let seconds = Duration::from_secs(text.trim_start_matches('@').parse().unwrap());
+            assert_eq!(parse(text), Ok(SystemTime::UNIX_EPOCH + seconds), "{text}");
         }
     }
 
