@@ -34,7 +34,8 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
             holder.report().leading(leadership.token());
             holder.announce(&*leadership);
             // It keeps the command's streams, which the next command needs.
-            let ending = holder.hold(&*leadership, command, Leftovers::Stop, || ()).await;
+            let held = holder.hold(&*leadership, command, Vec::new(), Leftovers::Stop, || ()).await;
+            let ending = held.map(|(ending, _)| ending);
             let lost = matches!(ending, Ok(Ending::Lost));
             let code = ending.map(|ending| holder.code_after(ending));
             let signal = holder.release(leadership.remaining(), || leadership.resign()).await;

@@ -20,6 +20,7 @@ pub(crate) const RUN: &[Section] = &[
 tenure run backup ./backup.sh
 tenure run -n -E 0 sync -c 'rsync -a src/ dst/ && touch done'
 tenure run --once-per 1d --at-most 2h --wait 3h nightly -- ./backup.sh
+tenure run --schedule '0 3 1 * *' --tz Europe/London invoices -- ./bill
 tenure run --shared orders -- ./report
 tenure run --limit 4 exports -- ./export
 tenure run --also account-7 account-3 -- ./transfer",
@@ -38,6 +39,9 @@ token with every write, and have the resource reject a token lower than
 one that it has seen. The store's address is not passed on, because it
 may contain a password.
 
+With --schedule or --once-per, TENURE_PERIOD_START and TENURE_PERIOD_END
+are the bounds of the period, written as 2030-01-31T03:00:00Z.
+
 As with flock(1), the lock is held until every process that the command
 started has ended, unless you give --close. Locks are not re-entrant: a
 nested run that needs the same lock fails at once.",
@@ -51,19 +55,34 @@ A number of seconds (30, 0.5), or with units: 500ms, 90s, 1m30s, 2h, 1d,
     (
         "Once per period",
         "\
-A lock prevents overlapping runs, not repeated ones. With --once-per,
-a successful run is recorded in the store, and later runs in the same
-period are skipped on every machine. If a run fails or its machine dies,
-a waiting machine runs the command instead. The command runs twice only
-if its machine dies between its success and the record.
+A lock prevents overlapping runs, not repeated ones. With --schedule or
+--once-per, a success is recorded in the store as \"done until the end of
+the period\", and every machine skips runs that are scheduled before
+then. If a run fails or its machine dies, a waiting machine runs the
+command instead. A command that was told to stop, or got HUP, INT, QUIT
+or TERM, is not recorded even if it exits 0. It can succeed twice only
+if its record is not written before another machine gets the lock.
 
-Periods count from 1970-01-01T00:00:00Z, so days start at midnight UTC
-and weeks on Thursday. If a job starts within an hour of a boundary, and
-its schedule follows daylight saving time, use --offset to move the
-boundary away. Older releases ignore the record.
+If the record is not the end of the skipped period, tenure warns, also
+with -q. If it is more than two periods ahead, tenure fails. Check the
+clocks first; then see `tenure period show` and `tenure period reset`.
 
---at-least suits schedules without a fixed period. It counts from the
-start of each run, including one that fails.",
+--once-per counts from 1970-01-01T00:00:00Z, so days start at midnight
+UTC and weeks on Thursday. For local time and months, use --schedule.
+
+--at-least counts from the start of each run, including one that fails.
+Make it shorter than cron's interval, or every second run is skipped.",
+    ),
+    (
+        "Cron expressions",
+        "\
+Five fields as in crontab(5): minute, hour, day of month, month and day
+of week, as in '30 6 * * mon-fri'. Or @hourly, @daily, @weekly, @monthly
+or @yearly. A period runs from one firing to the next.
+
+Local times that a clock change skips fire once, at the change. A
+repeated time fires only the first time, unless the minute or the hour
+starts with *: then it fires both times, as in cron.",
     ),
     (
         "Readers, limits and several locks",
@@ -117,9 +136,10 @@ and no -F. The exit code for a held lock is 75; -E 1 gives flock's.",
         "Exit status",
         "\
 The command's own, or 128 + n if signal n ended it, or:
-  0  the run was skipped because of --once-per or --at-least
+  0  the run was skipped because of --schedule, --once-per or --at-least
  64  invalid arguments, or the store does not support an option
- 69  the store is unreachable, or refused the request
+ 69  the store is unreachable or refused the request, or the record of
+     a scheduled job is too far ahead
  70  the lock was lost, and the command was stopped
  71  the system refused something needed to supervise the command
  75  the lock is held (see -E)

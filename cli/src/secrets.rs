@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 
 use tenure::StoreAddress;
 
-use crate::exit::Failure;
+use crate::{exit::Failure, run::calendar::Cron};
 
 const ADVICE: &str = "give the store's URL with --store or in TENURE_STORE";
 
@@ -76,6 +76,7 @@ pub(crate) fn redact(text: &OsStr) -> OsString {
     match lossy.split_once("://") {
         Some((scheme, _)) if scheme.chars().all(is_scheme_char) => format!("{scheme}://…").into(),
         None if !lossy.contains(['@', '=']) => text.to_owned(),
+        None if is_time_or_schedule(&lossy) => text.to_owned(),
         Some(_) | None => "(hidden)".into(),
     }
 }
@@ -93,6 +94,12 @@ pub(crate) fn redact_argument(argument: &OsStr) -> OsString {
     let mut redacted = OsString::from(flag);
     redacted.push(redact(OsStr::new(value)));
     redacted
+}
+
+/// Recognises `@1896058800` and `@daily`. A placeholder for one would be reported as the invalid value.
+fn is_time_or_schedule(text: &str) -> bool {
+    let is_number = |rest: &str| rest.bytes().all(|byte| byte.is_ascii_digit());
+    text.trim().strip_prefix('@').is_some_and(is_number) || Cron::parse(text).is_ok()
 }
 
 fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {

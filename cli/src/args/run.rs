@@ -6,10 +6,15 @@ use std::{
 };
 
 use clap::{Args, ValueHint, value_parser};
+use jiff::tz::TimeZone;
 use tenure::Access;
 
 use super::store::StoreArgs;
-use crate::{duration, exit, timestamp};
+use crate::{
+    duration, exit,
+    run::calendar::{self, Cron},
+    timestamp,
+};
 
 /// The most holders that `--limit` allows.
 pub(crate) const MAX_LIMIT: u8 = Access::MAX_LIMIT as u8;
@@ -98,6 +103,21 @@ pub(crate) struct Mode {
 #[derive(Args)]
 #[command(next_help_heading = "Scheduled jobs")]
 pub(crate) struct Schedule {
+    /// Run the command successfully once for each firing of this cron expression, such as '0 3 * * *'
+    ///
+    /// It does not wait for the firing: cron or a timer starts tenure. A start belongs to the last firing,
+    /// or to the next if that is at most 5 seconds away. If the command has already succeeded for that
+    /// firing, it is skipped, and tenure exits 0.
+    // The conflict with --once-per also lifts the requirement that --due and --no-retry have for it.
+    #[arg(long, value_name = "CRON", value_parser = Cron::parse,
+          conflicts_with_all = ["once_per", "offset", "at_least", "shared", "limit"])]
+    pub(crate) schedule: Option<Cron>,
+
+    /// The time zone of --schedule, such as Europe/London [default: UTC, whatever the machine's zone]
+    #[arg(long, value_name = "ZONE", value_parser = calendar::parse_zone, requires = "schedule",
+          conflicts_with_all = ["once_per", "offset", "at_least", "shared", "limit"])]
+    pub(crate) tz: Option<TimeZone>,
+
     /// Skip the command, and exit 0, if it has already succeeded in the current period of this length
     #[arg(long, value_name = "DUR", value_parser = duration::parse_period,
           allow_hyphen_values = true, conflicts_with_all = ["shared", "limit"])]
@@ -108,9 +128,10 @@ pub(crate) struct Schedule {
           allow_hyphen_values = true, requires = "once_per")]
     pub(crate) offset: Option<Duration>,
 
-    /// The time at which this run was scheduled, which selects the period [default: now]
+    /// The time at which this run was scheduled, which selects the period or firing [default: now]
     ///
-    /// Write it as 2030-01-31T03:00:00Z, with a UTC offset such as +01:00, or in Unix seconds.
+    /// Write it as 2030-01-31T03:00:00Z, with a UTC offset such as +01:00, or in Unix seconds as
+    /// @1896058800.
     #[arg(long, value_name = "TIME", value_parser = timestamp::parse, requires = "once_per")]
     pub(crate) due: Option<SystemTime>,
 

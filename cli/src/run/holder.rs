@@ -3,8 +3,8 @@
 use std::{ffi::OsString, time::Duration};
 
 use tenure::{
-    Access, AcquireError, Clock as _, ErrorKind, Instant, Lock, LockBuilder, LossReason, ReadToken,
-    Released, SystemClock,
+    Access, AcquireError, Clock as _, Due, ErrorKind, Instant, Lock, LockBuilder, LossReason,
+    ReadToken, Released, SystemClock,
 };
 use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
@@ -18,7 +18,7 @@ use super::{
     report::Report,
     request::Request,
     signals::Signals,
-    supervision::{self, Ending, Plan},
+    supervision::{self, Ending, Plan, Work},
     target::{self, Target},
     waiting,
     wire::Leftovers,
@@ -194,15 +194,34 @@ impl<'a> Holder<'a> {
         self.report.busy(&target.name, &holders, behind_writer);
     }
 
-    /// Awaits `work`. Returns the exit code instead if a signal comes first.
-    pub(super) async fn unless_interrupted<T>(
-        &mut self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, u8> {
+    /// Awaits the `check` of a period. Returns the exit code instead if a signal comes first.
+    pub(super) async fn check<T>(&mut self, check: impl Future<Output = T>) -> Result<T, u8> {
+        let failures =
+            waiting::each_failure(&mut self.trouble, |it| self.report.not_checked_yet(it));
         tokio::select! {
             biased;
-            output = work => Ok(output),
+            output = check => Ok(output),
             signal = waiting::fatal(&mut self.signals) => Err(exit::heard(signal)),
+            never = failures => match never {},
+        }
+    }
+
+    /// Records a success. Giving up would repeat the job, so that takes two signals.
+    pub(super) async fn record(&mut self, due: &Due) {
+        let report = self.report;
+        let failures = waiting::each_failure(&mut self.trouble, |it| report.not_recorded_yet(it));
+        let notice = || report.advice("still recording the run; another signal gives up");
+        let outcome = tokio::select! {
+            biased;
+            outcome = due.finish() => outcome.map_err(Failure::from),
+            () = waiting::fatal_twice(&mut self.signals, notice) => {
+                Err(Failure::unavailable("tenure was interrupted"))
+            }
+            never = failures => match never {},
+        };
+        match outcome {
+            Ok(()) => report.recorded(due.end()),
+            Err(failure) => report.not_recorded(&failure),
         }
     }
 
@@ -220,23 +239,25 @@ impl<'a> Holder<'a> {
         }
     }
 
-    /// Runs `command` until it ends or must be stopped. Calls `started` once it has its streams.
+    /// Runs `command`, with these `variables` besides those of the grant, until it ends or must be
+    /// stopped. Calls `started` once it has its streams.
     pub(crate) async fn hold(
         &mut self,
         grant: &dyn Grant,
         command: &Invocation,
+        variables: Vec<(String, OsString)>,
         leftovers: Leftovers,
         started: impl FnOnce(),
-    ) -> Result<Ending, Failure> {
+    ) -> Result<(Ending, Work), Failure> {
         let grace = self.lock().config().grace();
         let mut at_most = self.at_most;
         at_most.iter_mut().for_each(|(_, limit)| limit.start(self.granted_at));
         let plan = Plan { grace, leftovers, at_most, on_file_store: self.address.is_folder() };
         let Some(basis) = grant.basis() else {
             self.report.lost(plan.reported(grant.loss().unwrap_or(LossReason::Expired)));
-            return Ok(Ending::Lost);
+            return Ok((Ending::Lost, Work::Failed));
         };
-        let briefing = self.briefing(grant)?;
+        let briefing = self.briefing(grant, variables)?;
         if let Some(program) = command.words().first() {
             tracing::debug!("executing {:?}", secrets::redact(program));
         }
@@ -247,9 +268,13 @@ impl<'a> Holder<'a> {
         supervision::supervise(grant, basis, plan, keeper, signals, trouble, self.report).await
     }
 
-    fn briefing(&self, grant: &dyn Grant) -> Result<Briefing, Failure> {
+    fn briefing(
+        &self,
+        grant: &dyn Grant,
+        variables: Vec<(String, OsString)>,
+    ) -> Result<Briefing, Failure> {
         let descriptors = grant.descriptors(self.lock()).map_err(Failure::system)?;
-        let mut briefing = Briefing { descriptors, variables: Vec::new(), marks: Vec::new() };
+        let mut briefing = Briefing { descriptors, variables, marks: Vec::new() };
         for (index, (target, tokens)) in self.targets.iter().zip(grant.tokens()).enumerate() {
             let number = |number: u64| OsString::from(number.to_string());
             for (variable, value) in [

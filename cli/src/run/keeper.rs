@@ -78,7 +78,7 @@ impl Keeper {
             Leftovers::Detach => Some("--close".to_owned()),
         });
         watchdog.args(briefing.marks.iter().map(|mark| format!("--holds={mark}")));
-        // An enclosing run's token must not pass for this one's.
+        // An enclosing run's token or period must not pass for this one's.
         for (variable, _) in env::vars_os().filter(|(it, _)| variables::describes_a_grant(it)) {
             watchdog.env_remove(variable);
         }

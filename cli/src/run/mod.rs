@@ -1,6 +1,7 @@
 //! `tenure run`, and the supervision that it shares with `tenure elect`.
 
 mod ancestors;
+pub(crate) mod calendar;
 mod command;
 mod descendants;
 mod grant;
@@ -28,8 +29,9 @@ pub(crate) use wire::Leftovers;
 use std::{fs::OpenOptions, time::Duration};
 
 use nix::unistd::{dup2_stdin, dup2_stdout};
-use tenure::{AcquireError, Begin, Due, MultiGuard};
+use tenure::{AcquireError, Due, MultiGuard};
 
+use self::{schedule::Schedule, supervision::Work};
 use crate::{args, exit::Failure, timestamp};
 
 /// Runs the command under the lock. Returns the exit code.
@@ -41,7 +43,11 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let request = Request::new(lease, name, mode, wait, args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
     Holder::attend(request, command, async |holder, command| {
-        let locks = schedule::apply(&schedule, started, holder.request()?, holder.report())?;
+        let schedule = Schedule::of(schedule, started, holder.report())?;
+        let mut locks = holder.request()?;
+        if let Some(schedule) = &schedule {
+            locks = schedule.add_to(locks)?;
+        }
         let (guard, due) =
             match holder.wait(async |wait| waiting::acquire(&locks, wait).await).await {
                 Outcome::Granted(granted) => granted,
@@ -55,7 +61,7 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
                 Outcome::Interrupted(code) => return Ok(code),
             };
         holder.announce(&guard);
-        let code = run_if_due(holder, &guard, command, leftovers, due).await;
+        let code = run_if_due(holder, &guard, command, leftovers, schedule.zip(due)).await;
         // The command's result matters more than a signal that only ended the release.
         holder.release(guard.remaining(), || guard.release()).await;
         code
@@ -69,27 +75,27 @@ async fn run_if_due(
     guard: &MultiGuard,
     command: &Invocation,
     leftovers: Leftovers,
-    due: Option<Due>,
+    period: Option<(Schedule, Due)>,
 ) -> Result<u8, Failure> {
-    if let Some(due) = &due {
-        match holder.unless_interrupted(due.begin()).await {
-            Ok(Ok(Begin::Run)) => {}
-            Ok(Ok(Begin::Done { until })) => {
-                holder.report().skipped(until);
+    let mut variables = Vec::new();
+    if let Some((schedule, due)) = &period {
+        match holder.check(schedule.check(due)).await {
+            Ok(Ok(None)) => variables = schedule.variables(due),
+            Ok(Ok(Some(skip))) => {
+                holder.report().skipped(&skip, due);
                 return Ok(0);
             }
-            Ok(Err(error)) => return Err(error.into()),
+            Ok(Err(failure)) => return Err(failure),
             Err(code) => return Ok(code),
         }
     }
-    let ending = holder.hold(guard, command, leftovers, quiet_standard_streams).await?;
-    if let (Some(due), Ending::Exited(0)) = (due, ending) {
-        match holder.unless_interrupted(due.finish()).await {
-            Ok(Ok(())) => holder.report().recorded(due.end()),
-            Ok(Err(error)) => holder.report().not_recorded(&error.into()),
-            Err(code) => {
-                holder.report().not_recorded(&Failure::new(code, "tenure was interrupted"))
-            }
+    let (ending, work) =
+        holder.hold(guard, command, variables, leftovers, quiet_standard_streams).await?;
+    if let Some((schedule, due)) = &period {
+        match work {
+            Work::Done => holder.record(due).await,
+            Work::CutShort if !schedule.counts_failures => holder.report().cut_short(),
+            Work::CutShort | Work::Failed => {}
         }
     }
     Ok(holder.code_after(ending))

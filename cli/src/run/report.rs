@@ -10,7 +10,8 @@ use std::{
 
 use serde_json::{Value, json};
 use tenure::{
-    Clock as _, ErrorKind, Instant, LossReason, ReadToken, SystemClock, Token, TokenWentBack,
+    Clock as _, Due, ErrorKind, Instant, LossReason, ReadToken, Skip, SystemClock, Token,
+    TokenWentBack,
 };
 
 use super::{ancestors::Obstacle, grant::Tokens, wire::Leftovers};
@@ -21,6 +22,10 @@ use crate::{
     output::{json_line, say, write_error},
     store, timestamp, verbose,
 };
+
+/// What to do about a period's record that may be wrong.
+pub(super) const REPAIR: &str = "check the clocks first; then `tenure period show NAME` prints the \
+    record, and `tenure period reset NAME --until TIME` changes it";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Report {
@@ -157,11 +162,46 @@ impl Report {
         }
     }
 
-    pub(super) fn skipped(&self, until: SystemTime) {
-        let until = timestamp::in_seconds(until);
-        self.notice("skipped", json!({ "until": until }), || {
-            format!("{:?} has already run, and is not due again before {until}: skipped", self.name)
+    pub(super) fn skipped(&self, skip: &Skip, due: &Due) {
+        let [until, start, end] = [skip.until, due.start(), due.end()].map(timestamp::in_seconds);
+        let name = &self.name;
+        let mut fields = json!({ "until": until, "unexpected": skip.unexpected });
+        if !skip.unexpected {
+            return self.notice("skipped", fields, || {
+                format!("{name:?} has already run, and is not due again before {until}: skipped")
+            });
+        }
+        let text = format!(
+            "warning: {name:?} is skipped, but may not have run for the period from {start} to \
+             {end}: it is recorded as done until {until}, so a later period has begun, the schedule \
+             or the record was changed, or a clock is wrong; {REPAIR}"
+        );
+        fields["text"] = text.as_str().into();
+        self.warning("skipped", fields, || text);
+    }
+
+    pub(super) fn not_checked_yet(&self, error: &Failure) {
+        self.warning("no_answer", cause(Some(error)), || {
+            format!("{}; it is not yet known whether {:?} is due", error.text, self.name)
         });
+    }
+
+    pub(super) fn not_recorded_yet(&self, error: &Failure) {
+        self.warning("no_answer", cause(Some(error)), || {
+            format!("{}; the run of {:?} is not recorded yet", error.text, self.name)
+        });
+    }
+
+    /// Reports a command that exited 0 after a termination signal.
+    pub(super) fn cut_short(&self) {
+        let text = format!(
+            "the command exited 0 after it was told to stop, so the run is not recorded, and {:?} \
+             is still due",
+            self.name
+        );
+        let fields =
+            json!({ "text": text, "kind": ErrorKind::Other.as_str(), "server_code": null });
+        self.warning("not_recorded", fields, || text.clone());
     }
 
     pub(super) fn recorded(&self, until: SystemTime) {

@@ -1,48 +1,132 @@
-//! `--once-per` and `--at-least`.
+//! `--schedule`, `--once-per` and `--at-least`: which period a run is for, and what its record means.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    ffi::OsString,
+    time::{Duration, SystemTime},
+};
 
-use tenure::{ErrorKind, Period, Request};
+use jiff::tz::TimeZone;
+use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, TurnError};
 
-use super::report::Report;
-use crate::{args::Schedule, exit::Failure, timestamp};
+use super::{
+    calendar::Calendar,
+    report::{REPAIR, Report},
+};
+use crate::{args, duration::spoken, exit::Failure, timestamp, variables};
 
-/// Adds the period of this run to `request`, if it has a schedule. A run belongs to the period in
-/// which it was `started`, however long it then waits for the store and the lock.
-pub(super) fn apply(
-    schedule: &Schedule,
-    started: SystemTime,
-    request: Request,
-    report: &Report,
-) -> Result<Request, Failure> {
-    let (option, period) = match (schedule.once_per, schedule.at_least) {
-        (Some(length), _) => {
-            let offset = whole_seconds("--offset", schedule.offset.unwrap_or_default())?;
-            let length = whole_seconds("--once-per", length)?;
-            let time = schedule.due.unwrap_or(started);
-            if time.duration_since(started).is_ok_and(|ahead| ahead > length) {
-                report.advice(&format!(
-                    "warning: --due is in the future: once this run is recorded, the job cannot run \
-                     for any time before {}",
+/// The schedule of one run.
+pub(super) struct Schedule {
+    /// The option that gave it.
+    option: &'static str,
+    period: Period,
+    calendar: Option<Calendar>,
+    /// The time that selects the period, unless the schedule is a minimum interval.
+    time: Option<SystemTime>,
+    /// Whether the run is recorded before it starts, and not after its success.
+    pub(super) counts_failures: bool,
+}
+
+impl Schedule {
+    /// A run belongs to the period in which it was `started`, however long it then waits for the
+    /// store and the lock.
+    pub(super) fn of(
+        options: args::Schedule,
+        started: SystemTime,
+        report: &Report,
+    ) -> Result<Option<Self>, Failure> {
+        let time = options.due.unwrap_or(started);
+        let zone = options.tz.unwrap_or(TimeZone::UTC);
+        let calendar = options.schedule.map(|cron| Calendar { cron, zone });
+        let (option, period, length) = if let Some(calendar) = &calendar {
+            let bounds = calendar.period(time).ok_or_else(|| {
+                Failure::usage(format_args!(
+                    "--schedule has no period for {}: its firings must lie in the years 1970 to 5000",
                     timestamp::in_seconds(time)
-                ));
-            }
-            let period = Period::of(length).offset(offset).due(time);
-            ("--once-per", if schedule.no_retry { period.no_retry() } else { period })
+                ))
+            })?;
+            let length = bounds.end.duration_since(bounds.start).unwrap_or_default();
+            ("--schedule", Period::between(bounds.start, bounds.end), length)
+        } else if let Some(length) = options.once_per {
+            let offset = whole_seconds("--offset", options.offset.unwrap_or_default())?;
+            let length = whole_seconds("--once-per", length)?;
+            ("--once-per", Period::of(length).offset(offset).due(time), length)
+        } else {
+            return Ok(options.at_least.map(|interval| Self {
+                option: "--at-least",
+                period: Period::at_least(interval),
+                calendar: None,
+                time: None,
+                counts_failures: true,
+            }));
+        };
+        if time.duration_since(started).is_ok_and(|ahead| ahead > length) {
+            report.advice(&format!(
+                "warning: --due is in the future: once this run is recorded, the job cannot run for \
+                 any time before {}",
+                timestamp::in_seconds(time)
+            ));
         }
-        (None, Some(interval)) => ("--at-least", Period::at_least(interval)),
-        (None, None) => return Ok(request),
-    };
-    match request.period(period) {
-        Ok(request) => Ok(request),
-        Err(error) if error.kind() == ErrorKind::Unsupported => {
-            Err(Failure::unsupported(format_args!(
-                "this store has no fences, in which {option} records a run: use another store, such as \
-             a single Redis server, PostgreSQL or etcd"
-            )))
-        }
-        Err(error) => Err(error.into()),
+        let period = if options.no_retry { period.no_retry() } else { period };
+        Ok(Some(Self {
+            option,
+            period,
+            calendar,
+            time: Some(time),
+            counts_failures: options.no_retry,
+        }))
     }
+
+    /// Adds the period to `request`.
+    pub(super) fn add_to(&self, request: Request) -> Result<Request, Failure> {
+        request.period(self.period).map_err(|error| {
+            if error.kind() != ErrorKind::Unsupported {
+                return error.into();
+            }
+            Failure::unsupported(format_args!(
+                "this store has no fences, in which {} records a run: use another store, such as a \
+                 single Redis server, PostgreSQL or etcd",
+                self.option
+            ))
+        })
+    }
+
+    /// Asks the record, and returns the reason to skip the run, if any.
+    pub(super) async fn check(&self, due: &Due) -> Result<Option<Skip>, Failure> {
+        let skip = match due.check().await {
+            Ok(Some(skip)) => skip,
+            Ok(None) => return Ok(None),
+            Err(TurnError::RecordAhead { name, ahead, .. }) => {
+                return Err(record_ahead(&name, ahead));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        // The library does not know the calendar, and accepts a record that is up to a year ahead.
+        let now = timestamp::now();
+        let latest = self.time.map_or(now, |time| time.max(now));
+        let horizon = self.calendar.as_ref().and_then(|calendar| calendar.horizon(latest));
+        if horizon.is_some_and(|horizon| skip.until > horizon) {
+            return Err(record_ahead(
+                &skip.name,
+                skip.until.duration_since(now).unwrap_or_default(),
+            ));
+        }
+        Ok(Some(skip))
+    }
+
+    /// Returns the command's variables. A minimum interval has no period that runs could agree on.
+    pub(super) fn variables(&self, due: &Due) -> Vec<(String, OsString)> {
+        let bounds = [(variables::PERIOD_START, due.start()), (variables::PERIOD_END, due.end())];
+        let bounds = bounds.into_iter().filter(|_| self.time.is_some());
+        bounds.map(|(name, time)| (name.to_owned(), timestamp::in_seconds(time).into())).collect()
+    }
+}
+
+fn record_ahead(name: &LockName, ahead: Duration) -> Failure {
+    Failure::unavailable(format_args!(
+        "\"{name}\" is recorded as done for the next {}, which is more than two periods: a machine's \
+         clock is wrong, a --due was in the future, or the period was shortened; {REPAIR}",
+        spoken(ahead)
+    ))
 }
 
 fn whole_seconds(option: &str, duration: Duration) -> Result<Duration, Failure> {

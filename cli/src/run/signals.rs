@@ -20,6 +20,9 @@ const PASSED_ON: [i32; 9] = [
     libc::SIGCONT,
 ];
 
+/// The signals that ask a process to end.
+pub(super) const TERMINATING: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM];
+
 /// The signals that are meant for the command.
 #[derive(Debug)]
 pub(super) struct Signals {
@@ -31,10 +34,7 @@ impl Signals {
     /// Catches them from now on, but for those that `tenure` was told to ignore (`nohup`): the
     /// command inherits that.
     pub(super) fn catch() -> io::Result<Self> {
-        let ignored = ignored_signals();
-        let streams = PASSED_ON
-            .into_iter()
-            .filter(|number| ignored & (1 << (number - 1)) == 0)
+        let streams = not_ignored(PASSED_ON)
             .map(|number| Ok((number, signal(SignalKind::from_raw(number))?)))
             .collect::<io::Result<_>>()?;
         Ok(Self { streams, farewell: None })
@@ -65,9 +65,10 @@ impl Signals {
     }
 }
 
-/// The mask of signals that this process ignores; none if the system does not tell.
-fn ignored_signals() -> u64 {
+/// Returns those of `signals` that this process does not ignore; all if the system does not tell.
+pub(super) fn not_ignored(signals: impl IntoIterator<Item = i32>) -> impl Iterator<Item = i32> {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+    let ignored = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
+    signals.into_iter().filter(move |number| ignored & (1 << (number - 1)) == 0)
 }

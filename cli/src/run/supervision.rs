@@ -32,6 +32,17 @@ pub(crate) enum Ending {
     TimedOut,
 }
 
+/// Whether a command has done its work. Unlike its [`Ending`], this ignores a lease that was lost only
+/// after the command had ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// It ran to its own end, and exited 0.
+    Done,
+    /// It exited 0, but after a termination signal.
+    CutShort,
+    Failed,
+}
+
 /// Feeds the watchdog until the command is gone. `trouble` is what the store says in place of a renewal.
 pub(super) async fn supervise(
     guard: &dyn Grant,
@@ -41,7 +52,7 @@ pub(super) async fn supervise(
     signals: &mut Signals,
     trouble: &watch::Receiver<Failure>,
     report: &Report,
-) -> Result<Ending, Failure> {
+) -> Result<(Ending, Work), Failure> {
     // Reports why the command is being stopped, unless that is known, and returns the new standing.
     let stopping = |standing: Standing, limits: Limits, remaining| {
         if standing.is_final() {
@@ -61,7 +72,7 @@ pub(super) async fn supervise(
     let mut failures = trouble.clone();
     // The kinds of failure that have been reported since the last good renewal.
     let mut causes = Vec::new();
-    let (mut interrupted, mut done) = (false, false);
+    let (mut interrupted, mut signalled, mut done) = (false, false, false);
     // Then losing the lease while the leftovers are stopped does not change the outcome.
     let mut exited_by_itself = false;
     keeper.order(Order::Stop(limits));
@@ -70,6 +81,7 @@ pub(super) async fn supervise(
             biased;
             note = keeper.note() => match note {
                 Some(Note::Stopping) => {
+                    signalled = true;
                     standing = stopping(standing, limits, guard.remaining().unwrap_or_default());
                 }
                 // Only now the shell can see that its job was suspended. Where there is none, the command goes on.
@@ -85,6 +97,7 @@ pub(super) async fn supervise(
                     report.leftovers(plan.leftovers);
                 }
                 Some(Note::Interrupted) => interrupted = true,
+                Some(Note::Signalled) => signalled = true,
                 Some(Note::Done) => done = true,
                 None => break,
             },
@@ -153,15 +166,21 @@ pub(super) async fn supervise(
         }
     }
     let end = keeper.finish(done).map_err(Failure::system)?;
-    match (standing, end) {
-        (Standing::TimedOut, _) => Ok(Ending::TimedOut),
-        (Standing::Ending, _) if !exited_by_itself => Ok(Ending::Lost),
-        (_, End::Exited(_)) if interrupted => Ok(Ending::Interrupted),
-        (_, End::Exited(code)) => Ok(Ending::Exited(code)),
+    let ending = match (standing, end) {
+        (Standing::TimedOut, _) => Ending::TimedOut,
+        (Standing::Ending, _) if !exited_by_itself => Ending::Lost,
+        (_, End::Exited(_)) if interrupted => Ending::Interrupted,
+        (_, End::Exited(code)) => Ending::Exited(code),
         (_, End::WatchdogDied) => {
-            Err(Failure::system("the watchdog has died, so the command was killed"))
+            return Err(Failure::system("the watchdog has died, so the command was killed"));
         }
-    }
+    };
+    let work = match end {
+        End::Exited(0) if signalled => Work::CutShort,
+        End::Exited(0) => Work::Done,
+        End::Exited(_) | End::WatchdogDied => Work::Failed,
+    };
+    Ok((ending, work))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

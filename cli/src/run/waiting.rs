@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    convert::Infallible,
     future::pending,
     io::{IsTerminal, stderr},
     pin::pin,
@@ -17,13 +18,13 @@ use tenure::{AcquireError, Clock as _, Due, ErrorKind, MultiGuard, Request, Stor
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 use super::{
     ancestors::{Obstacle, Place},
     report::{Report, waiting_line},
-    signals::Signals,
+    signals::{Signals, TERMINATING},
     target::Target,
     terminal::suspend,
 };
@@ -201,6 +202,34 @@ pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Re
     pending().await
 }
 
+/// Calls `report` once for each distinct failure of the store after this call.
+pub(super) fn each_failure(
+    trouble: &mut watch::Receiver<Failure>,
+    report: impl Fn(&Failure),
+) -> impl Future<Output = Infallible> {
+    trouble.mark_unchanged();
+    async move {
+        let mut reported = BTreeSet::new();
+        while trouble.changed().await.is_ok() {
+            let failure = trouble.borrow_and_update().clone();
+            if reported.insert(failure.text.clone()) {
+                report(&failure);
+            }
+        }
+        pending().await
+    }
+}
+
+/// Waits for two [`fatal`] signals, and calls `notice` between them. Signals within a second count as
+/// one, because a wrapper such as timeout(1) sends its signal twice.
+pub(super) async fn fatal_twice(signals: &mut Signals, notice: impl FnOnce()) {
+    fatal(signals).await;
+    let end = Instant::now() + Duration::from_secs(1);
+    while timeout_at(end, fatal(signals)).await.is_ok() {}
+    notice();
+    fatal(signals).await;
+}
+
 /// The next signal that ends the waiting.
 pub(super) async fn fatal(signals: &mut Signals) -> i32 {
     loop {
@@ -208,9 +237,7 @@ pub(super) async fn fatal(signals: &mut Signals) -> i32 {
             libc::SIGTSTP => {
                 suspend(getpid());
             }
-            signal @ (libc::SIGHUP | libc::SIGINT | libc::SIGQUIT | libc::SIGTERM) => {
-                return signal;
-            }
+            signal if TERMINATING.contains(&signal) => return signal,
             _ => {}
         }
     }

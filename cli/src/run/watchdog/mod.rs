@@ -2,7 +2,8 @@
 //!
 //! It is small and has one thread, so that it does its work whatever happens to `tenure run`: that
 //! feeds it the time to stop at, and may itself be killed, be stopped or hang. It is a process group
-//! of its own, with every signal blocked. It keeps the file store's lock open, and ends only after the
+//! of its own (but see [`witness`]), with every signal blocked.
+//! It keeps the file store's lock open, and ends only after the
 //! command and, without `--close`, everything that the command has started.
 //!
 //! What remains: if it is stopped or killed at the same moment as `tenure run`, nobody is left to stop
@@ -11,6 +12,7 @@
 
 mod parent;
 mod wakeup;
+mod witness;
 
 use std::{
     collections::BTreeSet,
@@ -38,6 +40,7 @@ use tenure::{Clock, Instant, SystemClock};
 
 use super::{
     command, descendants, quiet_standard_streams,
+    signals::TERMINATING,
     terminal::Terminal,
     wire::{Limits, Note, Order},
 };
@@ -47,6 +50,7 @@ use crate::{
 };
 use parent::{Gone, Parent};
 use wakeup::Wakeup;
+use witness::Witness;
 
 /// Runs the watchdog until the command and all its descendants are gone. The command's exit code.
 pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
@@ -73,8 +77,9 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
             return Err(failure);
         }
     };
-    quiet_standard_streams();
     let leader = Pid::from_raw(child.id().cast_signed());
+    let witness = Witness::of(leader, terminal.is_some());
+    quiet_standard_streams();
     let watched = Watched {
         child,
         leader,
@@ -84,6 +89,8 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         close: args.close,
         state: State::Running,
         interrupted: false,
+        signalled: false,
+        witness,
     };
     watched.attend(parent, &wakeup).map_err(|error| {
         let _last_resort = descendants::kill_all(&BTreeSet::new());
@@ -125,6 +132,9 @@ struct Watched {
     state: State,
     /// The command ended by an INT from its terminal.
     interrupted: bool,
+    /// A termination signal was passed on to the command.
+    signalled: bool,
+    witness: Witness,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -164,6 +174,9 @@ impl Watched {
                 if self.interrupted {
                     parent.tell(Note::Interrupted);
                 }
+                if self.signalled || self.witness.saw_termination() {
+                    parent.tell(Note::Signalled);
+                }
                 parent.tell(Note::Done);
                 return self.finish();
             }
@@ -197,6 +210,7 @@ impl Watched {
                 self.signal(Signal::SIGCONT);
             }
             Order::Signal(signal) => {
+                self.signalled |= TERMINATING.contains(&signal);
                 if let Ok(signal) = Signal::try_from(signal) {
                     self.signal(signal);
                 }
@@ -279,6 +293,7 @@ impl Watched {
     }
 
     fn kill(self) -> std::io::Result<u8> {
+        self.witness.leave();
         self.signal(Signal::SIGKILL);
         let code = self.finish()?;
         descendants::kill_all(&BTreeSet::new())?;

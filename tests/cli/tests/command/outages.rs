@@ -184,3 +184,62 @@ fn a_refused_login_neither_repeats_a_period_nor_ends_a_wait() {
     waiters[0].tells("skipped");
     assert_eq!((holder.code(), waiters[0].code(), waiters[1].code()), (0, 0, 0));
 }
+
+const DAILY: [&str; 5] = ["run", "--once-per", "1d", "--due", "@1600000000"];
+
+/// Lets a daily job succeed while its store refuses every script, and waits until that is reported.
+fn succeed_unrecorded(home: &Home, server: &Server) -> Running {
+    let mut run = job(home, &server.url(), &[&DAILY[..], &["--ttl", "1h"]].concat());
+    server.ask("acl setuser default -@scripting");
+    run.child.stdin.take().unwrap().write_all(b"0\n").unwrap();
+    assert!(run.tells(r#""event":"no_answer""#).contains(r#""kind":"permission""#));
+    run
+}
+
+#[test]
+fn a_success_is_recorded_despite_a_later_signal_and_the_loss_of_the_lease() {
+    let (server, home) = (Server::start(&[]), Home::new());
+    let mut run = succeed_unrecorded(&home, &server);
+    run.signal(Signal::SIGTERM);
+    run.tells("still recording");
+    assert_eq!(server.ask("del n"), ":1");
+    server.ask("acl setuser default +@all");
+    run.tells(r#""event":"recorded""#);
+    assert_eq!(run.code(), 0);
+    let again = home.output([&DAILY[..], &["--store", &server.url(), "n", "false"]].concat());
+    assert!(stderr(&again).contains("has already run"), "{}", stderr(&again));
+}
+
+#[test]
+fn a_second_signal_gives_up_the_record() {
+    let (server, home) = (Server::start(&[]), Home::new());
+    let mut run = succeed_unrecorded(&home, &server);
+    run.signal(Signal::SIGTERM);
+    run.tells("still recording");
+    run.signal(Signal::SIGTERM);
+    assert!(run.tells(r#""event":"not_recorded""#).contains("interrupted"));
+    assert_eq!(run.code(), 0);
+}
+
+#[test]
+fn the_check_of_a_period_reports_failures_and_obeys_wait_and_signals() {
+    let (server, home) = (postgres::start(&[]).unwrap(), Home::new());
+    let store = url("postgres", &[server.port()]);
+    assert!(home.output(["store", "init", &store]).status.success());
+    psql(
+        &server,
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS \
+         'BEGIN RAISE EXCEPTION ''not now'' USING ERRCODE = ''57P03''; END'; \
+         CREATE TRIGGER refuse BEFORE INSERT ON tenure_v1_fence EXECUTE FUNCTION refuse()",
+    );
+    let start = |wait| {
+        let rest = ["--ttl", "1h", "--wait", wait, "--store", &store, "n", "echo", "ran"];
+        home.start([&DAILY[..], &rest].concat())
+    };
+    let mut stopped = start("1h");
+    stopped.tells("it is not yet known whether");
+    stopped.stop();
+    let mut brief = start("5s");
+    brief.tells("cannot record the period");
+    assert_eq!((brief.rest(), brief.code()), (vec![], 69));
+}

@@ -100,3 +100,26 @@ fn a_command_in_a_pipeline_can_ask_at_the_terminal() {
         assert!(told.iter().any(|line| line.contains("heard hello")), "{lines}: {told:?}");
     }
 }
+
+#[test]
+fn a_scheduled_job_that_handles_a_key_and_exits_0_is_not_recorded() {
+    let home = Home::new();
+    // The signal that tenure passes on shows that the watchdog has finished starting the job.
+    let job = r#"trap "exit 0" INT QUIT; trap "echo up" USR1
+        read _ _ _ tenure _ < /proc/$PPID/stat; kill -USR1 $tenure
+        while :; do sleep 0.05; done"#;
+    let run = |job: &str| {
+        let run = "$TENURE run --once-per 1d --due @1600000000 n -- sh -c";
+        on_a_terminal(&home, &format!("ulimit -c 0; {run} '{job}'; echo code $?"))
+    };
+    for key in [b"\x03", b"\x1c"] {
+        let mut terminal = run(job);
+        while terminal.line().trim_end() != "up" {}
+        terminal.child.stdin.as_ref().unwrap().write_all(key).unwrap();
+        let rest = terminal.rest().concat();
+        assert!(rest.contains("not recorded") && rest.contains("code 0"), "{rest}");
+    }
+    let cleans_up = run(r#"trap "" TERM; sleep 0.2; kill 0; echo ran"#).rest().concat();
+    assert_eq!(cleans_up.replace('\r', ""), "rancode 0");
+    assert!(run("echo ran").rest().concat().contains("has already run"));
+}

@@ -1,0 +1,107 @@
+//! The instants at which a cron expression fires in a time zone, and the periods between them.
+//!
+//! - Local times that a clock change skips fire once, at the change.
+//! - A local time that is repeated fires the first time. If the minute or the hour of the expression
+//!   starts with `*`, it fires both times, because cron starts such a job both times.
+
+mod cron;
+#[cfg(test)]
+mod tests;
+mod zone;
+
+use std::{
+    ops::Range,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use jiff::{
+    Timestamp,
+    civil::DateTime,
+    tz::{AmbiguousOffset, Offset, TimeZone},
+};
+
+pub(crate) use self::{cron::Cron, zone::parse as parse_zone};
+
+/// How long before a firing a start already belongs to it.
+const EARLY_START: Duration = Duration::from_secs(5);
+
+/// Its methods return `None` outside the years 1970 to 5000.
+#[derive(Clone, Debug)]
+pub(super) struct Calendar {
+    pub(super) cron: Cron,
+    pub(super) zone: TimeZone,
+}
+
+impl Calendar {
+    /// Returns the period of a run that starts at `time`: from its firing to the next.
+    pub(super) fn period(&self, time: SystemTime) -> Option<Range<SystemTime>> {
+        let time = timestamp(time.checked_add(EARLY_START)?)?;
+        Some(system_time(self.last_by(time)?)?..system_time(self.first_after(time)?)?)
+    }
+
+    /// Returns the second firing after the end of the period of `time`. A later record is wrong.
+    pub(super) fn horizon(&self, time: SystemTime) -> Option<SystemTime> {
+        let end = timestamp(self.period(time)?.end)?;
+        system_time(self.first_after(self.first_after(end)?)?)
+    }
+
+    /// Returns the first firing after `time`. Each turn searches at one offset from UTC.
+    fn first_after(&self, mut time: Timestamp) -> Option<Timestamp> {
+        let mut inclusive = false;
+        loop {
+            let offset = self.zone.to_offset(time);
+            let local = self.cron.next(offset.to_datetime(time), inclusive)?;
+            let firing = offset.to_timestamp(local).ok()?;
+            (time, inclusive) = match self.zone.following(time).next() {
+                Some(change) if change.timestamp() <= firing => {
+                    if local < change.offset().to_datetime(change.timestamp()) {
+                        return Some(change.timestamp());
+                    }
+                    (change.timestamp(), true)
+                }
+                _ if self.has_fired(local, offset) => (firing, false),
+                _ => return Some(firing),
+            };
+        }
+    }
+
+    /// Returns the last firing at or before `time`.
+    fn last_by(&self, mut time: Timestamp) -> Option<Timestamp> {
+        loop {
+            let offset = self.zone.to_offset(time);
+            let local = self.cron.previous(offset.to_datetime(time))?;
+            let firing = offset.to_timestamp(local).ok()?;
+            time = match self.zone.preceding(shifted(time, 1)?).next().map(|it| it.timestamp()) {
+                Some(change) if firing < change => {
+                    let before = shifted(change, -1)?;
+                    if local >= self.zone.to_offset(before).to_datetime(change) {
+                        return Some(change);
+                    }
+                    before
+                }
+                _ if self.has_fired(local, offset) => shifted(firing, -1)?,
+                _ => return Some(firing),
+            };
+        }
+    }
+
+    /// Returns whether `local` comes for the second time at `offset`, and fires only once.
+    fn has_fired(&self, local: DateTime, offset: Offset) -> bool {
+        let offsets = self.zone.to_ambiguous_timestamp(local).offset();
+        self.cron.has_fixed_times()
+            && matches!(offsets, AmbiguousOffset::Fold { after, .. } if after == offset)
+    }
+}
+
+fn shifted(time: Timestamp, seconds: i64) -> Option<Timestamp> {
+    Timestamp::from_second(time.as_second() + seconds).ok()
+}
+
+/// Drops the fraction of a second.
+fn timestamp(time: SystemTime) -> Option<Timestamp> {
+    Timestamp::from_second(time.duration_since(UNIX_EPOCH).ok()?.as_secs().try_into().ok()?).ok()
+}
+
+fn system_time(time: Timestamp) -> Option<SystemTime> {
+    UNIX_EPOCH.checked_add(Duration::from_secs(time.as_second().try_into().ok()?))
+}
