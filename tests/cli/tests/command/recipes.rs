@@ -10,8 +10,11 @@ use crate::{
 
 /// Returns the block in `language`, with the test's server and programs in place of the examples.
 fn recipe(language: &str, server: &Server) -> String {
-    let page = include_str!("../../../../docs/guide/recipes.md");
-    let (_, rest) = page.split_once(&format!("```{language}\n")).unwrap();
+    let pages = concat!(
+        include_str!("../../../../docs/guide/scheduled-jobs.md"),
+        include_str!("../../../../docs/guide/recipes.md")
+    );
+    let (_, rest) = pages.split_once(&format!("```{language}\n")).unwrap();
     let (block, _) = rest.split_once("```").unwrap();
     block.replace("redis://redis.example", &server.url()).replace("/usr/local/bin/", "bin/")
 }
@@ -28,8 +31,8 @@ fn machine(program: &str, script: &str) -> Home {
 #[test]
 fn the_crontab_runs_the_job_once_on_three_machines() {
     let server = Server::start(&[]);
-    // The length of the period is replaced, so that midnight cannot pass during the test.
-    let crontab = recipe("crontab", &server).replace("--once-per 1d", "--once-per 10000w");
+    // The time is fixed, so that no period can end during the test.
+    let crontab = recipe("crontab", &server).replace("--tz", "--due @1600000000 --tz");
     let (variable, entry) = crontab.trim().split_once('\n').unwrap();
     let (name, value) = variable.split_once('=').unwrap();
     let command = entry.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
