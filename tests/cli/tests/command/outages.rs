@@ -43,13 +43,12 @@ fn wait_does_not_cover_a_refusal() {
 }
 
 #[test]
-fn a_release_or_a_record_that_is_not_confirmed_is_reported() {
+fn a_release_that_is_not_confirmed_is_reported() {
     let (server, home) = (Server::start(&[]), Home::new());
     let script = format!("redis-cli -p {} acl setuser default -@scripting", server.port());
-    let options = "-q --ttl 1h --release-timeout 2s --once-per 1d";
+    let options = "-q --ttl 1h --release-timeout 2s";
     let line = format!("tenure run --store {} {options} n -c '{script}'", server.url());
     let mut run = Running::of(&mut home.shell(&line));
-    run.tells("the command succeeded, but may run again in this period");
     run.tells(r#"did not confirm the release of "n": either it stays locked for up to 1 h"#);
     assert_eq!(run.code(), 0);
 }
@@ -218,6 +217,18 @@ fn a_second_signal_gives_up_the_record() {
     run.tells("still recording");
     run.signal(Signal::SIGTERM);
     assert!(run.tells(r#""event":"not_recorded""#).contains("interrupted"));
+    assert_eq!(run.code(), 0);
+}
+
+#[test]
+fn a_record_that_is_refused_permanently_is_reported() {
+    let (server, home) = (postgres::start(&[]).unwrap(), Home::new());
+    let store = url("postgres", &[server.port()]);
+    assert!(home.output(["store", "init", &store]).status.success());
+    let script = format!("psql -Xq {store} -c 'DROP TABLE tenure_v1_fence CASCADE'");
+    let rest = ["-q", "--store", &store, "n", "-c", &script];
+    let mut run = home.start([&DAILY[..], &rest].concat());
+    run.tells("the command succeeded, but may run again in this period");
     assert_eq!(run.code(), 0);
 }
 
