@@ -3,9 +3,10 @@
 use std::{ffi::OsString, time::Duration};
 
 use tenure::{
-    AcquireError, Clock as _, ErrorKind, Instant, Lock, LockBuilder, LossReason, MultiLock,
+    Access, AcquireError, Clock as _, Due, ErrorKind, Instant, Lock, LockBuilder, LossReason,
     ReadToken, Released, SystemClock,
 };
+use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
 
 use super::{
@@ -15,9 +16,9 @@ use super::{
     keeper::{Briefing, Keeper},
     release::Releases,
     report::Report,
-    request::{Access, Request},
+    request::Request,
     signals::Signals,
-    supervision::{self, Ending, Plan, TimeLimit},
+    supervision::{self, Ending, Plan, Work},
     target::{self, Target},
     waiting,
     wire::Leftovers,
@@ -38,8 +39,8 @@ pub(crate) struct Holder<'a> {
     targets: Vec<Target>,
     /// What is left of `--wait` after connecting.
     wait: Option<Duration>,
-    /// The limit of `--at-most`, and the grace period before it.
-    at_most: Option<(Duration, Duration)>,
+    /// The value of `--at-most`, and its limit, which is not counting yet.
+    at_most: Option<(Duration, TimeLimit)>,
     granted_at: Instant,
     /// The index of the target that the store has last refused.
     contended: watch::Receiver<usize>,
@@ -120,12 +121,13 @@ impl<'a> Holder<'a> {
             })
         });
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
-        let with_grace = |limit| {
-            target::grace_before(limit, request, &targets[0].lock).map(|grace| (limit, grace))
+        let time_limit = |length| {
+            target::time_limit(length, request.lease.grace, targets[0].lock.config())
+                .map(|limit| (length, limit))
         };
         Ok(Ok(Self {
             place: Place::of(&address, &*store),
-            at_most: request.at_most.map(with_grace).transpose()?,
+            at_most: request.at_most.map(time_limit).transpose()?,
             granted_at: Instant::NEVER,
             address,
             targets,
@@ -146,9 +148,8 @@ impl<'a> Holder<'a> {
     }
 
     /// Returns all locks, each in its mode.
-    pub(super) fn multi_lock(&self) -> Result<MultiLock, Failure> {
-        let members = self.targets.iter().map(Target::member).collect::<Result<Vec<_>, _>>()?;
-        MultiLock::new(members).map_err(Failure::usage)
+    pub(super) fn request(&self) -> Result<tenure::Request, Failure> {
+        target::request(&self.targets)
     }
 
     pub(crate) const fn report(&self) -> &'a Report {
@@ -193,15 +194,34 @@ impl<'a> Holder<'a> {
         self.report.busy(&target.name, &holders, behind_writer);
     }
 
-    /// Awaits `work`. Returns the exit code instead if a signal comes first.
-    pub(super) async fn unless_interrupted<T>(
-        &mut self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, u8> {
+    /// Awaits the `check` of a period. Returns the exit code instead if a signal comes first.
+    pub(super) async fn check<T>(&mut self, check: impl Future<Output = T>) -> Result<T, u8> {
+        let failures =
+            waiting::each_failure(&mut self.trouble, |it| self.report.not_checked_yet(it));
         tokio::select! {
             biased;
-            output = work => Ok(output),
+            output = check => Ok(output),
             signal = waiting::fatal(&mut self.signals) => Err(exit::heard(signal)),
+            never = failures => match never {},
+        }
+    }
+
+    /// Records a success. Giving up would repeat the job, so that takes two signals.
+    pub(super) async fn record(&mut self, due: &Due) {
+        let report = self.report;
+        let failures = waiting::each_failure(&mut self.trouble, |it| report.not_recorded_yet(it));
+        let notice = || report.advice("still recording the run; another signal gives up");
+        let outcome = tokio::select! {
+            biased;
+            outcome = due.finish() => outcome.map_err(Failure::from),
+            () = waiting::fatal_twice(&mut self.signals, notice) => {
+                Err(Failure::unavailable("tenure was interrupted"))
+            }
+            never = failures => match never {},
+        };
+        match outcome {
+            Ok(()) => report.recorded(due.end()),
+            Err(failure) => report.not_recorded(&failure),
         }
     }
 
@@ -219,23 +239,25 @@ impl<'a> Holder<'a> {
         }
     }
 
-    /// Runs `command` until it ends or must be stopped. Calls `started` once it has its streams.
+    /// Runs `command`, with these `variables` besides those of the grant, until it ends or must be
+    /// stopped. Calls `started` once it has its streams.
     pub(crate) async fn hold(
         &mut self,
         grant: &dyn Grant,
         command: &Invocation,
+        variables: Vec<(String, OsString)>,
         leftovers: Leftovers,
         started: impl FnOnce(),
-    ) -> Result<Ending, Failure> {
+    ) -> Result<(Ending, Work), Failure> {
         let grace = self.lock().config().grace();
-        let time_limit =
-            self.at_most.map(|(limit, grace)| TimeLimit::new(self.granted_at, limit, grace));
-        let plan = Plan { grace, leftovers, time_limit, on_file_store: self.address.is_folder() };
+        let mut at_most = self.at_most;
+        at_most.iter_mut().for_each(|(_, limit)| limit.start(self.granted_at));
+        let plan = Plan { grace, leftovers, at_most, on_file_store: self.address.is_folder() };
         let Some(basis) = grant.basis() else {
             self.report.lost(plan.reported(grant.loss().unwrap_or(LossReason::Expired)));
-            return Ok(Ending::Lost);
+            return Ok((Ending::Lost, Work::Failed));
         };
-        let briefing = self.briefing(grant)?;
+        let briefing = self.briefing(grant, variables)?;
         if let Some(program) = command.words().first() {
             tracing::debug!("executing {:?}", secrets::redact(program));
         }
@@ -246,9 +268,13 @@ impl<'a> Holder<'a> {
         supervision::supervise(grant, basis, plan, keeper, signals, trouble, self.report).await
     }
 
-    fn briefing(&self, grant: &dyn Grant) -> Result<Briefing, Failure> {
+    fn briefing(
+        &self,
+        grant: &dyn Grant,
+        variables: Vec<(String, OsString)>,
+    ) -> Result<Briefing, Failure> {
         let descriptors = grant.descriptors(self.lock()).map_err(Failure::system)?;
-        let mut briefing = Briefing { descriptors, variables: Vec::new(), marks: Vec::new() };
+        let mut briefing = Briefing { descriptors, variables, marks: Vec::new() };
         for (index, (target, tokens)) in self.targets.iter().zip(grant.tokens()).enumerate() {
             let number = |number: u64| OsString::from(number.to_string());
             for (variable, value) in [

@@ -6,6 +6,7 @@ use nix::{
     unistd::{Pid, getpid},
 };
 use tenure::{Basis, Clock, Instant, LossReason, Status, SystemClock};
+use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -31,6 +32,17 @@ pub(crate) enum Ending {
     TimedOut,
 }
 
+/// Whether a command has done its work. Unlike its [`Ending`], this ignores a lease that was lost only
+/// after the command had ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// It ran to its own end, and exited 0.
+    Done,
+    /// It exited 0, but after a termination signal.
+    CutShort,
+    Failed,
+}
+
 /// Feeds the watchdog until the command is gone. `trouble` is what the store says in place of a renewal.
 pub(super) async fn supervise(
     guard: &dyn Grant,
@@ -40,14 +52,14 @@ pub(super) async fn supervise(
     signals: &mut Signals,
     trouble: &watch::Receiver<Failure>,
     report: &Report,
-) -> Result<Ending, Failure> {
+) -> Result<(Ending, Work), Failure> {
     // Reports why the command is being stopped, unless that is known, and returns the new standing.
     let stopping = |standing: Standing, limits: Limits, remaining| {
         if standing.is_final() {
             return standing;
         }
-        if let Some(time_limit) = plan.time_limit.filter(|it| it.stop.term_at == limits.term_at) {
-            report.timed_out(time_limit.length);
+        if let Some((length, _)) = plan.at_most.filter(|(_, it)| it.due() == Some(limits.term_at)) {
+            report.timed_out(length);
             return Standing::TimedOut;
         }
         let error = (standing == Standing::AtRisk).then(|| trouble.borrow().clone());
@@ -60,7 +72,7 @@ pub(super) async fn supervise(
     let mut failures = trouble.clone();
     // The kinds of failure that have been reported since the last good renewal.
     let mut causes = Vec::new();
-    let (mut interrupted, mut done) = (false, false);
+    let (mut interrupted, mut signalled, mut done) = (false, false, false);
     // Then losing the lease while the leftovers are stopped does not change the outcome.
     let mut exited_by_itself = false;
     keeper.order(Order::Stop(limits));
@@ -69,6 +81,7 @@ pub(super) async fn supervise(
             biased;
             note = keeper.note() => match note {
                 Some(Note::Stopping) => {
+                    signalled = true;
                     standing = stopping(standing, limits, guard.remaining().unwrap_or_default());
                 }
                 // Only now the shell can see that its job was suspended. Where there is none, the command goes on.
@@ -84,6 +97,7 @@ pub(super) async fn supervise(
                     report.leftovers(plan.leftovers);
                 }
                 Some(Note::Interrupted) => interrupted = true,
+                Some(Note::Signalled) => signalled = true,
                 Some(Note::Done) => done = true,
                 None => break,
             },
@@ -145,22 +159,28 @@ pub(super) async fn supervise(
             signal = signals.next() => keeper.order(Order::Signal(signal)),
             () = plan.overdue(limits) => {
                 keeper.kill();
-                if plan.time_limit.is_some_and(|it| it.stop == limits) {
+                if plan.time_limit() == limits {
                     standing = stopping(standing, limits, Duration::ZERO);
                 }
             }
         }
     }
     let end = keeper.finish(done).map_err(Failure::system)?;
-    match (standing, end) {
-        (Standing::TimedOut, _) => Ok(Ending::TimedOut),
-        (Standing::Ending, _) if !exited_by_itself => Ok(Ending::Lost),
-        (_, End::Exited(_)) if interrupted => Ok(Ending::Interrupted),
-        (_, End::Exited(code)) => Ok(Ending::Exited(code)),
+    let ending = match (standing, end) {
+        (Standing::TimedOut, _) => Ending::TimedOut,
+        (Standing::Ending, _) if !exited_by_itself => Ending::Lost,
+        (_, End::Exited(_)) if interrupted => Ending::Interrupted,
+        (_, End::Exited(code)) => Ending::Exited(code),
         (_, End::WatchdogDied) => {
-            Err(Failure::system("the watchdog has died, so the command was killed"))
+            return Err(Failure::system("the watchdog has died, so the command was killed"));
         }
-    }
+    };
+    let work = match end {
+        End::Exited(0) if signalled => Work::CutShort,
+        End::Exited(0) => Work::Done,
+        End::Exited(_) | End::WatchdogDied => Work::Failed,
+    };
+    Ok((ending, work))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,27 +199,14 @@ impl Standing {
     }
 }
 
-/// The limit of `--at-most`. The watchdog enforces it like the end of the lease, and the lock is
-/// released only when the command is gone.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct TimeLimit {
-    length: Duration,
-    stop: Limits,
-}
-
-impl TimeLimit {
-    pub(super) fn new(granted_at: Instant, length: Duration, grace: Duration) -> Self {
-        let end = granted_at.checked_add(length);
-        Self { length, stop: end.map_or(Limits::NONE, |end| ending_by(end, grace)) }
-    }
-}
-
 /// When a command is to be stopped, as its lease stands.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub(super) grace: Duration,
     pub(super) leftovers: Leftovers,
-    pub(super) time_limit: Option<TimeLimit>,
+    /// The value of `--at-most`, and its limit. The watchdog enforces that like the end of the lease,
+    /// and the lock is released only when the command is gone.
+    pub(super) at_most: Option<(Duration, TimeLimit)>,
     pub(super) on_file_store: bool,
 }
 
@@ -220,11 +227,19 @@ impl Plan {
             // A session ends without notice.
             Basis::Session { .. } | _ => Limits::NONE,
         };
-        let limit = self.time_limit.map_or(Limits::NONE, |limit| limit.stop);
+        let limit = self.time_limit();
         Limits {
             term_at: lease.term_at.min(limit.term_at),
             kill_at: lease.kill_at.min(limit.kill_at),
         }
+    }
+
+    fn time_limit(self) -> Limits {
+        let limits = |(_, limit): (_, TimeLimit)| {
+            let kill_at = before(limit.end(), margin(limit.grace()));
+            Some(Limits { term_at: limit.due()?, kill_at })
+        };
+        self.at_most.and_then(limits).unwrap_or(Limits::NONE)
     }
 
     /// TERM now, and KILL after no more than the grace.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    convert::Infallible,
     future::pending,
     io::{IsTerminal, stderr},
     pin::pin,
@@ -13,17 +14,17 @@ use nix::{
     libc,
     unistd::{getpgrp, getpid, tcgetpgrp},
 };
-use tenure::{AcquireError, Clock as _, ErrorKind, MultiGuard, MultiLock, Store, SystemClock};
+use tenure::{AcquireError, Clock as _, Due, ErrorKind, MultiGuard, Request, Store, SystemClock};
 use terminal_size::{Width, terminal_size_of};
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 use super::{
     ancestors::{Obstacle, Place},
     report::{Report, waiting_line},
-    signals::Signals,
+    signals::{Signals, TERMINATING},
     target::Target,
     terminal::suspend,
 };
@@ -111,20 +112,19 @@ pub(super) async fn outlasting_refused_logins<G>(
 /// Acquires `locks` within `wait`. A short wait gets one whole attempt, like `--no-wait`, so that it
 /// does not fail on a free lock.
 pub(super) async fn acquire(
-    locks: &MultiLock,
+    locks: &Request,
     wait: Option<Duration>,
-) -> Result<MultiGuard, AcquireError> {
-    let Some(limit) = wait else { return locks.acquire().await };
-    if limit >= SHORT_WAIT {
-        return locks.acquire_timeout(limit).await;
-    }
+) -> Result<(MultiGuard, Option<Due>), AcquireError> {
+    let Some(limit) = wait.filter(|limit| *limit < SHORT_WAIT) else {
+        return locks.acquire_locks(wait).await;
+    };
     let started = SystemClock::default().now();
-    let first = locks.try_acquire().await;
+    let first = locks.acquire_locks(Some(Duration::ZERO)).await;
     let left = limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     if left.is_zero() || !matches!(first, Err(AcquireError::Busy(_))) {
         return first;
     }
-    match locks.acquire_timeout(left).await {
+    match locks.acquire_locks(Some(left)).await {
         Err(AcquireError::Failed(error)) if !store::is_permanent(&error) => first,
         second => second,
     }
@@ -204,6 +204,34 @@ pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Re
     pending().await
 }
 
+/// Calls `report` once for each distinct failure of the store after this call.
+pub(super) fn each_failure(
+    trouble: &mut watch::Receiver<Failure>,
+    report: impl Fn(&Failure),
+) -> impl Future<Output = Infallible> {
+    trouble.mark_unchanged();
+    async move {
+        let mut reported = BTreeSet::new();
+        while trouble.changed().await.is_ok() {
+            let failure = trouble.borrow_and_update().clone();
+            if reported.insert(failure.text.clone()) {
+                report(&failure);
+            }
+        }
+        pending().await
+    }
+}
+
+/// Waits for two [`fatal`] signals, and calls `notice` between them. Signals within a second count as
+/// one, because a wrapper such as timeout(1) sends its signal twice.
+pub(super) async fn fatal_twice(signals: &mut Signals, notice: impl FnOnce()) {
+    fatal(signals).await;
+    let end = Instant::now() + Duration::from_secs(1);
+    while timeout_at(end, fatal(signals)).await.is_ok() {}
+    notice();
+    fatal(signals).await;
+}
+
 /// The next signal that ends the waiting.
 pub(super) async fn fatal(signals: &mut Signals) -> i32 {
     loop {
@@ -211,9 +239,7 @@ pub(super) async fn fatal(signals: &mut Signals) -> i32 {
             libc::SIGTSTP => {
                 suspend(getpid());
             }
-            signal @ (libc::SIGHUP | libc::SIGINT | libc::SIGQUIT | libc::SIGTERM) => {
-                return signal;
-            }
+            signal if TERMINATING.contains(&signal) => return signal,
             _ => {}
         }
     }
