@@ -161,7 +161,13 @@ async fn attempt(
     let acls = connection.acls();
     let options = CreateMode::Persistent.with_acls(acls);
     let mut transaction = client.new_multi_writer();
-    match judge(data, token).map_err(Trouble::Refused)? {
+    let entry = judge(data, token);
+    if token == Token::MIN && matches!(entry, Err(Refusal::Stale(_))) {
+        // A period's record is learnt from this rejection, and a follower may have answered the read.
+        transaction.add_check_version(path, version)?;
+        commit(&mut transaction).await?;
+    }
+    match entry.map_err(Trouble::Refused)? {
         Entry::Create(token) => {
             if let Some((folder, _)) =
                 path.rsplit_once('/').filter(|(folder, _)| !folder.is_empty())
@@ -181,7 +187,7 @@ async fn attempt(
             Kind::Delete { path } => transaction.add_delete(path, None)?,
         }
     }
-    commit(transaction).await
+    commit(&mut transaction).await
 }
 
 /// Sets the fence to `new` if its token is `expected`, and returns whether it was. Returns `None` if
@@ -208,7 +214,7 @@ async fn reset(
     }
 }
 
-async fn commit(mut transaction: MultiWriter<'_>) -> Result<(), Trouble> {
+async fn commit(transaction: &mut MultiWriter<'_>) -> Result<(), Trouble> {
     use zookeeper_client::MultiWriteError::OperationFailed;
     match transaction.commit().await {
         Ok(_) => Ok(()),

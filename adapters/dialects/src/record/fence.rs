@@ -15,7 +15,7 @@ pub type Verdict = Result<(), StaleToken>;
 /// access can lock others out this way.
 #[must_use]
 pub const fn install(token: Token) -> (Offer, Step<Verdict>) {
-    (Offer { token }, Step::Send(Operation::Read))
+    (Offer { token, verdict: Ok(()) }, Step::Send(Operation::Read))
 }
 
 /// Starts checking `token`, and raises the fence to it if it is accepted.
@@ -37,23 +37,35 @@ pub fn verdict(highest: Option<Token>, token: Token) -> Verdict {
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     token: Token,
+    /// The result if the write in flight succeeds.
+    verdict: Verdict,
 }
 
 impl Offer {
     /// Handles the response. If another client wrote first, the record is read again.
     ///
     /// The record is replaced even if it has this token already: a read may be stale, and only a
-    /// conditional write proves that it was not.
+    /// conditional write proves that it was not. So is a record that rejects [`Token::MIN`], because
+    /// that is how a [period's record](tenure_core::PeriodCheck) is learnt.
     #[must_use]
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let raised = Record { token: Some(self.token), holder: None };
         match answer {
-            Answer::Found(record, version, _) => match verdict(record.token, self.token) {
-                Ok(()) => Step::Send(Operation::Replace(raised, version)),
-                stale => Step::Done(Ok(stale)),
-            },
-            Answer::Missing => Step::Send(Operation::Create(raised)),
-            Answer::Written(_) => Step::Done(Ok(Ok(()))),
+            Answer::Found(record, version, _) => {
+                self.verdict = verdict(record.token, self.token);
+                match self.verdict {
+                    Ok(()) => Step::Send(Operation::Replace(raised, version)),
+                    Err(_) if self.token == Token::MIN => {
+                        Step::Send(Operation::Replace(record, version))
+                    }
+                    stale => Step::Done(Ok(stale)),
+                }
+            }
+            Answer::Missing => {
+                self.verdict = Ok(());
+                Step::Send(Operation::Create(raised))
+            }
+            Answer::Written(_) => Step::Done(Ok(self.verdict)),
             Answer::Changed => Step::Send(Operation::Read),
             Answer::Failed(trouble) => Step::Done(Err(trouble)),
         }
@@ -121,6 +133,19 @@ mod tests {
         let stale = Fence::restored(token(35)).admit(token(34));
         assert_eq!(offer.next(found(35)), Step::Done(Ok(stale)));
         assert_eq!(offer.next(Answer::Failed(Trouble::Denied)), Step::Done(Err(Trouble::Denied)));
+    }
+
+    #[test]
+    fn the_lowest_token_is_rejected_only_by_a_record_that_a_write_confirms() {
+        let (old, new) = (Version::read("7").unwrap(), Version::read("8").unwrap());
+        let at = |number| Record { token: Some(token(number)), holder: None };
+        let found = |number, version| Answer::Found(at(number), version, Duration::ZERO);
+        let (mut offer, _) = admit(Token::MIN);
+        assert_eq!(offer.next(found(34, old)), Step::Send(Operation::Replace(at(34), old)));
+        assert_eq!(offer.next(Answer::Changed), Step::Send(Operation::Read));
+        assert_eq!(offer.next(found(35, new)), Step::Send(Operation::Replace(at(35), new)));
+        let stale = Fence::restored(token(35)).admit(Token::MIN);
+        assert_eq!(offer.next(Answer::Written(new)), Step::Done(Ok(stale)));
     }
 
     #[test]

@@ -63,6 +63,25 @@ async fn a_check_alone_raises_the_fence() {
     }
 }
 
+/// A follower can answer a read with an old token, and a period's record is learnt from a rejection.
+#[tokio::test]
+async fn the_rejection_of_the_lowest_token_names_the_current_one() {
+    let server = server(&[]);
+    let proxy = Proxy::before(server.port()).await.unwrap();
+    let (slow, fast) = (store(proxy.port()).await, store(server.port()).await);
+    let raise = async |token| fast.fences().unwrap().install(b"orders", at(token)).await.unwrap();
+    raise(33).await;
+
+    proxy.hold(true);
+    let late = tokio::spawn(async move { slow.fences().unwrap().admit(b"orders", at(1)).await });
+    proxy.heard().await;
+    // The reply to the read is on its way.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    raise(35).await;
+    proxy.hold(false);
+    assert_eq!(highest(late.await.unwrap()), 35);
+}
+
 #[tokio::test]
 async fn all_of_a_write_is_done_or_nothing() {
     let server = server(&[]);
