@@ -3,6 +3,7 @@
 mod admin;
 mod args;
 mod break_lock;
+mod calendar;
 mod demo;
 mod doctor;
 mod duration;

@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 
 use tenure::StoreAddress;
 
-use crate::{exit::Failure, run::calendar::Cron};
+use crate::{calendar::Cron, exit::Failure};
 
 const ADVICE: &str = "give the store's URL with --store or in TENURE_STORE";
 

@@ -11,9 +11,8 @@ use tenure::Access;
 
 use super::store::StoreArgs;
 use crate::{
-    duration, exit,
-    run::calendar::{self, Cron},
-    timestamp,
+    calendar::{self, Cron},
+    duration, exit, timestamp,
 };
 
 /// The most holders that `--limit` allows.

@@ -1,7 +1,6 @@
 //! `tenure run`, and the supervision that it shares with `tenure elect`.
 
 mod ancestors;
-pub(crate) mod calendar;
 mod command;
 mod descendants;
 mod grant;

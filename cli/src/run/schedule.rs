@@ -8,11 +8,8 @@ use std::{
 use jiff::tz::TimeZone;
 use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, TurnError};
 
-use super::{
-    calendar::Calendar,
-    report::{REPAIR, Report},
-};
-use crate::{args, duration::spoken, exit::Failure, timestamp, variables};
+use super::report::{REPAIR, Report};
+use crate::{args, calendar::Calendar, duration::spoken, exit::Failure, timestamp, variables};
 
 /// The schedule of one run.
 pub(super) struct Schedule {

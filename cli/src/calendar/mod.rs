@@ -27,20 +27,20 @@ const EARLY_START: Duration = Duration::from_secs(5);
 
 /// Its methods return `None` outside the years 1970 to 5000.
 #[derive(Clone, Debug)]
-pub(super) struct Calendar {
-    pub(super) cron: Cron,
-    pub(super) zone: TimeZone,
+pub(crate) struct Calendar {
+    pub(crate) cron: Cron,
+    pub(crate) zone: TimeZone,
 }
 
 impl Calendar {
     /// Returns the period of a run that starts at `time`: from its firing to the next.
-    pub(super) fn period(&self, time: SystemTime) -> Option<Range<SystemTime>> {
+    pub(crate) fn period(&self, time: SystemTime) -> Option<Range<SystemTime>> {
         let time = timestamp(time.checked_add(EARLY_START)?)?;
         Some(system_time(self.last_by(time)?)?..system_time(self.first_after(time)?)?)
     }
 
     /// Returns the second firing after the end of the period of `time`. A later record is wrong.
-    pub(super) fn horizon(&self, time: SystemTime) -> Option<SystemTime> {
+    pub(crate) fn horizon(&self, time: SystemTime) -> Option<SystemTime> {
         let end = timestamp(self.period(time)?.end)?;
         system_time(self.first_after(self.first_after(end)?)?)
     }
