@@ -96,7 +96,7 @@ impl Turn {
     ///
     /// # Errors
     ///
-    /// The same as [`Due::finish`]. The lock is released in any case.
+    /// The same as [`Due::finish_and_release`], which does not record a job that was told to stop.
     pub async fn done(self) -> Result<Released, TurnError> {
         self.due.finish_and_release(self.guard.into()).await
     }

@@ -66,11 +66,9 @@ impl Turn {
     ///
     /// # Errors
     ///
-    /// The same as [`Due::finish`]. The lock is released in any case.
+    /// The same as [`Due::finish_and_release`], which does not record a job that was told to stop.
     pub fn done(self) -> Result<Released, TurnError> {
-        let recorded = pending::wait(self.due.finish());
-        let released = self.guard.release();
-        recorded?.map(|()| released)
+        pending::wait(self.due.finish_and_release(self.guard.into_async().into()))?
     }
 
     /// Releases the lock after a failed run, so that the next caller runs the job.

@@ -1,7 +1,7 @@
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::Either;
-use tenure_core::{PeriodCheck, PeriodStep, Wait};
+use tenure_core::{LossReason, PeriodCheck, PeriodStep, Wait};
 use tenure_store::StoreError;
 
 use super::{
@@ -9,7 +9,7 @@ use super::{
     record::{Record, system_time, time_of_day},
     skip::Skip,
 };
-use crate::{process::thread, sharing::MultiGuard, status::Released};
+use crate::{process::thread, sharing::MultiGuard, status::Released, watch::Watch};
 
 /// One period of one job, from [`Period::current`](crate::Period::current) or a
 /// [`Request`](crate::Request).
@@ -106,7 +106,8 @@ impl Due {
     ///
     /// # Errors
     ///
-    /// The same as [`finish`](Self::finish). The lock is released in any case.
+    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the
+    /// guard's grace period has begun, or its time limit has passed. The lock is released in any case.
     ///
     /// # Panics
     ///
@@ -115,13 +116,22 @@ impl Due {
         &self,
         guard: MultiGuard,
     ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
+        let is_stopped = was_told_to_stop(&guard.watch()) && self.records_success();
         let record = self.record_success();
         let both = detached(self.record.background, async move {
-            let recorded = record.await;
+            let recorded =
+                if is_stopped { Err(TurnError::Stopped) } else { record.await.map_err(Into::into) };
             let released = guard.clean_up().await;
             recorded.map(|()| released)
         });
-        async move { Ok(both.await??) }
+        async move { both.await? }
+    }
+
+    /// Returns whether the record is written after the job, and not before.
+    fn records_success(&self) -> bool {
+        let mut check = self.check;
+        check.succeeded();
+        check.poll() != PeriodStep::Recorded
     }
 
     fn record_success(&self) -> impl Future<Output = Result<(), StoreError>> + Send + use<> {
@@ -155,6 +165,12 @@ impl Due {
         }
         Ok(Some(skip))
     }
+}
+
+/// Work that heeds the warning returns as if it had succeeded. Any other loss fails `run` and `check`,
+/// so a caller that still reports a success knows that the job had ended.
+fn was_told_to_stop(lease: &Watch) -> bool {
+    lease.check().map_or_else(|lost| lost.reason == LossReason::TimeLimit, |()| lease.should_stop())
 }
 
 /// Starts `work` on the runtime that drives the store's leases. Dropping the result does not stop it.

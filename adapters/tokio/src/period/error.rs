@@ -36,6 +36,8 @@ pub enum TurnError {
     },
     /// The lease was lost before the job could start.
     Lost(Lost),
+    /// The job was told to stop, so it is not recorded as a success.
+    Stopped,
 }
 
 impl TurnError {
@@ -48,7 +50,7 @@ impl TurnError {
                 ErrorKind::InvalidArgument
             }
             Self::Store(error) => error.kind(),
-            Self::RecordAhead { .. } => ErrorKind::Other,
+            Self::RecordAhead { .. } | Self::Stopped => ErrorKind::Other,
             Self::Lost(error) => error.kind(),
         }
     }
@@ -64,7 +66,8 @@ impl TurnError {
             | Self::NotExclusive
             | Self::Name(_)
             | Self::RecordAhead { .. }
-            | Self::Lost(_) => None,
+            | Self::Lost(_)
+            | Self::Stopped => None,
         }
     }
 }
@@ -110,6 +113,9 @@ impl fmt::Display for TurnError {
                 rounded(*ahead)
             ),
             Self::Lost(error) => error.fmt(f),
+            Self::Stopped => {
+                f.write_str("the job was told to stop, so it is not recorded, and may run again")
+            }
         }
     }
 }
@@ -124,7 +130,8 @@ impl Error for TurnError {
             | Self::NotExclusive
             | Self::Name(_)
             | Self::RecordAhead { .. }
-            | Self::Lost(_) => None,
+            | Self::Lost(_)
+            | Self::Stopped => None,
         }
     }
 }

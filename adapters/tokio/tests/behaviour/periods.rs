@@ -224,6 +224,18 @@ async fn skipped(lock: &Lock, period: Period) -> Skip {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_period_on_several_locks_is_recorded_for_the_first() {
+    let (job, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_300)));
+    // It sorts first, and its store has no fences.
+    let data = Lock::new(TestStore::new(), "data").unwrap();
+    let request = Request::new([job.clone(), data].map(|lock| (lock, Access::Exclusive))).unwrap();
+    let outcome = request.period(period).unwrap().acquire(None).await.unwrap();
+    let Outcome::Granted(guard, Some(due)) = outcome else { panic!("{outcome:?}") };
+    due.finish_and_release(guard).await.unwrap();
+    assert!(!skipped(&job, period).await.unexpected);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_run_after_the_record_is_due_whatever_its_period() {
     let lock = Fenced::new().lock();
     assert!(runs(&lock, Period::of(HOUR).due(at(7_300))).await);
@@ -292,6 +304,34 @@ async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures(
     tokio::time::sleep(10 * SECOND).await;
     eventually("released", || store.locks.is_free()).await;
     assert_eq!((store.record(), failures.load(Ordering::Relaxed)), (10_800, 320));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_was_told_to_stop_is_not_recorded() {
+    let store = Fenced::new();
+    let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new());
+    let (lock, period) =
+        (builder.at_most(60 * SECOND).build().unwrap(), Period::of(HOUR).due(at(7_200)));
+    for overrun in [Duration::ZERO, 60 * SECOND] {
+        let turn = lock.once_per(period).await.unwrap().unwrap();
+        turn.run(turn.stopping()).await.unwrap();
+        tokio::time::sleep(overrun).await;
+        let error = turn.done().await.unwrap_err();
+        assert!(matches!(error, TurnError::Stopped), "{error}");
+        assert!(store.locks.is_free() && store.record() == 1);
+    }
+    let turn = lock.once_per(period.no_retry()).await.unwrap().unwrap();
+    turn.stopping().await;
+    assert!(turn.done().await.is_ok(), "it was recorded before it began");
+}
+
+#[test]
+fn the_blocking_form_does_not_record_a_job_that_was_told_to_stop() {
+    let lock = blocking::Lock::builder(Fenced::new(), "job").at_most(2 * SECOND).build().unwrap();
+    let period = Period::of(HOUR).due(at(7_200));
+    let turn = lock.once_per(period).unwrap().unwrap();
+    blocking::Pending::new(turn.as_async().stopping()).wait();
+    assert!(matches!(turn.done(), Err(TurnError::Stopped)));
 }
 
 #[test]
