@@ -10,8 +10,11 @@ use crate::shell::root;
 pub(crate) fn names_existing_tests() -> Result<()> {
     let read = |path: &str| fs::read_to_string(root().join(path)).unwrap_or_default();
     let mut wrong = Vec::new();
+    let mut names = vec!["entry-points.md".into()];
     for entry in fs::read_dir(root().join("docs/stores"))? {
-        let name = entry?.file_name();
+        names.push(entry?.file_name());
+    }
+    for name in names {
         let page = format!("docs/evidence/{}", name.display());
         let text = read(&page);
         let tests = named_tests(&text);

@@ -451,6 +451,20 @@ static void a_job_runs_until_it_has_succeeded_in_its_period(void)
     REQUIRE(!strstr(tenure_client_error_message(), "already") && !is_busy(store, "daily", NULL));
 }
 
+static void a_period_on_several_locks_is_recorded_for_the_first(void)
+{
+    if (!given.fences)
+        return;
+    tenure_client_member members[] = {{.name = "report", .name_length = 6}, {.name = "data", .name_length = 4}};
+    tenure_client_schedule daily = {.once_per_ms = DAY * 1000, .due = 10 * DAY};
+    tenure_client_lease both;
+    OK(tenure_client_acquire_scheduled(store, members, 2, &daily, NULL, LONG, &both));
+    REQUIRE(is_busy(store, "data", NULL));
+    OK(tenure_client_done(both));
+    EXPECT(ALREADY_DONE, run_job("report", &daily, tenure_client_done));
+    OK(run_job("data", &daily, tenure_client_done));
+}
+
 static void a_failed_run_can_count(void)
 {
     if (!given.fences)
@@ -608,6 +622,7 @@ static void (*cases[])(void) = {
     at_most_warns_one_grace_before,
     at_most_within_the_grace,
     a_job_runs_until_it_has_succeeded_in_its_period,
+    a_period_on_several_locks_is_recorded_for_the_first,
     a_failed_run_can_count,
     a_job_that_was_told_to_stop_is_not_recorded,
     the_canceller_and_the_timeout_cover_the_check,

@@ -163,3 +163,26 @@ fn shortest_ttl(too_short: Duration, works: impl Fn(Duration) -> bool) -> Option
     let step = if high < 1_000 { 10 } else { 1_000 };
     Some(Duration::from_millis(high.next_multiple_of(step)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grace_ms(limit: u64, grace: Option<u64>) -> Option<u128> {
+        let (limit, grace) = (Duration::from_millis(limit), grace.map(Duration::from_millis));
+        time_limit(limit, grace, &LeaseConfig::default()).ok().map(|it| it.grace().as_millis())
+    }
+
+    #[test]
+    fn at_most_warns_one_grace_before() {
+        assert_eq!(grace_ms(3_600_000, None), Some(3_000));
+        assert_eq!(grace_ms(10_000, None), Some(1_000));
+        assert_eq!(grace_ms(10_000, Some(8_000)), Some(8_000));
+    }
+
+    #[test]
+    fn at_most_within_the_grace() {
+        assert_eq!(grace_ms(100, None), Some(50));
+        assert_eq!(grace_ms(2_000, Some(2_000)), None);
+    }
+}

@@ -235,3 +235,13 @@ fn a_record_beyond_two_more_firings_is_an_error() {
         assert!(stderr(&output).contains("check the clocks first; then `tenure period show"));
     }
 }
+
+#[test]
+fn a_period_on_several_locks_is_recorded_for_the_first() {
+    let home = Home::new();
+    let period = "--once-per 1d --due 2020-03-01T03:00:00Z";
+    assert!(ran(&home, &format!("{period} --also data"), 0));
+    assert!(!ran(&home, period, 0));
+    let other = home.shell(&format!("tenure run {period} data echo ran")).output().unwrap();
+    assert_eq!(stdout(&other), "ran\n");
+}

@@ -1,5 +1,7 @@
 //! `--shared`, `--limit` and `--also`, and their fences.
 
+use nix::sys::signal::Signal;
+
 use crate::support::{Home, Running, stderr, stdout};
 
 fn is_refused(home: &Home, options: &str) -> bool {
@@ -66,6 +68,21 @@ fn limit_admits_that_many_and_excludes_an_exclusive_run() {
     third.tells("held by 2 permits");
     holders[0].stop();
     assert!(third.line().starts_with(&format!("{}:2:", &slots[0][..1])));
+}
+
+#[test]
+fn a_newcomer_does_not_overtake_waiters() {
+    let home = Home::new();
+    let mut holder = home.hold(&["--limit", "1", "n"]);
+    let mut waiter = home.start(["run", "--limit", "1", "n", "echo", "first"]);
+    let has_turn = || stdout(&home.output(["status", "n~queue~1"])).starts_with("held");
+    assert!((0..5_000).any(|_| has_turn()));
+    waiter.signal(Signal::SIGSTOP);
+    holder.stop();
+    let newcomer = home.output(["run", "--limit", "1", "-w", "3", "n", "true"]);
+    waiter.signal(Signal::SIGCONT);
+    assert_eq!(newcomer.status.code(), Some(75), "{}", stderr(&newcomer));
+    assert_eq!(waiter.rest(), ["first"]);
 }
 
 #[test]

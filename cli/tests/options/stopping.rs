@@ -60,14 +60,18 @@ fn the_watchdog_enforces_at_most_while_tenure_is_suspended() {
 }
 
 #[test]
-fn at_most_does_not_count_the_wait() {
+fn at_most_starts_at_the_last_grant() {
     let home = Home::new();
-    let mut holder = home.hold(&["n"]);
-    let mut waiter = home.start(["run", "--json", "--at-most", "1s", "n", "sleep", "100"]);
-    waiter.tells("waiting");
-    assert_eq!(home.output(["run", "-w", "1.2", "n", "true"]).status.code(), Some(75));
-    holder.stop();
-    let event: serde_json::Value = serde_json::from_str(&waiter.tells("timed_out")).unwrap();
-    assert!(event["waited_ms"].as_u64() >= Some(1_200), "{event}");
-    assert!(event["held_ms"].as_u64() >= Some(500), "{event}");
+    for names in [&["n"][..], &["--also", "n", "a"]] {
+        let mut holder = home.hold(&["n"]);
+        let options = ["run", "--json", "--at-most", "1s"];
+        let mut waiter = home.start([&options, names, &["sleep", "100"]].concat());
+        waiter.tells("waiting");
+        assert_eq!(home.output(["run", "-w", "1.2", "n", "true"]).status.code(), Some(75));
+        holder.stop();
+        let event: serde_json::Value = serde_json::from_str(&waiter.tells("timed_out")).unwrap();
+        assert!(event["waited_ms"].as_u64() >= Some(1_200), "{event}");
+        assert!(event["held_ms"].as_u64() >= Some(500), "{event}");
+        assert_eq!(waiter.code(), 124);
+    }
 }
