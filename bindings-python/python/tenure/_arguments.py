@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 from collections.abc import Callable
 from datetime import timedelta
@@ -103,17 +104,34 @@ def callback(argument: str, function: Callable[..., object]) -> Callable[[Any], 
     A callback that cannot be called is refused now, because it would otherwise fail unnoticed at
     the moment when it has to stop the work.
     """
-    if not callable(function) or inspect.iscoroutinefunction(function):
+    if not callable(function) or any(map(_defers, (function, type(function).__call__))):
         raise TypeError(f"{argument} must be a plain function, because it runs on its own thread")
     try:
         signature = inspect.signature(function)
-    except ValueError:  # Some built-in functions have no signature.
-        return function
-    if _accepts(signature, None):
-        return function
-    if _accepts(signature):
+    except (TypeError, ValueError):  # Some built-in functions have no signature.
+        return functools.partial(_call_with_or_without, function)
+    takes_one, takes_none = _accepts(signature, None), _accepts(signature)
+    if takes_one:
+        return functools.partial(_call_with_or_without, function) if takes_none else function
+    if takes_none:
         return lambda _: function()
     raise TypeError(f"{argument} must take one argument or none")
+
+
+def _defers(function: object) -> bool:
+    """Return whether a call of `function` returns without running its body."""
+    tests = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+    return any(test(function) for test in tests)
+
+
+def _call_with_or_without(function: Callable[..., object], argument: object) -> object:
+    """Pass `argument`, unless a built-in function such as `_thread.interrupt_main` rejects it."""
+    try:
+        return function(argument)
+    except TypeError as error:
+        if error.__traceback__ and error.__traceback__.tb_next:  # Python code has run.
+            raise
+    return function()
 
 
 def _accepts(signature: inspect.Signature, *arguments: object) -> bool:

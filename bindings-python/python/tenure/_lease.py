@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import threading
+import logging
 from collections.abc import Callable
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
 from ._errors import LeaseLost, lease_lost
-from ._process import completing, expect_callback, flush_events, logger
+from ._process import completing, expect_callback, flush_events, log, report_failure
+from ._threads import start_thread
 from ._time import utc
 from ._waiting import run, run_async, wait, wait_async, watch
 
@@ -231,8 +232,8 @@ class Lease(BaseLease):
             )
 
     def _warn_unrecorded(self, cause: str) -> None:
-        message = "lock %r: the period was not recorded, so the job may run again: %s"
-        logger.warning(message, self.name, cause, extra={"tenure": {"lock": self.name}})
+        message = f"the period was not recorded, so the job may run again: {cause}"
+        log(logging.WARNING, f"lock {self.name!r}: {message}", {"lock": self.name})
 
 
 class Leadership(Lease):
@@ -300,13 +301,12 @@ def _call_after(
         if (result := event.result()) is None:
             finished()
             return
-        thread = threading.Thread(target=call, args=(result,), name="tenure-callback", daemon=True)
         try:
-            thread.start()
+            start_thread("tenure-callback", lambda: call(result))
         except RuntimeError:  # The interpreter is exiting, or has too many threads.
             try:
                 call(result)
             except BaseException:  # noqa: BLE001 - it would end the dispatcher thread
-                logger.exception("on_lost or on_stopping failed")
+                report_failure()
 
     watch(event, start)

@@ -9,10 +9,13 @@ import os
 import sys
 import threading
 import time
+import traceback
+from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _native
+from ._threads import start_thread
 from ._waiting import run, run_async, watch
 
 if TYPE_CHECKING:
@@ -24,6 +27,8 @@ logger = logging.getLogger("tenure")
 
 # How long the exit waits for `on_lost` and `on_stopping` callbacks that are due, in seconds.
 _CALLBACK_TIMEOUT = 2
+# How long a fork waits for a log handler, which may itself be waiting for the forking thread.
+_FORK_TIMEOUT = 5
 
 
 def prepare() -> None:
@@ -45,6 +50,21 @@ async def request_async(operation: Operation[T]) -> T:
     """Like `request`, for a task."""
     prepare()
     return await run_async(operation)
+
+
+def log(level: int, message: str, fields: dict[str, str]) -> None:
+    """Log a message. A filter or a handler that raises loses only this one."""
+    try:
+        logger.log(level, "%s", message, extra={"tenure": fields})
+    except Exception:  # noqa: BLE001 - it comes from the application
+        report_failure()
+
+
+def report_failure() -> None:
+    """Print the exception of a callback, filter or handler, as `logging` does for its own."""
+    if logging.raiseExceptions and sys.stderr:
+        with contextlib.suppress(Exception):
+            traceback.print_exc()
 
 
 def flush_events(timeout: float) -> None:
@@ -81,6 +101,7 @@ class _Process:
     def __init__(self) -> None:
         self.pid = os.getpid()
         self.events = _native.EventQueue()
+        self.unlogged: deque[tuple[int, str, list[tuple[str, str]]]] = deque()
         self.logging = threading.RLock()
         self.exiting = False
         self.callbacks: dict[object, Callable[[], object]] = {}
@@ -94,7 +115,7 @@ class _Process:
             util.Finalize(None, self.finish, exitpriority=0)
         # No thread can start while the interpreter exits. Each release still flushes the events.
         with contextlib.suppress(RuntimeError):
-            threading.Thread(target=self.serve, name="tenure-logging", daemon=True).start()
+            start_thread("tenure-logging", self.serve)
 
     def serve(self) -> None:
         while True:
@@ -103,17 +124,30 @@ class _Process:
                 # A daemon thread that writes to stderr during finalisation aborts the process.
                 if self.exiting:
                     return
-                self.flush(0)
+                self.unlogged.extend(self.events.take())
+                while self.unlogged:
+                    try:
+                        self.log_next()
+                    except BaseException:  # noqa: BLE001 - such as a handler's `sys.exit()`
+                        report_failure()
 
     def flush(self, timeout: float) -> None:
-        if not (self.logging.acquire(False) or self.logging.acquire(True, timeout)):
-            return
+        # The lock is taken inside `try`, because a signal handler can raise right afterwards.
         try:
-            for level, message, fields in self.events.take():
-                details = "".join(f" {key}={value}" for key, value in fields)
-                logger.log(level, "%s%s", message, details, extra={"tenure": dict(fields)})
+            if self.logging.acquire(False) or self.logging.acquire(True, timeout):
+                self.unlogged.extend(self.events.take())
+                while self.unlogged:
+                    self.log_next()
         finally:
-            self.logging.release()
+            try:  # noqa: SIM105 - `suppress` would run Python code, and so signal handlers, first
+                self.logging.release()
+            except RuntimeError:
+                pass
+
+    def log_next(self) -> None:
+        level, message, fields = self.unlogged.popleft()
+        details = "".join(f" {key}={value}" for key, value in fields)
+        log(level, message + details, dict(fields))
 
     def finish(self) -> None:
         """Complete begun records and releases, and due callbacks. Leases in use will expire."""
@@ -131,15 +165,33 @@ class _Process:
         if not self.records:
             return
         try:
-            logger.warning("the exit waits until a job's success is recorded; Ctrl-C gives up")
+            message = "the exit waits until a job's success is recorded; Ctrl-C gives up"
+            log(logging.WARNING, message, {})
             while self.records:
                 time.sleep(0.005)
         except KeyboardInterrupt:
-            logger.warning("the period may not have been recorded, so the job may run again")
+            message = "the period may not have been recorded, so the job may run again"
+            log(logging.WARNING, message, {})
 
     def has_due_callback(self) -> bool:
         return any(is_due() for is_due in self.callbacks.copy().values())
 
 
+def _pause_logging() -> None:
+    """Keep a child from inheriting the lock of a stream that the logging thread is writing to."""
+    if process := _processes.get(os.getpid()):
+        process.logging.acquire(True, _FORK_TIMEOUT)
+
+
+def _resume_logging() -> None:
+    if process := _processes.get(os.getpid()):
+        with contextlib.suppress(RuntimeError):  # The pause timed out.
+            process.logging.release()
+
+
 # By process ID, because some servers fork without running Python's hooks.
 _processes: dict[int, _Process] = {}
+
+# This runs before the hook of `logging`, which takes a lock that a handler may need.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_pause_logging, after_in_parent=_resume_logging)

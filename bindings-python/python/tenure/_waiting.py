@@ -6,21 +6,28 @@ Every other wait goes through one dispatcher thread, which the native module wak
 
 from __future__ import annotations
 
+import _socket
 import asyncio
+import contextlib
 import itertools
+import math
 import os
 import socket
 import threading
+import time
 from collections.abc import Callable
-from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _native
+from ._threads import has_greenlets, is_gevent_worker, start_thread
 
 if TYPE_CHECKING:
     from ._native import Operation
 
 T = TypeVar("T")
+
+# How long a wait in one of gevent's real threads keeps that thread's greenlets from running.
+_WORKER_SLICE = 0.02
 
 
 def run(operation: Operation[T]) -> T:
@@ -47,8 +54,10 @@ async def run_async(operation: Operation[T]) -> T:
 
 def wait(operation: Operation[Any], timeout: float | None = None) -> bool:
     """Wait for `operation`, and return whether it has completed."""
-    if isinstance(threading.get_ident, BuiltinFunctionType):
+    if not has_greenlets():
         return operation.wait(timeout, threading.get_ident() == threading.main_thread().ident)
+    if is_gevent_worker():
+        return _wait_in_slices(operation, math.inf if timeout is None else timeout)
     # gevent has replaced threads with greenlets, and parking one would stop them all.
     done = threading.Event()
     unwatch = watch(operation, done.set)
@@ -56,6 +65,15 @@ def wait(operation: Operation[Any], timeout: float | None = None) -> bool:
         return done.wait(None if timeout is None else min(timeout, threading.TIMEOUT_MAX))
     finally:
         unwatch()
+
+
+def _wait_in_slices(operation: Operation[Any], timeout: float) -> bool:
+    deadline = time.monotonic() + timeout
+    while not operation.wait(min(timeout, _WORKER_SLICE), False):
+        if (timeout := deadline - time.monotonic()) <= 0:
+            return False
+        time.sleep(0.001)
+    return True
 
 
 async def wait_async(operation: Operation[Any], timeout: float | None = None) -> bool:
@@ -82,7 +100,7 @@ def watch(operation: Operation[Any], callback: Callable[[], None]) -> Callable[[
 
     Returns a function that ends the watch.
     """
-    dispatcher = _dispatchers.get(os.getpid()) or _Dispatcher.start()
+    dispatcher = _dispatchers.get((os.getpid(), is_gevent_worker())) or _Dispatcher.start()
     key = next(dispatcher.keys)
     dispatcher.watches[key] = (operation, callback)
     dispatcher.advance(key)
@@ -110,7 +128,9 @@ class _Dispatcher:
         self.pid = os.getpid()
         self.keys = itertools.count()
         self.watches: dict[int, tuple[Operation[Any], Callable[[], None]]] = {}
-        self.reader, writer = socket.socketpair()
+        self.for_workers = is_gevent_worker()
+        # gevent does not patch `_socket`. Its own sockets work in one thread only.
+        self.reader, writer = (_socket if self.for_workers else socket).socketpair()
         self.reader.settimeout(None)  # whatever `socket.setdefaulttimeout` says
         writer.setblocking(False)
         self.mailbox = _native.Mailbox(writer.detach())
@@ -119,15 +139,15 @@ class _Dispatcher:
     def start(cls) -> _Dispatcher:
         """Return this process's dispatcher. It takes no lock, which a fork could leave locked."""
         new = cls()
-        threading.Thread(target=new.serve, name="tenure-dispatcher", daemon=True).start()
+        start_thread("tenure-dispatcher", new.serve)
         # If another thread was first, closing the mailbox ends the thread that was just started.
-        current = _dispatchers.setdefault(new.pid, new)
+        current = _dispatchers.setdefault((new.pid, new.for_workers), new)
         if current is not new:
             del new.mailbox
         return current
 
     def serve(self) -> None:
-        with self.reader:
+        with contextlib.closing(self.reader):
             while self.reader.recv(1, socket.MSG_PEEK):
                 # A greenlet survives a fork. It must not consume its parent's wake-ups, and must
                 # not end either, because `threading` has forgotten it.
@@ -143,5 +163,5 @@ class _Dispatcher:
             watched[1]()
 
 
-# By process ID. A forked child starts its own, and leaves those of its ancestors alone.
-_dispatchers: dict[int, _Dispatcher] = {}
+# By process ID and `is_gevent_worker`. A forked child leaves those of its ancestors alone.
+_dispatchers: dict[tuple[int, bool], _Dispatcher] = {}
