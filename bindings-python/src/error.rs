@@ -13,6 +13,7 @@ use crate::convert::unix_seconds;
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// An error that can be created without the GIL.
+#[derive(Clone)]
 pub(crate) struct Error {
     kind: &'static str,
     message: String,

@@ -89,6 +89,11 @@ impl Lease {
         self.watch.check().err().map(describe)
     }
 
+    #[getter]
+    fn released(&self) -> bool {
+        locked(&self.grant).is_none()
+    }
+
     fn should_stop(&self) -> bool {
         self.watch.should_stop()
     }
@@ -156,7 +161,7 @@ impl Lease {
     }
 
     /// Begins the release, which goes on whether or not the result is awaited.
-    fn release(&self) -> Option<Operation> {
+    pub(crate) fn release(&self) -> Option<Operation> {
         let grant = locked(&self.grant).take()?;
         // If a fence check still has the grant, the end of that check releases it.
         Some(match Arc::into_inner(grant)? {

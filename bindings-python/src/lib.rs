@@ -3,6 +3,8 @@
 //! No thread that Tenure starts ever takes the GIL or calls Python. Anything that waits is an
 //! `Operation`, which Python code waits for or polls. `_native.pyi` has the signatures.
 
+mod block;
+mod connector;
 mod convert;
 mod election;
 mod error;
@@ -22,6 +24,8 @@ mod _native {
 
     #[pymodule_export]
     use crate::{
+        block::{Slot, SlotGuard},
+        connector::Connector,
         election::{Election, Observer},
         events::{EventQueue, log_debug_events},
         lease::Lease,
@@ -29,7 +33,7 @@ mod _native {
         mailbox::Mailbox,
         operation::Operation,
         settings::{Period, Settings},
-        store::{Store, connect, init, schema},
+        store::{Store, connect, init, schema, slot_name},
     };
 
     #[pymodule_export]

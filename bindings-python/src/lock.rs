@@ -22,7 +22,6 @@ pub(crate) enum Target {
 pub(crate) struct Lock {
     target: Target,
     /// The names, escaped for messages.
-    #[pyo3(get)]
     name: String,
     #[pyo3(get)]
     ttl: f64,

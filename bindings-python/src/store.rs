@@ -2,7 +2,8 @@
 
 use pyo3::{prelude::*, pybacked::PyBackedBytes, types::PyInt};
 use tenure::{
-    Access, Client, ErrorKind, Grant, LockName, LockStatus, ReadToken, Request, Store as _, Token,
+    Access, Client, ErrorKind, Grant, LockName, LockStatus, ReadToken, Request, Role, Store as _,
+    Token,
     admin::{self, BreakOutcome},
 };
 
@@ -30,11 +31,21 @@ pub(crate) fn schema(address: &str) -> Result<String> {
     Ok(tenure::schema(address)?)
 }
 
+#[pyfunction]
+pub(crate) fn slot_name(name: &[u8], slot: u32) -> Vec<u8> {
+    [name, Role::Slot(slot).to_string().as_bytes()].concat()
+}
+
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct Store(Client);
+pub(crate) struct Store(pub(crate) Client);
 
 #[pymethods]
 impl Store {
+    #[getter]
+    fn scope(&self) -> Option<&str> {
+        self.0.scope()
+    }
+
     fn guarantees(&self) -> ((String, String, String, String, String), Vec<String>) {
         let given = self.0.guarantees();
         let levels = (

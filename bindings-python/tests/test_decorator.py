@@ -1,4 +1,4 @@
-"""A lock as a decorator above other decorators."""
+"""A lock as a decorator: above other decorators, and with a name for each call."""
 
 import asyncio
 import contextlib
@@ -170,3 +170,31 @@ def test_a_plain_function_may_return_something_lazy(memory, name):
     assert list(snapshot()) == [False]
     with opened() as was_free:
         assert was_free is False
+
+
+def test_a_name_can_come_from_the_arguments(memory):
+    orders = memory.lock(lambda order, **_: f"order:{order}")
+
+    @orders
+    def ship(order, *, then=list):
+        return [orders.lease.name, is_free(memory, f"order:{order}"), *then()]
+
+    @orders
+    async def bill(order):
+        return orders.lease.name
+
+    assert ship(1, then=lambda: ship(order=2)) == ["order:1", False, "order:2", False]
+    assert asyncio.run(bill(3)) == "order:3"
+    with pytest.raises(RuntimeError, match="'order:1' is held by an enclosing"):
+        ship(1, then=lambda: ship(1))
+    with pytest.raises(TypeError, match="can only decorate"), orders:
+        pass
+    with pytest.raises(TypeError, match="name must be str or bytes"):
+        memory.lock(lambda order: order)(ship)(1)
+    assert list(memory.list()) == []
+
+
+def test_every_kind_of_lock_takes_its_name_from_the_arguments(memory):
+    pair = memory.rwlock(str)
+    for lock in (pair.read, pair.write, memory.semaphore(str, 2), memory.multi_lock(str.split)):
+        assert lock(memory.status)("seven").held

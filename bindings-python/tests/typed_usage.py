@@ -14,6 +14,11 @@ def job(number: int) -> str:
     return str(number)
 
 
+@store.lock(lambda order: f"order:{order}")
+def ship(order: int) -> str:
+    return str(order)
+
+
 async def main() -> None:
     assert_type(job(1), str)
     job("1")  # type: ignore[arg-type]
@@ -23,6 +28,9 @@ async def main() -> None:
         assert_type(lease.token, int)
     with store.lock("job", period=(datetime.now().astimezone(), 2e9)) as lease:
         assert_type(lease.period, "tuple[datetime, datetime] | None")
+    assert_type(ship(1), str)
+    with store.semaphore("job", 4).acquire(timeout=1) as held:
+        assert_type(held, tenure.Permit)
     with store.rwlock("job").read as reader:
         print(reader.token)  # type: ignore[attr-defined]
     with store.semaphore("job", 4) as permit:

@@ -37,7 +37,7 @@ class Options(TypedDict, total=False):
 class Settings:
     """`Options` after validation."""
 
-    __slots__ = ("native", "on_lost", "on_stopping", "timeout")
+    __slots__ = ("blocking_timeout", "native", "on_lost", "on_stopping", "timeout")
 
     def __init__(self, options: Options) -> None:
         for key in options:
@@ -49,6 +49,7 @@ class Settings:
             raise TypeError(f"label must be str, not {type(label).__name__}")
         on_lost, on_stopping = options.get("on_lost"), options.get("on_stopping")
         self.timeout = wait_limit(options.get("blocking", True), options.get("timeout"))
+        self.blocking_timeout = self.timeout if options.get("blocking", True) else None
         self.on_lost = None if on_lost is None else callback("on_lost", on_lost)
         self.on_stopping = None if on_stopping is None else callback("on_stopping", on_stopping)
         self.native = _native.Settings(
@@ -59,6 +60,18 @@ class Settings:
             bool(options.get("identify", label is not None)),
             label,
         )
+
+    def wait_limit(self, blocking: bool | None, timeout: Duration | None) -> float | None:
+        """Return the limit for an acquire with these arguments."""
+        if blocking is not None and (not isinstance(blocking, int) or blocking not in (0, 1)):
+            raise TypeError(
+                f"blocking must be a bool, not {blocking!r}; for a limit, pass timeout="
+            )
+        if timeout is None and blocking is None:
+            return self.timeout
+        if timeout is None and blocking:
+            return self.blocking_timeout
+        return wait_limit(blocking is None or blocking, timeout)
 
 
 def seconds(argument: str, value: Duration | None) -> float | None:

@@ -1,8 +1,8 @@
 """One exception for each kind of error."""
 
-from __future__ import annotations
-
+# The annotations are not postponed, because these classes claim to be from the module `tenure`.
 from datetime import datetime
+from typing import Optional
 
 from ._time import utc
 
@@ -13,7 +13,7 @@ class TenureError(Exception):
     kind: str = "other"
     """The stable name of the cause, as in the command's JSON output."""
 
-    code: str | None = None
+    code: Optional[str] = None
     """The server's own error code, if it gave one."""
 
 
@@ -88,7 +88,7 @@ class AlreadyDone(TenureError):
 
     kind = "already_done"
 
-    until: datetime | None = None
+    until: Optional[datetime] = None
     """The job's record in UTC: the earliest time for which it can run again."""
 
     unexpected: bool = False
@@ -107,19 +107,36 @@ class LeaseLost(TenureError):
 
     kind = "lease_lost"
 
-    reason: str = "expired"
+    reason: str = "unknown"
     """`expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back`, `time_limit`,
-    `forked` or `released`."""
+    `forked` or `released`. It is `unknown` in a copy that was rebuilt from `args`."""
+
+
+class NotHeld(RuntimeError, AttributeError):
+    """Raised by `Lock.lease`. Tools that list an object's members expect an `AttributeError`."""
+
+
+class NoFixedName(TypeError, AttributeError):
+    """Raised by the methods and properties of a lock whose name is a function."""
 
 
 _BY_KIND = {error.kind: error for error in TenureError.__subclasses__()}
 
 
-def store_error(kind: str, message: str, code: str | None) -> TenureError:
+def store_error(kind: str, message: str, code: Optional[str]) -> TenureError:
     """Create the exception for an error of the native module."""
     error = _BY_KIND.get(kind, TenureError)(message)
     error.code = code
     return error
+
+
+def as_attribute_error(error: TenureError) -> TenureError:
+    """Return a copy of `error` that is also an `AttributeError`."""
+    kind = type(error)
+    members = {"__module__": kind.__module__, "__reduce__": lambda _: error.__reduce__()}
+    copy: TenureError = type(kind.__name__, (kind, AttributeError), members)(*error.args)
+    copy.code = error.code
+    return copy
 
 
 def already_done(message: str, until: float, unexpected: bool) -> AlreadyDone:

@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
+import sys
 from collections.abc import Callable
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from types import FrameType
+from typing import TYPE_CHECKING, Any, Optional
 
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
+from ._blocks import Block, BlockManager
+from ._cancelling import Canceller, cancellation_check
 from ._errors import LeaseLost, lease_lost
+from ._frames import Place, current_task, iterated_generator
+from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
 from ._threads import start_thread
 from ._time import utc
 from ._waiting import run, run_async, wait, wait_async, watch
 
 if TYPE_CHECKING:
+    from typing_extensions import Self
+
     from ._native import Operation
 
     _Release = Operation[tuple[bool, tuple[str, str] | None]]
@@ -24,19 +33,22 @@ if TYPE_CHECKING:
 _FLUSH_TIMEOUT = 0.1
 
 
-class BaseLease:
+class BaseLease(BlockManager):
     """What every kind of lease can do. Any thread or task may call its methods.
 
     A lease is renewed in the background, without the GIL, until it is released or lost. Garbage
-    collection never releases it.
+    collection never releases it. It is a context manager for one block, which releases it.
     """
 
     def __init__(self, native: _native.Lease) -> None:
         self._native = native
-        self._released = False
         # Why the lease had been lost at the time of its release.
         self._loss: tuple[str, str] | None = None
-        self._on_release: Callable[[], None] | None = None
+        # The store's identity, and what the lock asked for.
+        self._origin: tuple[object, Claim] = None, Claim(())
+        self._has_block = False
+        self._places: list[Place] = []
+        self._canceller: Canceller | None = None
 
     @property
     def name(self) -> str:
@@ -54,7 +66,7 @@ class BaseLease:
         return self._native.should_stop() or self._released
 
     @property
-    def remaining(self) -> float | None:
+    def remaining(self) -> Optional[float]:
         """The seconds until the deadline: 0 once the lease has ended, `None` for a session lock."""
         remaining = self._native.remaining()
         return remaining if self.held else 0.0
@@ -80,11 +92,11 @@ class BaseLease:
         call = callback("on_stopping", function)
         _call_after(self._native.stopping(), call, self._native.should_stop)
 
-    def wait_stopping(self, timeout: Duration | None = None) -> bool:
+    def wait_stopping(self, timeout: Optional[Duration] = None) -> bool:
         """Wait until `should_stop`, and return it. Use this as the sleep of a loop."""
         return wait(self._native.stopping(), seconds("timeout", timeout))
 
-    async def wait_stopping_async(self, timeout: Duration | None = None) -> bool:
+    async def wait_stopping_async(self, timeout: Optional[Duration] = None) -> bool:
         """Like `wait_stopping`, for asyncio."""
         return await wait_async(self._native.stopping(), seconds("timeout", timeout))
 
@@ -123,6 +135,87 @@ class BaseLease:
         flush_events(0)
         return release is not None and answered and self._finish_release(release)
 
+    if TYPE_CHECKING:
+
+        def __enter__(self) -> Self: ...
+        async def __aenter__(self) -> Self: ...
+
+    @property
+    def _released(self) -> bool:
+        return self._native.released
+
+    def _enter(self, block: Block, frame: FrameType | None, *, is_async: bool = False) -> Self:
+        if self._has_block and not self._released:
+            raise RuntimeError("the lease already belongs to a block, which will release it")
+        try:
+            block.slot.fill(self._native)
+            self.check()
+            self._open(block, frame, is_async=is_async)
+        except BaseException:
+            self._begin_release()
+            raise
+        return self
+
+    async def _enter_async(self, block: Block, frame: FrameType | None) -> Self:
+        return self._enter(block, frame, is_async=True)
+
+    def _open(self, block: Block, frame: FrameType | None, *, is_async: bool) -> None:
+        """Make this the lease of `block`, which `frame` is entering."""
+        self._has_block = True
+        if block.is_statement and frame is not None:
+            self._places = note_block(*self._origin, self._native, frame)
+        if task := current_task():
+            self._watch_cancellation(task)
+            if is_async:
+                self._canceller = Canceller(task, self._native, iterated_generator(frame))
+
+    def _watch_cancellation(self, task: asyncio.Task[Any]) -> None:
+        """Only a job with a period needs to know whether its task was cancelled."""
+
+    def _exit(
+        self, block: Block, kind: type[BaseException] | None, error: BaseException | None
+    ) -> None:
+        try:
+            if isinstance(self, Lease) and not self._released:
+                if kind is None:
+                    return self.done()
+                self._warn_if_clean_exit(error)
+            self.release()
+            self._report_loss(error)
+        finally:
+            self._native.release()  # A signal handler may have raised before the release.
+            forget(self._places)
+
+    async def _exit_async(
+        self, block: Block, kind: type[BaseException] | None, error: BaseException | None
+    ) -> None:
+        try:
+            canceller, self._canceller = self._canceller, None
+            cancelled_by_loss = canceller is not None and canceller.stop()
+            if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
+                self._begin_release()
+                return None
+            if isinstance(self, Lease) and not self._released:
+                if kind is None:
+                    return await self.done_async()
+                self._warn_if_clean_exit(error)
+            await self.release_async()
+            ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
+            self._report_loss(None if ours else error)
+        finally:
+            self._native.release()
+            forget(self._places)
+
+    def _report_loss(self, error: BaseException | None) -> None:
+        """Raise the loss of a released lease, unless that would hide the block's own `error`."""
+        if self._loss is None:
+            return
+        loss = self._error(self._loss)
+        if error is None:
+            raise loss
+        if sys.version_info >= (3, 11) and not isinstance(error, type(loss)):
+            error.add_note(str(loss))
+
     def _finish_release(self, release: _Release) -> bool:
         """Record the loss that a completed release revealed, and return whether it is confirmed."""
         confirmed, self._loss = release.result()
@@ -134,16 +227,11 @@ class BaseLease:
         return release if self._loss is None else None
 
     def _end(self, begin: Callable[[], _Release | None]) -> _Release | None:
-        """Mark the lease as released, and return the result of `begin`, unless it is already."""
+        """Return the result of `begin`, which ends the lease, unless it is already released."""
         if self._released:
             return None
         self._loss = self._native.loss()
-        self._released = True
-        release = begin()
-        forget, self._on_release = self._on_release, None
-        if forget is not None:
-            forget()
-        return release
+        return begin()
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
         reason, message = loss
@@ -151,7 +239,8 @@ class BaseLease:
 
     def __repr__(self) -> str:
         state = "held" if self.held else "ended"
-        return f"<tenure.{type(self).__name__} {self.name!r}, {state}>"
+        tokens = ", ".join(f"{decode(name)!r} token {token}" for name, token in self._native.tokens)
+        return f"<tenure.{type(self).__name__} {tokens}, {state}>"
 
 
 class Lease(BaseLease):
@@ -160,7 +249,7 @@ class Lease(BaseLease):
     # Whether the lock has a period that is recorded after the job.
     _records_success = False
     # For the block of such a job in a task.
-    _was_cancelled: Callable[[], bool] | None = None
+    _was_cancelled: Optional[Callable[[], bool]] = None
 
     @property
     def token(self) -> int:
@@ -168,7 +257,7 @@ class Lease(BaseLease):
         return self._native.tokens[0][1]
 
     @property
-    def period(self) -> tuple[datetime, datetime] | None:
+    def period(self) -> Optional[tuple[datetime, datetime]]:
         """The start and the end of the job's period in UTC, or `None` if the lock has none."""
         bounds = self._native.period
         return None if bounds is None else (utc(bounds[0]), utc(bounds[1]))
@@ -220,6 +309,10 @@ class Lease(BaseLease):
         self._finish_release(record)
         self._loss = self._loss or self._native.loss()
 
+    def _watch_cancellation(self, task: asyncio.Task[Any]) -> None:
+        if self._records_success:
+            self._was_cancelled = cancellation_check(task)
+
     def _was_told_to_stop(self) -> bool:
         return self.should_stop or (self._was_cancelled is not None and self._was_cancelled())
 
@@ -268,7 +361,7 @@ class Permit(BaseLease):
         return self._native.tokens[0][1]
 
     @property
-    def read_token(self) -> int | None:
+    def read_token(self) -> Optional[int]:
         """The token against exclusive holders of the name, or `None` with `slots_only`."""
         return self._native.read_token
 

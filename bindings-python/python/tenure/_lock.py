@@ -6,19 +6,24 @@ import asyncio
 import contextlib
 import functools
 import inspect
-import sys
-import threading
+import math
 from collections.abc import Callable
-from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
+from types import FrameType
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, TypeVar, Union, cast
 
 from . import _native
-from ._arguments import Duration, Settings, wait_limit
+from ._arguments import Duration, Settings, decode
+from ._blocks import Block, BlockManager
+from ._connection import Connection, Derived
 from ._deferred import deferred_bodies, refuse_unfinished
-from ._errors import Busy
+from ._errors import Busy, NoFixedName, NotHeld
+from ._frames import current_owner, current_task
+from ._holds import Holds
 from ._lease import BaseLease, Lease, ReadLease
-from ._process import prepare
-from ._waiting import run, run_async, watch_in_loop
+from ._nesting import Claim, refuse_deadlock
+from ._process import prepare, request, request_async
+from ._reports import lock_status
+from ._waiting import run, run_async
 
 if TYPE_CHECKING:
     from ._native import Operation
@@ -27,54 +32,100 @@ L = TypeVar("L", bound=BaseLease)
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-class Lock(Generic[L]):
+class Target(Derived[_native.Lock]):
+    """What a lock acquires."""
+
+    def __init__(
+        self, connection: Connection, claim: Claim, build: Callable[[_native.Store], _native.Lock]
+    ) -> None:
+        super().__init__(connection, build)
+        self.claim = claim
+
+    def stored_names(self) -> tuple[bytes, ...]:
+        """Return the names that a holder occupies."""
+        names, _, limit, slots_only = self.claim
+        if limit and slots_only:
+            return tuple(_native.slot_name(names[0], slot) for slot in range(limit))
+        return names
+
+
+class Lock(BlockManager, Generic[L]):
     """A lock of any kind. Use it in `with`, in `async with`, or as a decorator.
 
     Many threads and tasks can use one object at once. It is not re-entrant: two acquires in one
     process exclude each other as two processes do.
     """
 
-    def __init__(self, native: _native.Lock, settings: Settings, kind: type[L]) -> None:
-        self._native = native
+    def __init__(
+        self, native: Union[Target, Callable[..., Target]], settings: Settings, kind: type[L]
+    ) -> None:
+        # A function takes the arguments of a decorated function's call.
+        self._source = native
         self._settings = settings
         self._kind = kind
-        # Changed only by `append` and `remove`, which are atomic.
-        self._holds: list[_Hold[L]] = []
+        self._holds: Holds[L] = Holds()
+
+    @property
+    def name(self) -> str:
+        """The name. That of a multi-lock is the first of its names in sorted order."""
+        return decode(min(self._target.claim.names, default=b""))
 
     @property
     def ttl(self) -> float:
         """The effective TTL in seconds, which a store may have rounded."""
-        return self._native.ttl
+        self._target.connection.connect_for_property()
+        return self._target.get().ttl
 
     @property
     def lease(self) -> L:
         """The lease that the calling thread or task holds, for use in a decorated function."""
-        owner = _owner()
-        for hold in self._holds[::-1]:
-            if hold.owner == owner:
-                return hold.lease
-        raise RuntimeError("this thread or task does not hold the lock: pass the lease to it")
+        if (lease := self._holds.owned_by(current_owner())) is None:
+            raise NotHeld("this thread or task does not hold the lock: pass the lease to it")
+        return lease
 
-    def acquire(self, blocking: bool | None = None, timeout: Duration | None = None) -> L:
-        """Acquire the lock, or raise `Busy`. The arguments replace those of the lock.
+    def owned(self) -> bool:
+        """Return whether the calling thread or task has a valid lease from this object."""
+        lease = self._holds.owned_by(current_owner())
+        return lease is not None and lease.held
 
-        The lease lasts until it is released. Ctrl-C interrupts the wait.
+    def locked(self) -> bool:
+        """Ask the store whether anyone holds the lock, in any mode. This is for monitoring."""
+        store = self._target.connection.get()
+        return any(
+            lock_status(request(store.status(name))).held for name in self._target.stored_names()
+        )
+
+    async def locked_async(self) -> bool:
+        """Like `locked`, for asyncio."""
+        store = await self._target.connection.get_async()
+        for name in self._target.stored_names():
+            if lock_status(await request_async(store.status(name))).held:
+                return True
+        return False
+
+    def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Duration] = None) -> L:
+        """Acquire the lock, or raise `Busy`. An argument replaces the lock's option of that name.
+
+        The lease lasts until it is released, which `with lease:` also does. Ctrl-C interrupts the
+        wait.
         """
-        return self._hold(run(self._begin(blocking, timeout)), None).lease
+        limit = self._settings.wait_limit(blocking, timeout)
+        return self._hold(run(_begin(self._target.get(), limit)))
 
     async def acquire_async(
-        self, blocking: bool | None = None, timeout: Duration | None = None
+        self, blocking: Optional[bool] = None, timeout: Optional[Duration] = None
     ) -> L:
-        """Like `acquire`, for asyncio. Unlike `async with`, a loss cancels no task."""
-        return self._hold(await run_async(self._begin(blocking, timeout)), None).lease
+        """Like `acquire`, for asyncio. A loss cancels no task, except in `async with lease:`."""
+        limit = self._settings.wait_limit(blocking, timeout)
+        return self._hold(await run_async(_begin(await self._target.get_async(), limit)))
 
-    def try_acquire(self, timeout: Duration = 0) -> L | None:
+    def try_acquire(self, timeout: Duration = 0) -> Optional[L]:
         """Like `acquire`, but return `None` if the lock is held."""
         with contextlib.suppress(Busy):
             return self.acquire(timeout=timeout)
         return None
 
-    async def try_acquire_async(self, timeout: Duration = 0) -> L | None:
+    async def try_acquire_async(self, timeout: Duration = 0) -> Optional[L]:
         """Like `try_acquire`, for asyncio."""
         with contextlib.suppress(Busy):
             return await self.acquire_async(timeout=timeout)
@@ -88,46 +139,10 @@ class Lock(Generic[L]):
         """Like `release`, for asyncio."""
         return await self.lease.release_async()
 
-    def __enter__(self) -> L:
-        return self._hold(run(self._begin()), sys._getframe(1)).lease
+    if TYPE_CHECKING:
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        lease = self._leave(sys._getframe(1)).lease
-        if isinstance(lease, Lease) and not lease._released:
-            if kind is None:
-                return lease.done()
-            lease._warn_if_clean_exit(error)
-        lease.release()
-        _report_loss(lease, error)
-
-    async def __aenter__(self) -> L:
-        frame = sys._getframe(1)
-        return self._hold(await run_async(self._begin()), frame, cancel_on_loss=True).lease
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        hold = self._leave(sys._getframe(1))
-        lease = hold.lease
-        cancelled_by_loss = hold.canceller is not None and hold.canceller.stop()
-        if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
-            lease._begin_release()
-            return None
-        if isinstance(lease, Lease) and not lease._released:
-            if kind is None:
-                return await lease.done_async()
-            lease._warn_if_clean_exit(error)
-        await lease.release_async()
-        ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
-        _report_loss(lease, None if ours else error)
+        def __enter__(self) -> L: ...
+        async def __aenter__(self) -> L: ...
 
     def __call__(self, function: F) -> F:
         """Decorate a function or a coroutine function, so that each call holds the lock.
@@ -141,7 +156,7 @@ class Lock(Generic[L]):
 
         @functools.wraps(function)
         def locked(*args: object, **kwargs: object) -> object:
-            with self:
+            with self._for_call(args, kwargs):
                 result = function(*args, **kwargs)
                 if inspect.iscoroutine(result):
                     result.close()
@@ -151,7 +166,7 @@ class Lock(Generic[L]):
 
         @functools.wraps(function)
         async def locked_async(*args: object, **kwargs: object) -> object:
-            async with self:
+            async with self._for_call(args, kwargs):
                 result = await function(*args, **kwargs)
                 refuse_unfinished(bodies, result)
                 return result
@@ -159,66 +174,87 @@ class Lock(Generic[L]):
         return cast(F, locked_async if inspect.iscoroutinefunction(function) else locked)
 
     def __repr__(self) -> str:
-        return f"<tenure.Lock for a {self._kind.__name__} of '{self._native.name}'>"
+        if not isinstance(self._source, Target):
+            return f"<tenure.Lock for a {self._kind.__name__}, named by the arguments of each call>"
+        names = ", ".join(repr(decode(name)) for name in self._source.claim.names)
+        return f"<tenure.Lock for a {self._kind.__name__} of {names}>"
 
-    def _begin(
-        self, blocking: bool | None = None, timeout: Duration | None = None
+    @property
+    def _target(self) -> Target:
+        if not isinstance(self._source, Target):
+            raise NoFixedName("a lock whose name is a function can only decorate a function")
+        return self._source
+
+    def _for_call(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Lock[L]:
+        """Return the lock for one call of a decorated function."""
+        if isinstance(self._source, Target):
+            return self
+        lock = Lock(self._source(*args, **kwargs), self._settings, self._kind)
+        lock._holds = self._holds
+        return lock
+
+    def _enter(self, block: Block, frame: FrameType | None) -> L:
+        acquire = self._begin_block(self._target.get(), frame, None)
+        try:
+            return self._hold(block.slot.fill(run(acquire)), block, frame)
+        finally:
+            acquire.cancel()  # A signal handler can raise before `run` has begun.
+
+    async def _enter_async(self, block: Block, frame: FrameType | None) -> L:
+        acquire = self._begin_block(await self._target.get_async(), frame, current_task())
+        try:
+            native = block.slot.fill(await run_async(acquire))
+        finally:
+            acquire.cancel()
+        return self._hold(native, block, frame, is_async=True)
+
+    def _exit(
+        self, block: Block, kind: type[BaseException] | None, error: BaseException | None
+    ) -> None:
+        if lease := self._holds.leave(block):
+            lease._exit(block, kind, error)
+
+    async def _exit_async(
+        self, block: Block, kind: type[BaseException] | None, error: BaseException | None
+    ) -> None:
+        if lease := self._holds.leave(block):
+            await lease._exit_async(block, kind, error)
+
+    def _begin_block(
+        self, native: _native.Lock, frame: FrameType | None, task: asyncio.Task[Any] | None
     ) -> Operation[_native.Lease]:
-        prepare()
-        if blocking is None and timeout is None:
-            return self._native.acquire(self._settings.timeout)
-        return self._native.acquire(wait_limit(blocking is None or blocking, timeout))
+        if self._settings.timeout in (None, math.inf):
+            refuse_deadlock(self._target.connection.identity, self._target.claim, frame, task)
+        return _begin(native, self._settings.timeout)
 
     def _hold(
-        self, native: _native.Lease, frame: FrameType | None, *, cancel_on_loss: bool = False
-    ) -> _Hold[L]:
-        """Record a grant. `frame` is that of the `with` statement, if there is one."""
-        hold = _Hold(self._kind(native), _owner(), frame)
-        lease, settings = hold.lease, self._settings
+        self,
+        native: _native.Lease,
+        block: Block | None = None,
+        frame: FrameType | None = None,
+        *,
+        is_async: bool = False,
+    ) -> L:
+        """Record a grant, and enter `block` with it if there is one."""
         try:
-            self._holds.append(hold)
-            if frame is None:
-                lease._on_release = lambda: self._forget(hold)
-            if self._native.records_success and isinstance(lease, Lease):
+            lease, settings, target = self._kind(native), self._settings, self._target
+            lease._origin = target.connection.identity, target.claim
+            if target.get().records_success and isinstance(lease, Lease):
                 lease._records_success = True
-                if frame is not None and isinstance(hold.owner, asyncio.Task):
-                    lease._was_cancelled = _cancellation_check(hold.owner)
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)
             if settings.on_stopping is not None:
                 lease.on_stopping(settings.on_stopping)
-            if cancel_on_loss and isinstance(hold.owner, asyncio.Task):
-                hold.canceller = _Canceller(hold.owner, native)
+            if block is not None:
+                lease._open(block, frame, is_async=is_async)
+            self._holds.add(lease, block)
             native.keep()
         except BaseException:
-            lease._begin_release()
-            self._forget(hold)
+            native.release()
+            if block is not None:
+                block.slot.close()
             raise
-        return hold
-
-    def _forget(self, hold: _Hold[L]) -> None:
-        with contextlib.suppress(ValueError):
-            self._holds.remove(hold)
-
-    def _leave(self, frame: FrameType) -> _Hold[L]:
-        """Remove and return the hold of the block that is ending.
-
-        The frame identifies a `with` statement even in a generator that changes threads. An
-        `ExitStack` enters and leaves from different frames, but usually in one thread or task.
-        """
-        holds = self._holds[::-1]
-        for hold in holds:
-            if hold.frame is frame:
-                self._holds.remove(hold)
-                return hold
-        blocks = [hold for hold in holds if hold.frame is not None]
-        if len(blocks) != 1:
-            owner = _owner()
-            blocks = [hold for hold in blocks if hold.owner == owner]
-        if not blocks:
-            raise RuntimeError("a block must end in the thread or task in which it began")
-        self._holds.remove(blocks[0])
-        return blocks[0]
+        return lease
 
 
 class RwLock(NamedTuple):
@@ -228,63 +264,6 @@ class RwLock(NamedTuple):
     write: Lock[Lease]
 
 
-class _Hold(Generic[L]):
-    """A lease, and who acquired it."""
-
-    __slots__ = ("canceller", "frame", "lease", "owner")
-
-    def __init__(self, lease: L, owner: object, frame: FrameType | None) -> None:
-        self.lease = lease
-        self.owner = owner
-        self.frame = frame
-        self.canceller: _Canceller | None = None
-
-
-class _Canceller:
-    """Cancels a task when its lease is lost, in the way that `asyncio.timeout` does."""
-
-    def __init__(self, task: asyncio.Task[Any], lease: _native.Lease) -> None:
-        self.task = task
-        self.active = True
-        self.cancelled = False
-        self.earlier_requests = task.cancelling() if sys.version_info >= (3, 11) else 0
-        self.lost = lease.lost()
-        self.unwatch = watch_in_loop(self.lost, task.get_loop(), self.cancel)
-
-    def cancel(self) -> None:
-        if self.active and self.lost.result() is not None:
-            self.cancelled = self.task.cancel("the lease was lost")
-
-    def stop(self) -> bool:
-        """Stop watching, and return whether the loss, and nothing else, has cancelled the task."""
-        self.active = False
-        self.unwatch()
-        if self.cancelled and sys.version_info >= (3, 11):
-            return self.task.uncancel() <= self.earlier_requests
-        return self.cancelled
-
-
-def _cancellation_check(task: asyncio.Task[Any]) -> Callable[[], bool]:
-    """Return a test for whether `task` is cancelled from now on, even if it catches the error."""
-    if sys.version_info < (3, 11):  # A task keeps no trace of a cancellation that it has caught.
-        return lambda: False
-    earlier_requests = task.cancelling()
-    return lambda: task.cancelling() > earlier_requests
-
-
-def _owner() -> object:
-    """Return what identifies the running task, or else the thread."""
-    # Unlike `get_running_loop`, this does not raise in a thread without a loop.
-    loop = asyncio._get_running_loop()
-    return (loop and asyncio.current_task(loop)) or threading.get_ident()
-
-
-def _report_loss(lease: BaseLease, error: BaseException | None) -> None:
-    """Raise the loss of a released lease, unless that would hide the block's own `error`."""
-    if lease._loss is None:
-        return
-    loss = lease._error(lease._loss)
-    if error is None:
-        raise loss
-    if sys.version_info >= (3, 11) and not isinstance(error, type(loss)):
-        error.add_note(str(loss))
+def _begin(lock: _native.Lock, timeout: float | None) -> Operation[_native.Lease]:
+    prepare()
+    return lock.acquire(timeout)

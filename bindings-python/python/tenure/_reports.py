@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Optional
 
 from ._arguments import decode
 from ._time import utc
@@ -39,13 +39,13 @@ class Holder:
     itself. Nothing verifies them.
     """
 
-    token: int | None
-    remaining: float | None
-    description: str | None
-    host: str | None = None
-    pid: int | None = None
-    label: str | None = None
-    since: datetime | None = None
+    token: Optional[int]
+    remaining: Optional[float]
+    description: Optional[str]
+    host: Optional[str] = None
+    pid: Optional[int] = None
+    label: Optional[str] = None
+    since: Optional[datetime] = None
 
 
 @dataclass(frozen=True)

@@ -3,34 +3,60 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator, Iterable, Iterator
+import sys
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from datetime import datetime
-from typing import TYPE_CHECKING, Union
+from typing import TYPE_CHECKING, Any, Optional, TypeVar, Union
 
 from . import _native
 from ._arguments import Duration, Name, Options, Settings, encode
+from ._connection import Connection, Derived
 from ._election import Election
 from ._fence import Fence
 from ._lease import Lease, MultiLease, Permit, ReadLease
-from ._lock import Lock, RwLock
+from ._lock import Lock, RwLock, Target
+from ._nesting import Claim
 from ._period import Time, native_period
 from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
 
-if TYPE_CHECKING:
+if sys.version_info >= (3, 11):
+    from typing import Unpack
+elif TYPE_CHECKING:
     from typing_extensions import Unpack
+else:
+
+    class Unpack:
+        """Lets `get_type_hints` evaluate the annotation of `**options`."""
+
+        def __class_getitem__(cls, _: object) -> object:
+            return Any
+
+
+N = TypeVar("N")
 
 Address = Union[str, "os.PathLike[str]"]
+# A value, or a function that returns it for the arguments of a decorated function.
+PerCall = Union[N, Callable[..., N]]
 
 
-def connect(address: Address) -> Store:
-    """Connect to the store at a URL, a connection string or a folder, and run its self-check."""
-    return Store(request(_native.connect(_text(address))))
+def connect(address: Address, *, lazy: bool = False) -> Store:
+    """Connect to the store at a URL, a connection string or a folder, and run its self-check.
+
+    With `lazy=True`, the first request does both, and raises their errors.
+    """
+    text = _text(address)
+    if not lazy:
+        return Store(Connection(text, request(_native.connect(text))))
+    if text.startswith(("./", "../")):  # The working directory may change before the first use.
+        text = os.path.join(os.getcwd(), text)
+    return Store(Connection(text))
 
 
 async def connect_async(address: Address) -> Store:
     """Like `connect`, for asyncio. The store from either function serves threads and tasks."""
-    return Store(await request_async(_native.connect(_text(address))))
+    text = _text(address)
+    return Store(Connection(text, await request_async(_native.connect(text))))
 
 
 def init(address: Address) -> None:
@@ -55,28 +81,31 @@ class Store:
     and their leases have been garbage collected.
     """
 
-    def __init__(self, native: _native.Store) -> None:
-        self._native = native
+    def __init__(self, native: Connection) -> None:
+        self._connection = native
 
     @property
     def guarantees(self) -> Guarantees:
         """What the store guarantees."""
-        levels, findings = self._native.guarantees()
+        self._connection.connect_for_property()
+        levels, findings = self._connection.get().guarantees()
         return Guarantees(*levels, tuple(findings))
 
     def lock(
         self,
-        name: Name,
+        name: PerCall[Name],
         *,
-        once_per: Duration | None = None,
-        at_least: Duration | None = None,
-        period: tuple[Time, Time] | None = None,
-        offset: Duration | None = None,
-        due: datetime | None = None,
+        once_per: Optional[Duration] = None,
+        at_least: Optional[Duration] = None,
+        period: Optional[tuple[Time, Time]] = None,
+        offset: Optional[Duration] = None,
+        due: Optional[datetime] = None,
         retry: bool = True,
         **options: Unpack[Options],
     ) -> Lock[Lease]:
         """Return an exclusive lock. Nothing is sent to the store yet.
+
+        For a decorator, `name` may be a function of the decorated function's arguments.
 
         Durations are seconds or `timedelta`s. These options apply to every kind of lock:
 
@@ -101,17 +130,36 @@ class Store:
         """
         settings = Settings(options)
         schedule = native_period(once_per, at_least, period, offset, due, retry)
-        native = self._native.lock(encode("name", name), settings.native, schedule)
-        return Lock(native, settings, Lease)
 
-    def rwlock(self, name: Name, **options: Unpack[Options]) -> RwLock:
+        def target(name: Name) -> Target:
+            key = encode("name", name)
+            claim = Claim((key,))
+            return Target(
+                self._connection, claim, lambda it: it.lock(key, settings.native, schedule)
+            )
+
+        return Lock(_per_call(target, name), settings, Lease)
+
+    def rwlock(self, name: PerCall[Name], **options: Unpack[Options]) -> RwLock:
         """Return a reader-writer lock, or raise `Unsupported` if the store has no shared mode."""
         settings = Settings(options)
-        read, write = self._native.rwlock(encode("name", name), settings.native)
-        return RwLock(Lock(read, settings, ReadLease), Lock(write, settings, Lease))
+
+        def target(name: Name, shared: bool) -> Target:
+            key, side = encode("name", name), 0 if shared else 1
+            claim = Claim((key,), shared)
+            return Target(self._connection, claim, lambda it: it.rwlock(key, settings.native)[side])
+
+        read = Lock(_per_call(lambda name: target(name, True), name), settings, ReadLease)
+        write = Lock(_per_call(lambda name: target(name, False), name), settings, Lease)
+        return RwLock(read, write)
 
     def semaphore(
-        self, name: Name, limit: int, *, slots_only: bool = False, **options: Unpack[Options]
+        self,
+        name: PerCall[Name],
+        limit: int,
+        *,
+        slots_only: bool = False,
+        **options: Unpack[Options],
     ) -> Lock[Permit]:
         """Return a lock for at most `limit` holders.
 
@@ -119,50 +167,69 @@ class Store:
         exclusive lock of the same name do not exclude each other.
         """
         settings = Settings(options)
-        native = self._native.semaphore(encode("name", name), limit, slots_only, settings.native)
-        return Lock(native, settings, Permit)
 
-    def multi_lock(self, names: Iterable[Name], **options: Unpack[Options]) -> Lock[MultiLease]:
+        def target(name: Name) -> Target:
+            key = encode("name", name)
+            return Target(
+                self._connection,
+                Claim((key,), True, limit, slots_only),
+                lambda store: store.semaphore(key, limit, slots_only, settings.native),
+            )
+
+        return Lock(_per_call(target, name), settings, Permit)
+
+    def multi_lock(
+        self, names: PerCall[Iterable[Name]], **options: Unpack[Options]
+    ) -> Lock[MultiLease]:
         """Return a lock on all of `names`, which cannot deadlock with other multi-locks."""
-        if isinstance(names, (str, bytes)):
-            raise TypeError("names must be a list of names, not one name")
         settings = Settings(options)
-        native = self._native.multi_lock([encode("name", name) for name in names], settings.native)
-        return Lock(native, settings, MultiLease)
+
+        def target(names: Iterable[Name]) -> Target:
+            if isinstance(names, (str, bytes)):
+                raise TypeError("names must be a list of names, not one name")
+            keys = [encode("name", name) for name in names]
+            claim = Claim(tuple(keys))
+            return Target(self._connection, claim, lambda it: it.multi_lock(keys, settings.native))
+
+        return Lock(_per_call(target, names), settings, MultiLease)
 
     def election(self, name: Name, **options: Unpack[Options]) -> Election:
         """Return an election, or raise `Unsupported` if the store cannot keep a leader's value."""
         settings = Settings(options)
-        return Election(self._native.election(encode("name", name), settings.native), settings)
+        key = encode("name", name)
+        native = Derived(self._connection, lambda store: store.election(key, settings.native))
+        return Election(native, settings, key)
 
     def fence(self, name: Name) -> Fence:
         """Return the store's fence for the lock `name`."""
-        return Fence(self._native, encode("name", name))
+        return Fence(self._connection, encode("name", name))
 
     def status(self, name: Name) -> LockStatus:
         """Return who holds a lock. This is for monitoring; never base a decision to write on it."""
-        return lock_status(request(self._native.status(encode("name", name))))
+        return lock_status(request(self._connection.get().status(encode("name", name))))
 
     async def status_async(self, name: Name) -> LockStatus:
         """Like `status`, for asyncio."""
-        return lock_status(await request_async(self._native.status(encode("name", name))))
+        store = await self._connection.get_async()
+        return lock_status(await request_async(store.status(encode("name", name))))
 
     def list(self, prefix: Name = "") -> Iterator[LockStatus]:
         """Yield the held locks whose names start with `prefix`. A lock may appear twice."""
         cursor = None
         while True:
-            locks, cursor = request(self._native.list_page(encode("prefix", prefix), cursor))
+            locks, cursor = request(
+                self._connection.get().list_page(encode("prefix", prefix), cursor)
+            )
             yield from map(lock_status, locks)
             if cursor is None:
                 return
 
     async def list_async(self, prefix: Name = "") -> AsyncIterator[LockStatus]:
         """Like `list`, for asyncio."""
+        store = await self._connection.get_async()
         cursor = None
         while True:
-            locks, cursor = await request_async(
-                self._native.list_page(encode("prefix", prefix), cursor)
-            )
+            locks, cursor = await request_async(store.list_page(encode("prefix", prefix), cursor))
             for lock in locks:
                 yield lock_status(lock)
             if cursor is None:
@@ -175,11 +242,26 @@ class Store:
         Take the token from `status` of the same name: a permit is the lock `NAME~slot~K`.
         A key that no lock client wrote is never deleted.
         """
-        return request(self._native.break_lock(encode("name", name), token))
+        return request(self._connection.get().break_lock(encode("name", name), token))
 
     async def break_lock_async(self, name: Name, token: int) -> bool:
         """Like `break_lock`, for asyncio."""
-        return await request_async(self._native.break_lock(encode("name", name), token))
+        store = await self._connection.get_async()
+        return await request_async(store.break_lock(encode("name", name), token))
+
+    def __repr__(self) -> str:
+        # The address may contain a password, and the scope does not.
+        if (native := self._connection.native) is None:
+            return "<tenure.Store, not connected yet>"
+        return f"<tenure.Store for {native.scope!r}>" if native.scope else "<tenure.Store>"
+
+
+def _per_call(target: Callable[[Any], Target], name: object) -> Target | Callable[..., Target]:
+    """Return the target for `name`, or a function that returns it if `name` is a function."""
+    # An `Enum` class is callable too, and is a list of names.
+    if callable(name) and not isinstance(name, Iterable):
+        return lambda *args, **kwargs: target(name(*args, **kwargs))
+    return target(name)
 
 
 def _text(address: Address) -> str:

@@ -1,0 +1,77 @@
+"""The leases that one lock object has handed out, and who has them."""
+
+from __future__ import annotations
+
+from typing import Generic, TypeVar
+
+from ._blocks import Block, Caller
+from ._frames import current_owner
+from ._lease import BaseLease
+
+L = TypeVar("L", bound=BaseLease)
+
+
+class Holds(Generic[L]):
+    """Any thread may use it. Each change is one atomic step, so a fork leaves nothing locked."""
+
+    def __init__(self) -> None:
+        # By block, or by the lease itself after `acquire`, from the oldest to the newest.
+        self._leases: dict[object, tuple[L, object]] = {}
+        # Leases whose blocks were counted as left by an exit that could belong to another block.
+        self._unmatched: set[L] = set()
+        self._prune_at = 0
+
+    def add(self, lease: L, block: Block | None) -> None:
+        if len(self._leases) >= self._prune_at:
+            for key, (other, _) in self._leases.copy().items():
+                if _has_ended(key, other):
+                    self._leases.pop(key, None)
+            self._prune_at = 2 * len(self._leases)
+        self._leases[block or lease] = lease, current_owner()
+
+    def owned_by(self, owner: object) -> L | None:
+        for key, (lease, its_owner) in reversed(self._leases.copy().items()):
+            if its_owner == owner and not _has_ended(key, lease):
+                return lease
+        return None
+
+    def leave(self, block: Block) -> L | None:
+        """Remove `block`, and return its lease, or `None` if that is not known yet."""
+        held = self._leases.pop(block, None)
+        lease = held[0] if held else self._leave_by_hand(block.caller)
+        # Once every block that an unmatched exit could mean has been left, none is working.
+        unmatched = self._unmatched.copy()
+        if unmatched and not any(each.is_loose for each, _ in self._blocks()):
+            for each in unmatched:
+                each._begin_release()
+                self._unmatched.discard(each)
+        return lease
+
+    def _leave_by_hand(self, caller: Caller) -> L | None:
+        owner = current_owner()
+        while True:
+            ranks = {
+                block: (*block.caller.likeness(caller), its_owner == owner, block.is_loose)
+                for block, its_owner in self._blocks()
+            }
+            best = max(ranks.values(), default=())
+            candidates = [block for block, rank in ranks.items() if rank == best]
+            if not any(best) and len(candidates) != 1:
+                raise RuntimeError("`__exit__` was called without a matching `__enter__`")
+            if held := self._leases.pop(candidates[-1], None):
+                break
+        # The blocks of one frame, thread or task are nested.
+        if len(candidates) == 1 or any(best[1:-1]):
+            return held[0]
+        self._unmatched.add(held[0])
+        return None
+
+    def _blocks(self) -> list[tuple[Block, object]]:
+        """Return the open blocks and their owners."""
+        holds = self._leases.copy().items()
+        return [(key, it[1]) for key, it in holds if isinstance(key, Block) and not key.slot.closed]
+
+
+def _has_ended(key: object, lease: BaseLease) -> bool:
+    """A block outlasts a release inside it. Its slot is closed if it ends without an exit."""
+    return key.slot.closed if isinstance(key, Block) else lease._released

@@ -1,0 +1,71 @@
+//! Releases the lease of a `with` statement that ends without having run its `__exit__` to the end.
+//!
+//! A signal handler can raise between any two steps of Python code, so none is involved here.
+
+use std::{
+    process,
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use pyo3::prelude::*;
+
+use crate::lease::Lease;
+
+/// The place for the lease of one block.
+#[pyclass(frozen, module = "tenure._native")]
+#[derive(Default)]
+pub(crate) struct Slot {
+    lease: OnceLock<Py<Lease>>,
+    closed: AtomicBool,
+}
+
+#[pymethods]
+impl Slot {
+    #[new]
+    fn new() -> Self {
+        Self::default()
+    }
+
+    /// Keeps `lease`, and returns it.
+    fn fill<'py>(&self, lease: Bound<'py, Lease>) -> Bound<'py, Lease> {
+        self.lease.get_or_init(|| lease.clone().unbind());
+        lease
+    }
+
+    /// Begins the release, unless that has been done.
+    fn close(&self) {
+        self.closed.store(true, Ordering::Relaxed);
+        drop(self.lease.get().and_then(|lease| lease.get().release()));
+    }
+
+    #[getter]
+    fn closed(&self) -> bool {
+        self.closed.load(Ordering::Relaxed)
+    }
+}
+
+/// Closes a slot when it is dropped. Only the interpreter's stack may refer to it.
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct SlotGuard {
+    slot: Py<Slot>,
+    process: u32,
+}
+
+#[pymethods]
+impl SlotGuard {
+    #[new]
+    fn new(slot: Py<Slot>) -> Self {
+        Self { slot, process: process::id() }
+    }
+}
+
+impl Drop for SlotGuard {
+    fn drop(&mut self) {
+        if self.process == process::id() {
+            self.slot.get().close();
+        }
+    }
+}
