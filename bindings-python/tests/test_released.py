@@ -1,6 +1,7 @@
 """Every name and signature of a release is still there. As a program, it prints the listing."""
 
 import inspect
+import sys
 from pathlib import Path
 
 import tenure
@@ -28,12 +29,18 @@ def parameters(name, function):
     yield f"{name}: requires ({', '.join(required)})"
 
 
+def annotations(kind):
+    if sys.version_info < (3, 10):
+        return vars(kind).get("__annotations__", {})
+    return inspect.get_annotations(kind)
+
+
 def members(name, kind):
     for base in kind.__mro__:
         if base.__name__ in tenure.__all__ or issubclass(base, BaseException):
             yield f"{name}: is a {base.__name__}"
         if base.__module__.startswith("tenure"):
-            for member in [*vars(base), *inspect.get_annotations(base)]:
+            for member in [*vars(base), *annotations(base)]:
                 if member in PROTOCOLS or not member.startswith("_"):
                     yield from describe(f"{name}.{member}", getattr(kind, member, None))
 
