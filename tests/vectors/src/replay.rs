@@ -36,11 +36,11 @@ pub fn replay_by<L: Machine, Q3: Machine, Q5: Machine>(
     trace: &[u8],
     said: impl FnMut(&[u8]),
 ) -> Result<Replayed, Difference> {
-    let (header, steps) = take_from_bytes::<Header>(trace).map_err(unreadable)?;
-    let (version, kind, config, instance) = header;
-    if version != VERSION {
+    if let Some(&version) = trace.first().filter(|version| **version != VERSION) {
         return Err(Difference::Version(version));
     }
+    let ((_, kind, config, instance), steps) =
+        take_from_bytes::<Header>(trace).map_err(unreadable)?;
     match Kind::of(kind).ok_or(Difference::Unreadable)? {
         Kind::Lease => run::<L>(config, instance, steps, said),
         Kind::Quorum3 => run::<Q3>(config, instance, steps, said),
