@@ -1,4 +1,5 @@
 use std::{
+    fmt::Display,
     fs,
     future::poll_fn,
     io,
@@ -34,7 +35,10 @@ impl Signals {
     /// Catches them from now on, but for those that `tenure` was told to ignore (`nohup`): the
     /// command inherits that.
     pub(super) fn catch() -> io::Result<Self> {
-        let streams = not_ignored(PASSED_ON)
+        let ignored = mask("self", "SigIgn:");
+        let streams = PASSED_ON
+            .into_iter()
+            .filter(|number| ignored & (1 << (number - 1)) == 0)
             .map(|number| Ok((number, signal(SignalKind::from_raw(number))?)))
             .collect::<io::Result<_>>()?;
         Ok(Self { streams, farewell: None })
@@ -65,10 +69,15 @@ impl Signals {
     }
 }
 
-/// Returns those of `signals` that this process does not ignore; all if the system does not tell.
-pub(super) fn not_ignored(signals: impl IntoIterator<Item = i32>) -> impl Iterator<Item = i32> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
-    signals.into_iter().filter(move |number| ignored & (1 << (number - 1)) == 0)
+/// Returns whether `process`, an ID or `self`, has one of `signals` pending, unless it ignores that.
+pub(super) fn is_pending(process: impl Display, signals: impl IntoIterator<Item = i32>) -> bool {
+    let heeded = mask(&process, "ShdPnd:") & !mask(&process, "SigIgn:");
+    signals.into_iter().any(|number| heeded & (1 << (number - 1)) != 0)
+}
+
+/// Reads a set of signals from the status of `process`. It is empty if the system does not tell.
+fn mask(process: impl Display, field: &str) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix(field));
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
 }

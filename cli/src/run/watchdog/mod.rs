@@ -2,8 +2,7 @@
 //!
 //! It is small and has one thread, so that it does its work whatever happens to `tenure run`: that
 //! feeds it the time to stop at, and may itself be killed, be stopped or hang. It is a process group
-//! of its own (but see [`witness`]), with every signal blocked.
-//! It keeps the file store's lock open, and ends only after the
+//! of its own, with every signal blocked. It keeps the file store's lock open, and ends only after the
 //! command and, without `--close`, everything that the command has started.
 //!
 //! What remains: if it is stopped or killed at the same moment as `tenure run`, nobody is left to stop
@@ -78,8 +77,8 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         }
     };
     let leader = Pid::from_raw(child.id().cast_signed());
-    let witness = Witness::of(leader, terminal.is_some());
     quiet_standard_streams();
+    let witness = terminal.as_ref().and_then(|_| Witness::start(leader));
     let watched = Watched {
         child,
         leader,
@@ -132,9 +131,10 @@ struct Watched {
     state: State,
     /// The command ended by an INT from its terminal.
     interrupted: bool,
-    /// A termination signal was passed on to the command.
+    /// A termination signal has reached the command.
     signalled: bool,
-    witness: Witness,
+    /// It ends with the command, and is not one of its leftovers.
+    witness: Option<Witness>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -174,7 +174,7 @@ impl Watched {
                 if self.interrupted {
                     parent.tell(Note::Interrupted);
                 }
-                if self.signalled || self.witness.saw_termination() {
+                if self.signalled || witness::all_were_signalled() {
                     parent.tell(Note::Signalled);
                 }
                 parent.tell(Note::Done);
@@ -244,7 +244,9 @@ impl Watched {
             Ok(_) | Err(Errno::EINVAL) => true,
             Err(error) => return Err(error.into()),
         };
-        if !ended {
+        if ended {
+            self.signalled |= self.witness.take().is_some_and(Witness::dismiss);
+        } else {
             self.notice_suspension(parent);
         }
         let left = descendants::reap_except(self.leader)?;
@@ -293,7 +295,6 @@ impl Watched {
     }
 
     fn kill(self) -> std::io::Result<u8> {
-        self.witness.leave();
         self.signal(Signal::SIGKILL);
         let code = self.finish()?;
         descendants::kill_all(&BTreeSet::new())?;

@@ -3,50 +3,64 @@
 //! A job may handle such a signal and exit 0, and must not be recorded as done. The watchdog blocks
 //! every signal, so one that it gets together with the job is still pending when the job has ended.
 
-use std::{env, iter};
+use std::env;
 
 use nix::{
     libc,
     sys::{
-        signal::{SigSet, Signal},
-        signalfd::{SfdFlags, SignalFd},
+        prctl,
+        signal::{Signal, kill},
+        wait::{WaitPidFlag, WaitStatus, waitpid},
     },
-    unistd::{Pid, setpgid},
+    unistd::{ForkResult, Pid, fork, getpid, getppid, pause, setpgid},
 };
 
 use crate::{
-    run::signals::{TERMINATING, not_ignored},
+    run::signals::{TERMINATING, is_pending},
     variables,
 };
 
-pub(super) struct Witness {
-    /// Whether the watchdog is in the job's process group.
-    joined: bool,
+/// Returns whether a service manager, which signals every process, has told the job to end.
+pub(super) fn all_were_signalled() -> bool {
+    is_pending("self", TERMINATING)
 }
 
+/// A process in the job's process group, which is all that a terminal signals. The watchdog cannot
+/// join that group itself, because a job may send it KILL or STOP.
+pub(super) struct Witness(Pid);
+
 impl Witness {
-    /// A service manager signals every process, but a terminal only one process group. So at a
-    /// terminal, the watchdog joins that of a scheduled job.
-    pub(super) fn of(group: Pid, at_terminal: bool) -> Self {
-        let joins = at_terminal && env::var_os(variables::PERIOD_END).is_some();
-        Self { joined: joins && setpgid(Pid::from_raw(0), group).is_ok() }
+    /// Starts one if the job is scheduled and the process limit allows it.
+    pub(super) fn start(group: Pid) -> Option<Self> {
+        env::var_os(variables::PERIOD_END)?;
+        let watchdog = getpid();
+        // SAFETY: the watchdog has one thread.
+        let ForkResult::Parent { child } = unsafe { fork() }.ok()? else { idle(watchdog) };
+        let _job_has_left_its_group = setpgid(child, group);
+        Some(Self(child))
     }
 
-    /// Leaves the job's process group, which is about to be killed.
-    pub(super) fn leave(&self) {
-        if self.joined {
-            let _cannot_fail = setpgid(Pid::from_raw(0), Pid::from_raw(0));
+    /// Ends the process, and returns whether the terminal has told the job to end.
+    pub(super) fn dismiss(self) -> bool {
+        if waitpid(self.0, Some(WaitPidFlag::WNOHANG)) != Ok(WaitStatus::StillAlive) {
+            return false;
+        }
+        // No terminal sends TERM, but a job may send it to its own group: `trap 'kill 0' EXIT`.
+        let signalled =
+            is_pending(self.0, TERMINATING.into_iter().filter(|it| *it != libc::SIGTERM));
+        let _gone = kill(self.0, Signal::SIGKILL).and_then(|()| waitpid(self.0, None));
+        signalled
+    }
+}
+
+/// Waits, with every signal blocked, to be killed. It has the lock's descriptors, so it must not
+/// outlive the watchdog.
+fn idle(watchdog: Pid) -> ! {
+    if prctl::set_pdeathsig(Signal::SIGKILL).is_ok() {
+        while getppid() == watchdog {
+            pause();
         }
     }
-
-    /// Returns whether a termination signal has come.
-    pub(super) fn saw_termination(&self) -> bool {
-        let heeded = not_ignored(TERMINATING);
-        let mask: SigSet = heeded.filter_map(|signal| Signal::try_from(signal).ok()).collect();
-        SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK).is_ok_and(|pending| {
-            // A job may send TERM to its own group, as `trap 'kill 0' EXIT` does.
-            iter::from_fn(|| pending.read_signal().ok().flatten())
-                .any(|signal| !self.joined || signal.ssi_signo != libc::SIGTERM.cast_unsigned())
-        })
-    }
+    // SAFETY: it runs no code of this process.
+    unsafe { libc::_exit(0) }
 }

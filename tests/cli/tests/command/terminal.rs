@@ -119,6 +119,8 @@ fn a_scheduled_job_that_handles_a_key_and_exits_0_is_not_recorded() {
         let rest = terminal.rest().concat();
         assert!(rest.contains("not recorded") && rest.contains("code 0"), "{rest}");
     }
+    let kills_its_group = run("sleep 0.2; kill -KILL 0").rest().concat();
+    assert_eq!(kills_its_group.trim_end(), "code 137");
     let cleans_up = run(r#"trap "" TERM; sleep 0.2; kill 0; echo ran"#).rest().concat();
     assert_eq!(cleans_up.replace('\r', ""), "rancode 0");
     assert!(run("echo ran").rest().concat().contains("has already run"));
