@@ -108,7 +108,7 @@ impl Failure {
         Self::new(SYSTEM, text)
     }
 
-    fn caused_by(self, kind: ErrorKind, server_code: Option<&str>) -> Self {
+    pub(crate) fn caused_by(self, kind: ErrorKind, server_code: Option<&str>) -> Self {
         Self { kind, server_code: server_code.map(str::to_owned), ..self }
     }
 }

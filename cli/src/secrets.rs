@@ -99,7 +99,8 @@ pub(crate) fn redact_argument(argument: &OsStr) -> OsString {
 /// Recognises `@1896058800` and `@daily`. A placeholder for one would be reported as the invalid value.
 fn is_time_or_schedule(text: &str) -> bool {
     let is_number = |rest: &str| rest.bytes().all(|byte| byte.is_ascii_digit());
-    text.trim().strip_prefix('@').is_some_and(is_number) || Cron::parse(text).is_ok()
+    text.trim().strip_prefix('@').is_some_and(|rest| is_number(rest) || rest == "reboot")
+        || Cron::parse(text).is_ok()
 }
 
 fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {

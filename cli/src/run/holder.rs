@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use tenure::{
     Access, AcquireError, Clock as _, Due, ErrorKind, Instant, Lock, LockBuilder, LossReason,
-    ReadToken, Released, SystemClock,
+    ReadToken, Released, StoreError, SystemClock,
 };
 use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
@@ -17,10 +17,11 @@ use super::{
     release::Releases,
     report::Report,
     request::Request,
+    schedule,
     signals::Signals,
     supervision::{self, Ending, Plan, Work},
     target::{self, Target},
-    waiting,
+    waiting::{self, SHORT_WAIT},
     wire::Leftovers,
 };
 use crate::{
@@ -39,6 +40,8 @@ pub(crate) struct Holder<'a> {
     targets: Vec<Target>,
     /// What is left of `--wait` after connecting.
     wait: Option<Duration>,
+    /// Limits a period's check after a short wait. That begins with a try, whose check gets half the TTL.
+    check_limit: Option<Duration>,
     /// The value of `--at-most`, and its limit, which is not counting yet.
     at_most: Option<(Duration, TimeLimit)>,
     granted_at: Instant,
@@ -125,7 +128,10 @@ impl<'a> Holder<'a> {
             target::time_limit(length, request.lease.grace, targets[0].lock.config())
                 .map(|limit| (length, limit))
         };
+        let is_short =
+            wait.is_some_and(|left| left < SHORT_WAIT) && request.wait != Some(Duration::ZERO);
         Ok(Ok(Self {
+            check_limit: is_short.then_some(SHORT_WAIT),
             place: Place::of(&address, &*store),
             at_most: request.at_most.map(time_limit).transpose()?,
             granted_at: Instant::NEVER,
@@ -195,12 +201,18 @@ impl<'a> Holder<'a> {
     }
 
     /// Awaits the `check` of a period. Returns the exit code instead if a signal comes first.
-    pub(super) async fn check<T>(&mut self, check: impl Future<Output = T>) -> Result<T, u8> {
+    pub(super) async fn check<T>(
+        &mut self,
+        check: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<Result<T, Failure>, u8> {
+        let check = timeout(self.check_limit.unwrap_or(Duration::MAX), check);
+        let late =
+            |_| Err(schedule::unchecked(&StoreError::unknown("the store did not answer in time")));
         let failures =
             waiting::each_failure(&mut self.trouble, |it| self.report.not_checked_yet(it));
         tokio::select! {
             biased;
-            output = check => Ok(output),
+            output = check => Ok(output.unwrap_or_else(late)),
             signal = waiting::fatal(&mut self.signals) => Err(exit::heard(signal)),
             never = failures => match never {},
         }

@@ -111,7 +111,7 @@ impl Report {
             ),
             Obstacle::WaitingWriter(pid) => format!(
                 "{lock:?} has a writer waiting for the tenure that started this one (pid {pid}), which \
-                 keeps the lock until this process ends, so the wait would never end: the lock is \
+                 keeps the lock until this process ends, so the wait might never end: the lock is \
                  already held for reading, so remove the inner lock"
             ),
             Obstacle::Descriptor(descriptor) => format!(
@@ -205,8 +205,8 @@ impl Report {
     /// Reports a command that exited 0 after a termination signal.
     pub(super) fn cut_short(&self) {
         let text = format!(
-            "the command exited 0 after it was told to stop, so the run is not recorded, and {:?} \
-             is still due",
+            "the command exited 0, but it or a process that it started was told to stop, so the run \
+             is not recorded, and {:?} is still due",
             self.name
         );
         let fields =

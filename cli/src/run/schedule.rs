@@ -6,10 +6,19 @@ use std::{
 };
 
 use jiff::tz::TimeZone;
-use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, TurnError};
+use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, StoreError, TurnError};
 
 use super::report::{REPAIR, Report};
-use crate::{args, calendar::Calendar, duration::spoken, exit::Failure, timestamp, variables};
+use crate::{
+    args,
+    calendar::Calendar,
+    duration::spoken,
+    exit::{self, Failure},
+    timestamp, variables,
+};
+
+/// The seconds of the duration `1month`.
+const MONTH: u64 = 2_630_016;
 
 /// The schedule of one run.
 pub(super) struct Schedule {
@@ -48,6 +57,15 @@ impl Schedule {
             let length = whole_seconds("--once-per", length)?;
             ("--once-per", Period::of(length).offset(offset).due(time), length)
         } else {
+            if options
+                .at_least
+                .is_some_and(|it| it.as_secs().is_multiple_of(MONTH) && it.as_secs() > 0)
+            {
+                report.advice(
+                    "warning: --at-least counts a month as 30.44 days, so it skips a monthly job \
+                     after every shorter month: use --schedule, as in --schedule '0 3 1 * *'",
+                );
+            }
             return Ok(options.at_least.map(|interval| Self {
                 option: "--at-least",
                 period: Period::at_least(interval),
@@ -95,6 +113,7 @@ impl Schedule {
             Err(TurnError::RecordAhead { name, ahead, .. }) => {
                 return Err(record_ahead(&name, ahead));
             }
+            Err(TurnError::Store(error)) => return Err(unchecked(&error)),
             Err(error) => return Err(error.into()),
         };
         // The library does not know the calendar, and accepts a record that is up to a year ahead.
@@ -116,6 +135,14 @@ impl Schedule {
         let bounds = bounds.into_iter().filter(|_| self.time.is_some());
         bounds.map(|(name, time)| (name.to_owned(), timestamp::in_seconds(time).into())).collect()
     }
+}
+
+/// Returns the failure of a check whose request for the record has failed.
+pub(super) fn unchecked(error: &StoreError) -> Failure {
+    let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);
+    let text = format!("cannot tell whether the job is due, so it was not started: {error}");
+    Failure::new(if is_usage { exit::USAGE } else { exit::UNAVAILABLE }, text)
+        .caused_by(error.kind(), error.code())
 }
 
 fn record_ahead(name: &LockName, ahead: Duration) -> Failure {

@@ -39,7 +39,7 @@ use crate::{
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait may end before a working store has answered once.
-const SHORT_WAIT: Duration = Duration::from_secs(1);
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// For how long a waiter that has connected retries a refused login.
 const REFUSED_LOGINS: Duration = Duration::from_secs(30);
 /// The longest pause between two checks for application data in the way of a waiter.
@@ -204,7 +204,7 @@ pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Re
     pending().await
 }
 
-/// Calls `report` once for each distinct failure of the store after this call.
+/// Calls `report` once for each kind of failure of the store after this call.
 pub(super) fn each_failure(
     trouble: &mut watch::Receiver<Failure>,
     report: impl Fn(&Failure),
@@ -214,7 +214,7 @@ pub(super) fn each_failure(
         let mut reported = BTreeSet::new();
         while trouble.changed().await.is_ok() {
             let failure = trouble.borrow_and_update().clone();
-            if reported.insert(failure.text.clone()) {
+            if reported.insert((failure.kind.as_str(), failure.server_code.clone())) {
                 report(&failure);
             }
         }

@@ -245,3 +245,26 @@ fn a_period_on_several_locks_is_recorded_for_the_first() {
     let other = home.shell(&format!("tenure run {period} data echo ran")).output().unwrap();
     assert_eq!(stdout(&other), "ran\n");
 }
+
+#[test]
+fn a_short_wait_also_limits_the_check() {
+    let home = Home::new();
+    assert!(ran(&home, "--once-per 1d --due @1600000000", 0));
+    let files = fs::read_dir(home.folder.path().join("tenure/locks")).unwrap();
+    let guard =
+        files.map(|it| it.unwrap().path()).find(|it| it.extension() == Some("guard".as_ref()));
+    let guard = fs::File::open(guard.unwrap()).unwrap();
+    guard.lock().unwrap();
+    let line = "run --once-per 1d --ttl 1h --wait 0.9s job true";
+    let mut run = home.start(line.split(' '));
+    run.tells("so it was not started: the store did not answer in time");
+    assert_eq!(run.code(), 69);
+}
+
+#[test]
+fn a_minimum_interval_in_months_is_a_warning() {
+    let home = Home::new();
+    let told = |interval| stderr(&home.output(["run", "--at-least", interval, interval, "true"]));
+    assert!(told("1month").contains("use --schedule"));
+    assert_eq!(told("20d"), "");
+}

@@ -10,7 +10,7 @@ use tenure_core::{Failure, PeriodCheck, PeriodStep, RecordFailure, Token, Wait};
 use tenure_store::{ErrorKind, FenceError, LockName, Store, StoreError, period_fence};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{context::LockContext, request};
+use crate::context::LockContext;
 
 /// The shortest timeout of one request. A fence can take several round trips.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -89,7 +89,7 @@ impl Record {
                 Ok(Err(FenceError::Stale(stale))) => return Ok(Some(stale.highest.get())),
                 Ok(Err(FenceError::Store(error))) => error,
                 Ok(Err(other)) => StoreError::unknown(other),
-                Err(_) => request::timed_out(),
+                Err(_) => StoreError::unknown("the store did not answer in time"),
             };
             if logged.replace(error.kind()) != Some(error.kind()) {
                 tracing::warn!(lock = %self.name, %error, "a request for the period's record failed");

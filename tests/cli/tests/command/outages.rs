@@ -251,6 +251,6 @@ fn the_check_of_a_period_reports_failures_and_obeys_wait_and_signals() {
     stopped.tells("it is not yet known whether");
     stopped.stop();
     let mut brief = start("5s");
-    brief.tells("cannot record the period");
+    brief.tells("cannot tell whether the job is due");
     assert_eq!((brief.rest(), brief.code()), (vec![], 69));
 }

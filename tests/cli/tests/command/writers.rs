@@ -53,7 +53,7 @@ fn a_waiting_writer_is_shown_and_fails_a_nested_reader() {
         assert!(refused.contains(&named), "{url}: {refused}");
 
         std::fs::write(home.folder.path().join("go"), "").unwrap();
-        reader.tells("the wait would never end");
+        reader.tells("the wait might never end");
         assert_eq!((reader.rest(), writer.rest()), (vec!["75".into()], vec!["wrote".into()]));
     });
 }
