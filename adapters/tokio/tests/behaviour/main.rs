@@ -12,6 +12,7 @@ mod blocking;
 mod election;
 mod errors;
 mod holding;
+mod holdings;
 mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
@@ -26,4 +27,6 @@ mod sharing;
 mod store;
 mod time;
 mod time_limit;
+mod waiters;
 mod world;
+mod wrapped;

@@ -2,14 +2,17 @@
 
 use std::{future::pending, time::Duration};
 
-use tenure::{Access, ErrorKind, Lock, LockError, MultiGuard, Outcome, Period, Request, admin};
+use tenure::{
+    Access, ErrorKind, Failure, Lock, LockError, MultiGuard, Outcome, Period, Request, admin,
+};
 use tenure_core::Waiting;
-use tenure_memory::{Fault, Kind, MemoryStore};
+use tenure_memory::MemoryStore;
 use tokio::{task::JoinHandle, time::sleep};
 
 use crate::{
     time::{on_time, soon},
-    world::{ALL, MS, SECOND, TERM, World, name},
+    world::{ALL, MS, SECOND, TERM, World, is_busy, name},
+    wrapped::Wrapped,
 };
 
 async fn granted(locks: impl IntoIterator<Item = (Lock, Access)>, timeout: Duration) -> MultiGuard {
@@ -68,11 +71,14 @@ async fn a_paused_writer_is_not_starved() {
 async fn no_turnstile_without_readers() {
     for waiting in ALL {
         let world = World::new(waiting);
-        let holder = world.lock("a").acquire().await.unwrap();
+        let (holder, store) = (world.lock("a").acquire().await.unwrap(), Wrapped::new(&world));
         // A failed inspection shows no reader.
-        world.store.fail_next_of(Kind::Other, Fault::LoseRequest);
-        let writer = world.builder("a").identify(None).build().unwrap();
+        store.fail_inspections(Some(Failure::Unknown));
+        let writer = store.builder(&world, "a").identify(None).build().unwrap();
         let (guard, _) = tokio::join!(granted([(writer, Access::Exclusive)], TERM), async {
+            sleep(SECOND).await;
+            assert!(store.inspections() > 0);
+            store.fail_inspections(None);
             sleep(10 * SECOND).await;
             holder.release().await
         });
@@ -90,13 +96,24 @@ async fn a_writer_notices_readers_that_come_after_a_long_wait() {
     tokio::select! {
         _ = granted([(writer, Access::Exclusive)], 10 * TERM) => panic!("it has not polled yet"),
         () = async {
-            sleep(5 * SECOND).await;
-            assert!(world.store.requests(Kind::Other) < 20, "the checks slow down");
+            sleep(TERM).await;
             holder.release().await;
             let _reader = lock.read().await.unwrap();
             sleep(SECOND + MS).await;
             assert!(world.is_held("a~turnstile"));
         } => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_checks_for_readers_slow_down_most_where_the_store_has_a_queue() {
+    for (waiting, expected) in [(Waiting::Poll, 300..320), (Waiting::Queue, 10..30)] {
+        let world = World::new(waiting);
+        let (_holder, store) = (world.lock("a").acquire().await.unwrap(), Wrapped::new(&world));
+        let writer = store.builder(&world, "a").identify(None).build().unwrap();
+        let request = Request::new([(writer, Access::Exclusive)]).unwrap();
+        assert!(is_busy(request.acquire_locks(Some(300 * SECOND)).await));
+        assert!(expected.contains(&store.inspections()), "{waiting:?}: {}", store.inspections());
     }
 }
 

@@ -1,0 +1,168 @@
+//! How readers, writers, semaphores and multi-locks wait, also when the store or a member fails.
+
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use tenure::{AcquireError, Failure, Lock, LockBuilder, MultiLock, RwLock, Semaphore};
+use tenure_core::Waiting;
+use tenure_memory::{Fault, Gate, Kind};
+use tokio::time::sleep;
+
+use crate::{
+    time::{eventually, on_time, soon},
+    world::{ALL, SECOND, TERM, World, is_busy, name},
+    wrapped::Wrapped,
+};
+
+/// Builds a lock whose random choices depend only on `seed`, and whose nonces still differ.
+fn seeded(builder: LockBuilder, seed: u32) -> Lock {
+    let calls = AtomicU32::new(0);
+    let next = move || (u128::from(calls.fetch_add(1, Ordering::SeqCst)) << 64) | u128::from(seed);
+    builder.entropy(move || next().to_le_bytes()).build().unwrap()
+}
+
+/// Returns the lock `a`, and a function that returns how often it has reported contention.
+fn counting_contention(world: &World) -> (Lock, impl Fn() -> u32 + use<>) {
+    let reports = Arc::new(AtomicU32::new(0));
+    let counted = Arc::clone(&reports);
+    let builder = world.builder("a").on_contended(move |_| {
+        counted.fetch_add(1, Ordering::SeqCst);
+    });
+    (builder.build().unwrap(), move || reports.load(Ordering::SeqCst))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_cannot_see_the_turnstile_does_not_pass_it() {
+    let throttled = Failure::Refused { permanent: false, retry_after: None };
+    for failure in [Failure::NotSent, Failure::Unknown, throttled] {
+        let world = World::new(Waiting::Poll);
+        let store = Wrapped::new(&world);
+        let lock = RwLock::from_lock(store.builder(&world, "a").build().unwrap()).unwrap();
+        store.fail_inspections(Some(failure));
+        let result = lock.try_read().await;
+        assert!(matches!(result, Err(AcquireError::Failed(_))), "{failure:?}: {result:?}");
+        let (reader, ()) = tokio::join!(soon(lock.read()), async {
+            sleep(TERM).await;
+            let sent = [Kind::Acquire, Kind::Release].map(|kind| world.store.requests(kind));
+            assert_eq!(sent, [0, 0], "{failure:?}");
+            store.fail_inspections(None);
+        });
+        assert!(reader.is_ok(), "{failure:?}: {reader:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_needs_no_turnstile_whose_name_the_store_refuses() {
+    let world = World::new(Waiting::Poll);
+    let store = Wrapped::new(&world);
+    let lock = RwLock::from_lock(store.builder(&world, "a").build().unwrap()).unwrap();
+    store.fail_inspections(Some(Failure::Refused { permanent: true, retry_after: None }));
+    assert!(lock.try_read().await.unwrap().release().await.confirmed);
+    let _writer = world.lock("a").acquire().await.unwrap();
+    assert!(is_busy(lock.try_read().await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_time_limit_does_not_apply_to_the_turnstile() {
+    let world = World::new(Waiting::Poll);
+    let _reader = world.rw_lock().read().await.unwrap();
+    let limited = world.builder("a").at_most(4 * SECOND).build().unwrap();
+    let lock = RwLock::from_lock(limited).unwrap();
+    let (writer, ()) = tokio::join!(lock.write_timeout(TERM), async {
+        sleep(SECOND).await;
+        let first = world.store.holder(&name("a~turnstile")).unwrap();
+        sleep(TERM / 2).await;
+        assert_eq!(world.store.holder(&name("a~turnstile")), Some(first));
+    });
+    assert!(is_busy(writer));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_semaphore_reports_contention_once_and_only_when_it_is_full() {
+    for waiting in ALL {
+        for limit in [1, 3, 9] {
+            let world = World::new(waiting);
+            let (lock, reports) = counting_contention(&world);
+            let (semaphore, mut permits) = (Semaphore::from_lock(lock, limit).unwrap(), Vec::new());
+            for _ in 0..limit {
+                permits.push(semaphore.acquire().await.unwrap());
+            }
+            assert_eq!(reports(), 0, "{waiting:?}, {limit}");
+            // One of the two also has to wait for the queue.
+            let wait = || semaphore.acquire_timeout(5 * SECOND);
+            let (first, second) = tokio::join!(wait(), wait());
+            assert!(is_busy(first) && is_busy(second));
+            assert_eq!(reports(), 2, "{waiting:?}, {limit}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timeout_after_a_taken_slot_means_busy_and_not_a_failure() {
+    let world = World::new(Waiting::Poll);
+    let semaphore = world.semaphore(2);
+    let _permits = (semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap());
+    let (slow, silent) = (Gate::new(), Gate::new());
+    world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(slow.clone()));
+    world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(silent));
+    let (result, ()) = tokio::join!(semaphore.acquire_timeout(SECOND), async {
+        sleep(SECOND / 2).await;
+        slow.open();
+    });
+    assert!(matches!(result, Err(AcquireError::Busy(_))), "{result:?}");
+    assert!(on_time(world.clock.elapsed(), SECOND), "{:?}", world.clock.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_clients_do_not_all_ask_for_the_same_slot_first() {
+    let (world, mut slots) = (World::new(Waiting::Poll), BTreeSet::new());
+    for seed in 0..20 {
+        let semaphore = Semaphore::slots_only(seeded(world.builder("a"), seed), 4).unwrap();
+        slots.insert(semaphore.with(async |permit| permit.slot()).await.unwrap());
+    }
+    assert_eq!(slots, [0, 1, 2, 3].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_multi_lock_starts_again_after_one_to_ten_shortest_polls() {
+    let mut pauses = BTreeSet::new();
+    for seed in 0..20 {
+        // The end of a session is noticed at once.
+        let world = World::new(Waiting::Block);
+        let _rival = world.lock("b").acquire().await.unwrap();
+        let first = seeded(world.builder("a").poll_pause(SECOND / 10, TERM), seed);
+        let both = MultiLock::new([first, world.lock("b")]).unwrap();
+        let pause = async {
+            sleep(SECOND).await;
+            world.store.end_session(world.store.holder(&name("a")).unwrap().0);
+            eventually("it starts again", || world.is_held("a")).await;
+            world.clock.elapsed() - SECOND
+        };
+        tokio::select! {
+            result = both.acquire() => panic!("{result:?}"),
+            pause = pause => pauses.insert(pause.as_millis() / 100),
+        };
+    }
+    assert_eq!(pauses, (1..=10).collect());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_expires_unnoticed_before_the_last_grant_is_acquired_again() {
+    let world = World::new(Waiting::PollAndWatch);
+    let long = || world.builder("b").term(10 * TERM).build().unwrap();
+    let rival = long().acquire().await.unwrap();
+    let both = MultiLock::new([world.lock("a"), long()]).unwrap();
+    let (guard, _) = tokio::join!(soon(both.acquire()), async {
+        sleep(SECOND / 4).await;
+        // No timer fires during a suspension.
+        world.clock.suspend(2 * TERM);
+        rival.release().await
+    });
+    let guard = guard.unwrap();
+    assert_eq!((guard.check(), guard.token("a").get()), (Ok(()), 2));
+}

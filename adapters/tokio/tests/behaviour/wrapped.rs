@@ -1,0 +1,90 @@
+//! A memory store that behaves like other stores in a few respects.
+
+use std::{
+    future::ready,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use tenure::{Failure, Fences, Guarantees, Lock, LockBuilder, LockName, Store, StoreError, Token};
+use tenure_store::{Admitting, Call, Executing, Inspecting, Profile};
+
+use crate::world::{TERM, World};
+
+/// Its inspections are counted and can fail, it has no fences for readers, and its locks have
+/// descriptors.
+#[derive(Clone, Debug)]
+pub(crate) struct Wrapped {
+    store: Arc<dyn Store>,
+    mode: &'static str,
+    inspections: Arc<AtomicU32>,
+    failure: Arc<Mutex<Option<Failure>>>,
+}
+
+impl Wrapped {
+    pub(crate) fn new(world: &World) -> Self {
+        let store = Arc::new(world.store.clone());
+        Self { store, mode: "exclusive", inspections: Arc::default(), failure: Arc::default() }
+    }
+
+    pub(crate) fn builder(&self, world: &World, name: &str) -> LockBuilder {
+        Lock::builder(self.clone(), name).term(TERM).clock(world.clock.clone())
+    }
+
+    pub(crate) fn inspections(&self) -> u32 {
+        self.inspections.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn fail_inspections(&self, failure: Option<Failure>) {
+        *self.failure.lock().unwrap() = failure;
+    }
+}
+
+impl Store for Wrapped {
+    fn profile(&self) -> Profile {
+        self.store.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.store.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        self.store.execute(call)
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.inspections.fetch_add(1, Ordering::SeqCst);
+        match *self.failure.lock().unwrap() {
+            Some(failure) => Box::pin(ready(Err(StoreError::new(failure, "told to fail")))),
+            None => self.store.inspect(lock),
+        }
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        Some(self)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self { store: self.store.shared()?, mode: "shared", ..self.clone() }))
+    }
+
+    /// Returns a pipe that contains the mode and the name.
+    #[cfg(unix)]
+    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<std::os::fd::OwnedFd>, StoreError> {
+        use std::io::{Write as _, pipe};
+
+        let filled = pipe().and_then(|(reader, mut writer)| {
+            write!(writer, "{} {lock}", self.mode).map(|()| Some(reader.into()))
+        });
+        filled.map_err(|error| StoreError::not_sent(error.to_string()))
+    }
+}
+
+impl Fences for Wrapped {
+    fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
+        self.store.fences().unwrap().install(resource, token)
+    }
+}
