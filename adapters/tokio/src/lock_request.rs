@@ -121,7 +121,7 @@ impl Request {
                 (Ok(Some(skip)), _) => Ok(Outcome::Skipped(skip)),
                 (Err(error), _) => Err(error),
             };
-            guard.clean_up().await;
+            due.decline(guard).await;
             outcome
         }
     }

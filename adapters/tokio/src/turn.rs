@@ -98,7 +98,7 @@ impl Turn {
     ///
     /// The same as [`Due::finish_and_release`], which does not record a job that was told to stop.
     pub async fn done(self) -> Result<Released, TurnError> {
-        self.due.finish_and_release(self.guard.into()).await
+        self.due.finish_and_release_within(self.guard.into(), Duration::MAX).await
     }
 
     /// Releases the lock after a failed run, so that the next caller runs the job.

@@ -68,7 +68,8 @@ impl Turn {
     ///
     /// The same as [`Due::finish_and_release`], which does not record a job that was told to stop.
     pub fn done(self) -> Result<Released, TurnError> {
-        pending::wait(self.due.finish_and_release(self.guard.into_async().into()))?
+        let guard = self.guard.into_async().into();
+        pending::wait(self.due.finish_and_release_within(guard, Duration::MAX))?
     }
 
     /// Releases the lock after a failed run, so that the next caller runs the job.

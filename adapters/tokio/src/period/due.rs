@@ -3,6 +3,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::future::Either;
 use tenure_core::{LossReason, PeriodCheck, PeriodStep, Wait};
 use tenure_store::StoreError;
+use tokio::time::timeout;
 
 use super::{
     error::TurnError,
@@ -103,6 +104,7 @@ impl Due {
 
     /// Like [`finish`](Self::finish), and then releases `guard`. Both begin with this call, and go on
     /// whether or not the result is awaited, so the lock is never freed before the record is tried.
+    /// It waits at most one attempt's timeout for the release, which then goes on in the background.
     ///
     /// # Errors
     ///
@@ -116,15 +118,33 @@ impl Due {
         &self,
         guard: MultiGuard,
     ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
+        let limit = guard.view().attempt_timeout();
+        self.finish_and_release_within(guard, limit)
+    }
+
+    /// Like [`finish_and_release`](Self::finish_and_release), with a `limit` for the release.
+    pub(crate) fn finish_and_release_within(
+        &self,
+        guard: MultiGuard,
+        limit: Duration,
+    ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
         let is_stopped = was_told_to_stop(&guard.watch()) && self.records_success();
         let record = self.record_success();
         let both = detached(self.record.background, async move {
             let recorded =
                 if is_stopped { Err(TurnError::Stopped) } else { record.await.map_err(Into::into) };
-            let released = guard.clean_up().await;
+            let released = timeout(limit, guard.clean_up()).await.unwrap_or(Released::UNCONFIRMED);
             recorded.map(|()| released)
         });
         async move { both.await? }
+    }
+
+    /// Releases the locks of a job that does not run, and waits for that within the caller's timeout.
+    pub(crate) async fn decline(&self, guard: MultiGuard) {
+        let limit = self.record.time_for_release(self.wait);
+        let release = guard.clean_up();
+        let _goes_on =
+            detached(self.record.background, async move { timeout(limit, release).await }).await;
     }
 
     /// Returns whether the record is written after the job, and not before.

@@ -18,6 +18,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that the check gets even if the wait for the lock has used up the caller's timeout.
 const SHORTEST_CHECK: Duration = Duration::from_secs(1);
 
+/// The same for the wait for the release, if the job does not run.
+const SHORTEST_RELEASE: Duration = Duration::from_millis(250);
+
 /// The record of one job.
 #[derive(Clone)]
 pub(super) struct Record {
@@ -63,6 +66,17 @@ impl Record {
             // As long as the acquire of a try is retried.
             (Some(lock), Wait::Once) => SHORTEST_CHECK.max(lock.config.term() / 2),
             (Some(lock), Wait::Until(end)) => SHORTEST_CHECK.max(end.saturating_since(lock.now())),
+            _ => Duration::MAX,
+        }
+    }
+
+    /// Returns how much longer `wait` allows for the release of the job's lock.
+    pub(super) fn time_for_release(&self, wait: Wait) -> Duration {
+        match (&self.lock, wait) {
+            (Some(lock), Wait::Once) => lock.config.attempt_timeout(),
+            (Some(lock), Wait::Until(end)) => {
+                SHORTEST_RELEASE.max(end.saturating_since(lock.now()))
+            }
             _ => Duration::MAX,
         }
     }

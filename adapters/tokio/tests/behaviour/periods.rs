@@ -290,6 +290,28 @@ async fn the_check_before_the_job_obeys_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_store_that_falls_silent_delays_neither_the_timeout_nor_a_recorded_success() {
+    let (store, period) = (Fenced::new(), Period::of(HOUR).due(at(7_200)));
+    let request =
+        Request::new([(store.lock(), Access::Exclusive)]).unwrap().period(period).unwrap();
+    let Ok(Outcome::Granted(guard, Some(due))) = request.acquire(None).await else { panic!() };
+    store.locks.set_latency(HOUR);
+    let started = tokio::time::Instant::now();
+    assert!(!due.finish_and_release(guard).await.unwrap().confirmed);
+    assert!(started.elapsed() < 10 * SECOND, "{:?}", started.elapsed());
+
+    let store = Fenced::new();
+    store.state.lock().unwrap().delay = HOUR;
+    let (lock, started) = (store.lock(), tokio::time::Instant::now());
+    let (turn, ()) = tokio::join!(lock.once_per_timeout(period, 2 * SECOND), async {
+        tokio::time::sleep(SECOND).await;
+        store.locks.set_latency(HOUR);
+    });
+    assert!(matches!(turn, Err(TurnError::Store(_))), "{turn:?}");
+    assert!(started.elapsed() < 3 * SECOND, "{:?}", started.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures() {
     let (store, failures) = (Fenced::new(), Arc::new(AtomicU32::new(0)));
     let count = Arc::clone(&failures);
