@@ -171,8 +171,10 @@ pub unsafe extern "C" fn tenure_period_handle(
 ) -> tenure_result {
     call(|| {
         let higher = if higher == 0 { None } else { Some(token(higher)?.get()) };
+        // The caller has dropped a fraction, which must not shorten a minimum interval.
+        let latest = time(unix_now)?.saturating_add(Duration::from_millis(999));
         // SAFETY: as the header says.
-        unsafe { open(period) }?.handle(time(unix_now)?, higher);
+        unsafe { open(period) }?.handle(latest, higher);
         Ok(())
     })
 }

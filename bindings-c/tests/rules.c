@@ -61,8 +61,9 @@ static void no_retry_and_at_least_record_before_the_run(void)
     tenure_schedule interval = {.kind = TENURE_SCHEDULE_AT_LEAST, .length = 600 * SECOND};
     record = 0;
     REQUIRE(check(EVERY(3600, .no_retry = 1), 9000) == TENURE_PERIOD_RUN && record == 10800);
-    REQUIRE(check(&interval, 11000) == TENURE_PERIOD_RUN && record == 11600);
-    REQUIRE(check(&interval, 11599) == TENURE_PERIOD_DONE);
+    REQUIRE(check(&interval, 11000) == TENURE_PERIOD_RUN && record == 11601);
+    // The first run may have begun at 11000.9.
+    REQUIRE(check(&interval, 11600) == TENURE_PERIOD_DONE);
 }
 
 static uint64_t pause_after(uint32_t failure, uint64_t elapsed, uint64_t term)

@@ -10,6 +10,7 @@ use tenure::{AcquireError, ConnectError, FenceError, LockError, Skip, StoreError
 
 use crate::status::tenure_client_status::{
     self, TENURE_CLIENT_ALREADY_DONE, TENURE_CLIENT_INVALID_ARGUMENT, TENURE_CLIENT_SKIPPED,
+    TENURE_CLIENT_STOPPING,
 };
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
@@ -92,6 +93,9 @@ impl From<StoreError> for Error {
 
 impl From<TurnError> for Error {
     fn from(error: TurnError) -> Self {
+        if matches!(error, TurnError::Stopped) {
+            return Self::new(TENURE_CLIENT_STOPPING, error);
+        }
         Self::new(error.kind().into(), &error).with_code(error.code())
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     lease::{confirm, release, tenure_client_lease},
     lease_state::{AnyGuard, Lease, either},
     options::{Settings, tenure_client_options},
-    status::tenure_client_status::{self, TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_STOPPING},
+    status::tenure_client_status,
     store::tenure_client_store,
 };
 
@@ -101,21 +101,23 @@ pub unsafe extern "C" fn tenure_client_get_period(
 /// A job that was told to stop is only released, with TENURE_CLIENT_STOPPING or
 /// TENURE_CLIENT_LEASE_LOST. A record that fails is retried for the longer of 30 s and one TTL, even
 /// if the lease is lost meanwhile; after that the status is the store's error, and the job may run
-/// again. TENURE_CLIENT_UNCONFIRMED means that the run is recorded.
+/// again. TENURE_CLIENT_UNCONFIRMED means that the run is recorded. So does a loss that only the
+/// release reveals; its message says so.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_done(lease: tenure_client_lease) -> tenure_client_status {
     call(|| {
         let lease = handles::remove::<Lease>(lease.id)?;
         let Some(due) = &lease.due else { return release(&lease) };
-        if lease.with(|any| either!(any, guard => guard.should_stop()))? {
-            let lost = release(&lease).err().filter(|it| it.status == TENURE_CLIENT_LEASE_LOST);
-            let message = "the job was told to stop, so it is not recorded as a success";
-            return Err(lost.unwrap_or_else(|| Error::new(TENURE_CLIENT_STOPPING, message)));
+        if lease.with(|any| either!(any, guard => guard.check().is_err()))? {
+            return release(&lease);
         }
         let AnyGuard::Locks(guard) = lease.take()? else { unreachable!("a leader has no period") };
         let both = due.finish_and_release(guard.into_async());
         lease.callbacks.close();
-        confirm(&lease, Some(Pending::new(both).wait()?))
+        confirm(&lease, Some(Pending::new(both).wait()?)).map_err(|error| {
+            let cause = error.message.to_string_lossy();
+            Error::new(error.status, format!("the run is recorded, but {cause}"))
+        })
     })
 }
 

@@ -487,6 +487,11 @@ static void a_job_that_was_told_to_stop_is_not_recorded(void)
     EXPECT(STOPPING, tenure_client_done(lease));
     SAYS("not recorded");
     OK(run_job("stopped", &schedule, tenure_client_done));
+
+    schedule.no_retry = 1;
+    OK(tenure_client_acquire_scheduled(store, JOB("counted"), &schedule, &options, LONG, &lease));
+    EXPECT(STOPPING, tenure_client_wait_stopping(lease, LONG));
+    OK(tenure_client_done(lease));
 }
 
 static int postgres_has_activity(const char *condition)
