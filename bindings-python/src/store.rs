@@ -48,11 +48,7 @@ impl Store {
     }
 
     fn lock(&self, name: &[u8], settings: &Settings, period: Option<&Period>) -> Result<Lock> {
-        let request = Request::new([(settings.build(&self.0, name)?, Access::Exclusive)])?;
-        let Some(period) = period else { return Ok(Lock::new(Target::Locks(request))) };
-        let mut lock = Lock::new(Target::Locks(request.period(period.period)?));
-        lock.records_success = period.retry;
-        Ok(lock)
+        self.exclusive([name], settings, period)
     }
 
     fn rwlock(&self, name: &[u8], settings: &Settings) -> Result<(Lock, Lock)> {
@@ -76,10 +72,13 @@ impl Store {
         request([(lock, Access::Permit { limit, slots_only })])
     }
 
-    fn multi_lock(&self, names: Vec<PyBackedBytes>, settings: &Settings) -> Result<Lock> {
-        let locks =
-            names.iter().map(|name| Ok((settings.build(&self.0, name)?, Access::Exclusive)));
-        request(locks.collect::<Result<Vec<_>>>()?)
+    fn multi_lock(
+        &self,
+        names: Vec<PyBackedBytes>,
+        settings: &Settings,
+        period: Option<&Period>,
+    ) -> Result<Lock> {
+        self.exclusive(names.iter().map(|name| &**name), settings, period)
     }
 
     fn election(&self, name: &[u8], settings: &Settings) -> Result<Election> {
@@ -133,6 +132,22 @@ impl Store {
     }
 }
 
+impl Store {
+    fn exclusive<'a>(
+        &self,
+        names: impl IntoIterator<Item = &'a [u8]>,
+        settings: &Settings,
+        period: Option<&Period>,
+    ) -> Result<Lock> {
+        let member = |name| Ok((settings.build(&self.0, name)?, Access::Exclusive));
+        let request = Request::new(names.into_iter().map(member).collect::<Result<Vec<_>>>()?)?;
+        let Some(period) = period else { return Ok(Lock::new(Target::Locks(request))) };
+        let mut lock = Lock::new(Target::Locks(request.period(period.period)?));
+        lock.records_success = period.retry;
+        Ok(lock)
+    }
+}
+
 fn request(locks: impl IntoIterator<Item = (tenure::Lock, Access)>) -> Result<Lock> {
     Ok(Lock::new(Target::Locks(Request::new(locks)?)))
 }
@@ -147,11 +162,13 @@ fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
 type RawHolderInfo = (String, u32, Option<String>, f64);
 type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>);
 
-fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>) {
-    let grants =
-        status.grants.into_iter().map(|Grant { token, remaining, holder, info, .. }| {
-            let info = info.map(|info| (info.host, info.pid, info.label, unix_seconds(info.since)));
-            (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
-        });
-    (status.name.as_bytes().to_vec(), status.shared, grants.collect(), status.warnings)
+fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>, Option<RawGrant>) {
+    let grants = status.grants.into_iter().map(raw_grant).collect();
+    let writer = status.waiting_writer.map(raw_grant);
+    (status.name.as_bytes().to_vec(), status.shared, grants, status.warnings, writer)
+}
+
+fn raw_grant(Grant { token, remaining, holder, info, .. }: Grant) -> RawGrant {
+    let info = info.map(|info| (info.host, info.pid, info.label, unix_seconds(info.since)));
+    (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
 }

@@ -50,6 +50,14 @@ def test_readers_do_not_starve_a_writer_that_waits_in_the_server(postgres_url, n
     assert writing.result()
 
 
+def test_status_shows_a_waiting_writer(store, name):
+    with ThreadPoolExecutor(1) as pool, store.rwlock(name).read:
+        assert store.status(name).waiting_writer is None
+        writing = pool.submit(enter, store.lock(name, label="migration"))
+        eventually(lambda: getattr(store.status(name).waiting_writer, "label", "") == "migration")
+    assert writing.result()
+
+
 def test_a_paused_writer_is_not_starved(redis_url, redis_store, name):
     source = "store.lock(name, ttl=4).acquire().release()"
     reader = redis_store.rwlock(name).read.acquire()

@@ -137,26 +137,30 @@ def test_a_job_that_was_told_to_stop_is_not_recorded(memory, name, caplog, endin
     assert len(warnings(caplog, name, "not recorded, so the job may run again")) == 1
 
 
-@pytest.mark.skipif(not hasattr(asyncio.Task, "cancelling"), reason="needs Python 3.11")
-def test_a_job_that_catches_its_cancellation_is_not_recorded(memory, name, caplog):
+def test_a_job_that_handles_a_cancellation_of_its_own_is_recorded(memory, name):
     job = memory.lock(name, once_per=CENTURY)
 
-    async def cancelled():
+    async def main():
         async with job:
+            # A TaskGroup does this when one of its tasks fails.
             asyncio.current_task().cancel()
             with suppress(asyncio.CancelledError):
                 await asyncio.sleep(TIMEOUT)
 
-    async def with_a_timeout_of_its_own():
-        async with job:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(0):
-                    await asyncio.sleep(TIMEOUT)
-
-    asyncio.run(cancelled())
-    assert warnings(caplog, name, "told to stop")
-    asyncio.run(with_a_timeout_of_its_own())
+    asyncio.run(main())
     assert not runs(job)
+
+
+def test_a_period_on_several_locks_is_recorded_for_the_first(memory):
+    both = memory.multi_lock(["job", "data"], once_per=CENTURY)
+    with pytest.raises(KeyError), both:
+        raise KeyError
+    with both as leases:
+        assert leases.period is not None
+        assert memory.status("data").held
+    assert not runs(both)
+    assert not runs(memory.lock("job", once_per=CENTURY))
+    assert runs(memory.lock("data", once_per=CENTURY))
 
 
 @pytest.mark.parametrize(

@@ -153,18 +153,11 @@ class BaseLease:
         return f"<tenure.{type(self).__name__} {self.name!r}, {state}>"
 
 
-class Lease(BaseLease):
-    """An exclusive lease."""
+class JobLease(BaseLease):
+    """A lease that can have a period."""
 
     # Whether the lock has a period that is recorded after the job.
     _records_success = False
-    # For the block of such a job in a task.
-    _was_cancelled: Callable[[], bool] | None = None
-
-    @property
-    def token(self) -> int:
-        """The fencing token. Send it with every write."""
-        return self._native.tokens[0][1]
 
     @property
     def period(self) -> tuple[datetime, datetime] | None:
@@ -210,7 +203,7 @@ class Lease(BaseLease):
         self.check()
         if not self._records_success:
             return None
-        if self._was_told_to_stop():
+        if self.should_stop:
             self._warn_unrecorded("the job was told to stop")
             return None
         return self._end(self._native.finish)
@@ -218,9 +211,6 @@ class Lease(BaseLease):
     def _finish_record(self, record: _Release) -> None:
         self._finish_release(record)
         self._loss = self._loss or self._native.loss()
-
-    def _was_told_to_stop(self) -> bool:
-        return self.should_stop or (self._was_cancelled is not None and self._was_cancelled())
 
     def _warn_if_clean_exit(self, error: BaseException | None) -> None:
         """Explain why a block that looks successful is not recorded."""
@@ -233,6 +223,15 @@ class Lease(BaseLease):
     def _warn_unrecorded(self, cause: str) -> None:
         message = "lock %r: the period was not recorded, so the job may run again: %s"
         logger.warning(message, self.name, cause, extra={"tenure": {"lock": self.name}})
+
+
+class Lease(JobLease):
+    """An exclusive lease."""
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Send it with every write."""
+        return self._native.tokens[0][1]
 
 
 class Leadership(Lease):
@@ -272,7 +271,7 @@ class Permit(BaseLease):
         return self._native.read_token
 
 
-class MultiLease(BaseLease):
+class MultiLease(JobLease):
     """The leases of a multi-lock. It is valid only while all of them are."""
 
     @property

@@ -16,7 +16,7 @@ from . import _native
 from ._arguments import Duration, Settings, wait_limit
 from ._deferred import deferred_bodies, refuse_unfinished
 from ._errors import Busy
-from ._lease import BaseLease, Lease, ReadLease
+from ._lease import BaseLease, JobLease, Lease, ReadLease
 from ._process import prepare
 from ._waiting import run, run_async, watch_in_loop
 
@@ -98,7 +98,7 @@ class Lock(Generic[L]):
         traceback: TracebackType | None,
     ) -> None:
         lease = self._leave(sys._getframe(1)).lease
-        if isinstance(lease, Lease) and not lease._released:
+        if isinstance(lease, JobLease) and not lease._released:
             if kind is None:
                 return lease.done()
             lease._warn_if_clean_exit(error)
@@ -121,7 +121,7 @@ class Lock(Generic[L]):
         if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
             lease._begin_release()
             return None
-        if isinstance(lease, Lease) and not lease._released:
+        if isinstance(lease, JobLease) and not lease._released:
             if kind is None:
                 return await lease.done_async()
             lease._warn_if_clean_exit(error)
@@ -179,10 +179,8 @@ class Lock(Generic[L]):
             self._holds.append(hold)
             if frame is None:
                 lease._on_release = lambda: self._forget(hold)
-            if self._native.records_success and isinstance(lease, Lease):
+            if self._native.records_success and isinstance(lease, JobLease):
                 lease._records_success = True
-                if frame is not None and isinstance(hold.owner, asyncio.Task):
-                    lease._was_cancelled = _cancellation_check(hold.owner)
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)
             if settings.on_stopping is not None:
@@ -262,14 +260,6 @@ class _Canceller:
         if self.cancelled and sys.version_info >= (3, 11):
             return self.task.uncancel() <= self.earlier_requests
         return self.cancelled
-
-
-def _cancellation_check(task: asyncio.Task[Any]) -> Callable[[], bool]:
-    """Return a test for whether `task` is cancelled from now on, even if it catches the error."""
-    if sys.version_info < (3, 11):  # A task keeps no trace of a cancellation that it has caught.
-        return lambda: False
-    earlier_requests = task.cancelling()
-    return lambda: task.cancelling() > earlier_requests
 
 
 def _owner() -> object:

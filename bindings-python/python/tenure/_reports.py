@@ -57,6 +57,8 @@ class LockStatus:
     holders: tuple[Holder, ...]
     warnings: tuple[str, ...] = ()
     """A sentence for each key that blocks the lock and may be application data."""
+    waiting_writer: Holder | None = None
+    """A writer that waits for the lock and holds off new readers. It has no token yet."""
 
     @property
     def held(self) -> bool:
@@ -66,8 +68,9 @@ class LockStatus:
 
 def lock_status(raw: RawStatus) -> LockStatus:
     """Convert a status from the native module."""
-    name, shared, grants, warnings = raw
-    return LockStatus(decode(name), shared, tuple(map(_holder, grants)), tuple(warnings))
+    name, shared, grants, warnings, writer = raw
+    waiting = None if writer is None else _holder(writer)
+    return LockStatus(decode(name), shared, tuple(map(_holder, grants)), tuple(warnings), waiting)
 
 
 def _holder(raw: RawGrant) -> Holder:

@@ -122,12 +122,28 @@ class Store:
         native = self._native.semaphore(encode("name", name), limit, slots_only, settings.native)
         return Lock(native, settings, Permit)
 
-    def multi_lock(self, names: Iterable[Name], **options: Unpack[Options]) -> Lock[MultiLease]:
-        """Return a lock on all of `names`, which cannot deadlock with other multi-locks."""
+    def multi_lock(
+        self,
+        names: Iterable[Name],
+        *,
+        once_per: Duration | None = None,
+        at_least: Duration | None = None,
+        period: tuple[Time, Time] | None = None,
+        offset: Duration | None = None,
+        due: datetime | None = None,
+        retry: bool = True,
+        **options: Unpack[Options],
+    ) -> Lock[MultiLease]:
+        """Return a lock on all of `names`, which cannot deadlock with other multi-locks.
+
+        The options are those of `lock`. A period belongs to the first name.
+        """
         if isinstance(names, (str, bytes)):
             raise TypeError("names must be a list of names, not one name")
         settings = Settings(options)
-        native = self._native.multi_lock([encode("name", name) for name in names], settings.native)
+        schedule = native_period(once_per, at_least, period, offset, due, retry)
+        encoded = [encode("name", name) for name in names]
+        native = self._native.multi_lock(encoded, settings.native, schedule)
         return Lock(native, settings, MultiLease)
 
     def election(self, name: Name, **options: Unpack[Options]) -> Election:
