@@ -15,6 +15,9 @@ import { storeFromUrl } from "./stores/url.js";
 /** The longest name that every store takes, in bytes. */
 const MAX_NAME = 1_024;
 
+/** The end of the year 9999, in ms. A later time is probably in a smaller unit, and would block a job. */
+const LATEST = 253_402_300_799_999;
+
 export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
   if (typeof store === "string" || store instanceof URL) return storeFromUrl(`${store}`, { onWarning });
   if (typeof (store as Partial<Store> | undefined)?.ask === "function") return store as Store;
@@ -117,7 +120,6 @@ export function toMembers(given: unknown, options: RequestOptions, store: Store)
   if (options.mode === "shared" || options.limit !== undefined || options.slotsOnly) {
     throw new TypeError('give mode and limit for each name, as in ["a", { name: "b", mode: "shared" }]');
   }
-  if (hasPeriod(options)) throw new TypeError("oncePer, atLeast and period need a single exclusive lock");
   const members = Array.from(given as Iterable<unknown>, (one) => {
     const isMember = typeof one === "object" && one && "name" in one;
     return isMember ? toMember(one.name, one as ModeOptions, store) : toMember(one, {}, store);
@@ -149,6 +151,7 @@ export function hasPeriod({ oncePer, atLeast, period, offset, due, noRetry }: Pe
     const time = toMilliseconds(period?.[bound]);
     if (time === undefined || time === null) throw new TypeError("period must be { start, end }, as dates or in ms");
     checkMilliseconds(`period.${bound}`, time);
+    if (Number(time) > LATEST) throw new RangeError(`period.${bound} is after the year 9999: give a Date or ms`);
   }
   return true;
 }

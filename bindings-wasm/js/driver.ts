@@ -105,8 +105,8 @@ export class Driver implements Caller {
   }
 
   /** Starts a time limit for the lease, which must be held. The caller keeps its timer. */
-  startLimit(limit: Micros): void {
-    this.#machine.startLimit(clock.now(), limit);
+  startLimit(limit: Micros, hasOwnGrace: boolean): void {
+    this.#machine.startLimit(clock.now(), limit, hasOwnGrace);
   }
 
   pollLimit(): LimitStep {

@@ -90,7 +90,7 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /** Ends the lease `atMost` ms from now, and aborts its signal one grace period before that. @internal */
-  limit(atMost: number): void {
+  limit(atMost: number, hasOwnGrace: boolean): void {
     if (this.#state !== "held") return;
     const check = () => {
       while (this.#state === "held") {
@@ -105,7 +105,7 @@ export class HeldLease implements AsyncDisposable {
       }
     };
     const alarm = (this.#limitAlarm = new Alarm(check));
-    this.#driver.startLimit(atMost * 1_000);
+    this.#driver.startLimit(atMost * 1_000, hasOwnGrace);
     (this.#checkLimit = check)();
   }
 

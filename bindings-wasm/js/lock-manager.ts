@@ -4,7 +4,15 @@ import { entropy } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
 import { acquireMembers } from "./members.js";
-import type { LockMember, LockOptions, ManagerOptions, MultiOptions, PeriodBounds, RequestOptions } from "./options.js";
+import type {
+  LockMember,
+  LockOptions,
+  ManagerOptions,
+  MultiOptions,
+  PeriodBounds,
+  PeriodOptions,
+  RequestOptions,
+} from "./options.js";
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
@@ -17,6 +25,7 @@ type Members = Iterable<string | LockMember>;
 type Mode = "exclusive" | "shared";
 
 type Periodic = { oncePer: number } | { atLeast: number } | { period: PeriodBounds };
+type MultiJob = MultiOptions & PeriodOptions & Periodic;
 /** Options that `LockOptions` does not cover. */
 type Extended = RequestOptions & (Periodic | { mode: "shared" } | { limit: number } | { atMost: number });
 type OrBusy<Options> = "ifAvailable" extends keyof Options
@@ -92,8 +101,10 @@ export class LockManager {
   /**
    * Like `request`, for several names: it acquires all or none, and cannot deadlock with another multi-lock, in whatever
    * order they are named. If one is lost, it rejects at once, and keeps the others until `callback` has finished.
+   * A period belongs to the first name.
    */
   requestAll<T>(names: Members, callback: Callback<MultiLease, T>): Promise<T>;
+  requestAll<T>(names: Members, options: MultiJob, callback: Callback<Turn<MultiLease> | null, T>): Promise<T>;
   requestAll<T, const Options extends MultiOptions = MultiOptions & Waiting>(
     names: Members,
     options: Options,
@@ -123,14 +134,18 @@ export class LockManager {
 
   /** Like `acquire`, for several names: see `requestAll`. */
   acquireAll(names: Members): Promise<MultiLease>;
+  acquireAll(names: Members, options: MultiJob): Promise<Turn<MultiLease> | null>;
   acquireAll<const Options extends MultiOptions>(
     names: Members,
     options: Options | undefined,
   ): Promise<MultiLease | OrBusy<Options>>;
   async acquireAll(names: Members, given?: MultiOptions): Promise<MultiLease | null> {
     const options = toLockOptions(given);
-    const held = await this.#acquireMembers(toMembers(names, options, this.#acquirer.store), options);
-    return held && new MultiLease(held);
+    const members = toMembers(names, options, this.#acquirer.store);
+    const period = this.#periodOf(members[0]!, options);
+    const held = await this.#acquireMembers(members, options);
+    const leases = held && new MultiLease(held);
+    return leases && period ? period.begin(leases) : leases;
   }
 
   /**
@@ -159,13 +174,10 @@ export class LockManager {
     const options = toLockOptions(given);
     const member = toMember(name, options, this.#acquirer.store);
     const isExclusive = member.limit === undefined && member.mode !== "shared";
-    const isPeriodic = hasPeriod(options);
-    if (isExclusive && !isPeriodic && options.atMost === undefined) {
+    const period = this.#periodOf(member, options);
+    if (isExclusive && !period && options.atMost === undefined) {
       return this.#acquirer.exclusive(member.name, options as LockOptions);
     }
-    if (isPeriodic && !isExclusive) throw new TypeError("oncePer, atLeast and period need a single exclusive lock");
-    const { store, shared } = this.#acquirer;
-    const period = isPeriodic ? new Period(store, shared, member.name, options) : undefined;
     return this.#acquireMembers([member], options).then<HeldLease | LeaseGroup | null>((held) => {
       const parts = held?.[0];
       if (!parts) return null;
@@ -174,10 +186,20 @@ export class LockManager {
     });
   }
 
+  /** Returns the period of the job whose lock is `member`, if the options have one. */
+  #periodOf({ name, mode, limit }: LockMember, options: RequestOptions): Period | undefined {
+    if (!hasPeriod(options)) return undefined;
+    if (limit !== undefined || mode === "shared") {
+      throw new TypeError("oncePer, atLeast and period need an exclusive lock, which is the first of several");
+    }
+    return new Period(this.#acquirer.store, this.#acquirer.shared, name, options);
+  }
+
   async #acquireMembers(members: LockMember[], options: RequestOptions): Promise<Parts[] | null> {
     const held = await acquireMembers(this.#acquirer, members, plainOptions(options));
     if (held && options.atMost !== undefined) {
-      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost));
+      const grace = options.grace ?? this.#acquirer.shared.defaults.grace ?? null;
+      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost), grace !== null);
     }
     return held;
   }
@@ -223,7 +245,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
     else await release();
     throw error;
   }
-  await ("returned" in lease ? (lease as Turn).returned() : lease.release());
+  await ("done" in lease ? (lease as Turn).done() : lease.release());
   lease.throwIfGone();
   return result;
 }

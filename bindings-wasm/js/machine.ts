@@ -56,8 +56,8 @@ export abstract class Machine<Input, Output> {
   }
 
   /** Counts a time limit from `now`. @internal */
-  startLimit(now: Instant, limit: Micros): void {
-    this.#raw.start_limit(now, limit);
+  startLimit(now: Instant, limit: Micros, hasOwnGrace: boolean): void {
+    this.#raw.start_limit(now, limit, hasOwnGrace);
   }
 
   /** Returns what the time limit asks for. Call it until it returns `wait`. @internal */

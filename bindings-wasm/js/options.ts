@@ -37,10 +37,7 @@ export interface ManagerOptions extends LeaseOptions {
 
 /** Options for one lock request. */
 export interface LockOptions extends LeaseOptions {
-  /**
-   * Cancels the wait, and the check whether a scheduled job is due. It does not end a lease that is held. If it aborts
-   * while a scheduled job's callback runs, other than by a timeout, that run is not recorded as a success.
-   */
+  /** Cancels the wait, and the check whether a scheduled job is due. It has no effect once the lease is granted. */
   signal?: AbortSignal | undefined;
   /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;
@@ -96,7 +93,7 @@ export interface PeriodOptions {
 export interface MultiOptions extends Omit<LockOptions, "mode"> {
   /**
    * Ends and releases the lease this many milliseconds after its last name is granted. Its signal aborts one grace
-   * period earlier, but not before half of the time has passed.
+   * period earlier. A `grace` that does not fit, or a default that is longer, is shortened to half of this time.
    */
   atMost?: number | undefined;
 }

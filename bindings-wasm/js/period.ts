@@ -13,23 +13,25 @@ import { unlessAborted } from "./stores/self-check.js";
 import type { Store } from "./store.js";
 
 const REPAIR =
-  "check the clocks first; then `tenure period show` prints the record, and `tenure period reset` changes it";
+  "check the clocks first; then `tenure period show` prints the record, and `tenure period reset` changes it " +
+  "(on Durable Objects and D1, change it as docs/stores/cloudflare.md describes)";
 
 /** The latest time that a `Date` can hold, in ms. */
 const MAX_DATE = 8.64e15;
 
 /** The lease of a job that is due. */
-export type Turn = HeldLease & {
+export type Turn<Lease = HeldLease> = Lease & {
   /** The period that this run belongs to. Its end is the start of the next. */
   readonly period: { readonly start: Date; readonly end: Date };
   /**
-   * Records that the job succeeded, and releases the lease. Do not call it for a job that was told to stop. `request`
-   * does this when its callback has run to its own end, with success.
+   * Records that the job succeeded, and releases the lease. `request` does this when its callback has succeeded. If the
+   * lease's signal has told the job to stop, it warns, and only releases.
    */
   done(): Promise<boolean>;
-  /** Ends the turn of a callback that has returned. @internal */
-  returned(): Promise<boolean>;
 };
+
+/** A single lease, or those of a multi-lock. */
+type Releasable = Pick<HeldLease, "check" | "release" | "signal">;
 
 /** The period in which a job was started. Create it before waiting for the lock. @internal */
 export class Period {
@@ -41,6 +43,9 @@ export class Period {
   readonly #options: RequestOptions;
   /** Set while the success is being recorded, and once it is. */
   #recording: Promise<unknown> | undefined;
+  #hasSucceeded = false;
+  /** The release of a job that was told to stop. */
+  #stopping: Promise<boolean> | undefined;
 
   constructor(store: Store, shared: Shared, name: string, options: RequestOptions) {
     const { due, noRetry, period } = options;
@@ -70,14 +75,13 @@ export class Period {
   }
 
   /** Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. */
-  async begin(lease: HeldLease): Promise<Turn | null> {
+  async begin<Lease extends Releasable>(lease: Lease): Promise<Turn<Lease> | null> {
     const { signal } = this.#options;
-    let turn: Turn | null = null;
+    let turn: Turn<Lease> | null = null;
     try {
       if (!this.#isDue(await this.#drive(signal))) return null;
       lease.check();
-      const [done, returned] = [() => this.#done(lease), () => this.#returned(lease)];
-      return (turn = Object.assign(lease, { period: this.#bounds, done, returned }));
+      return (turn = Object.assign(lease, { period: this.#bounds, done: () => this.#done(lease) }));
     } finally {
       const released = turn ? undefined : lease.release();
       // The store may be silent, and the caller has stopped waiting for it.
@@ -100,18 +104,17 @@ export class Period {
     return false;
   }
 
-  #returned(lease: HeldLease): Promise<boolean> {
-    const { signal, atLeast, noRetry } = this.#options;
-    // A timeout limits the wait. It does not ask a job that has started to stop.
-    const wasCancelled = signal?.aborted && signal.reason?.name !== "TimeoutError";
-    const isRecorded = this.#recording || atLeast !== undefined || noRetry;
-    if (isRecorded || !(wasCancelled || lease.signal.aborted)) return this.#done(lease);
-    return lease.release().finally(() => {
+  #done(lease: Releasable): Promise<boolean> {
+    const { atLeast, noRetry } = this.#options;
+    const isRecorded = this.#hasSucceeded || atLeast !== undefined || noRetry;
+    if (isRecorded || !lease.signal.aborted) return this.#record(lease);
+    return (this.#stopping ??= lease.release().finally(() => {
       this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
-    });
+    }));
   }
 
-  async #done(lease: HeldLease): Promise<boolean> {
+  async #record(lease: Releasable): Promise<boolean> {
+    this.#hasSucceeded = true;
     try {
       if (!this.#recording) this.#check.succeeded();
       await (this.#recording ??= this.#drive(undefined));

@@ -102,11 +102,13 @@ impl RawMachine {
         self.machine.release_found_gone()
     }
 
-    /// Starts a time limit of `micros` with the lease's grace period, which is shortened if it is long.
-    pub fn start_limit(&mut self, now: f64, micros: f64) {
+    /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and it
+    /// does not fit, it is shortened like the default.
+    pub fn start_limit(&mut self, now: f64, micros: f64, has_own_grace: bool) {
         let limit = Duration::from_micros((micros as u64).max(1));
-        let mut limit = TimeLimit::new(limit, None, &self.config)
-            .unwrap_or_else(|_| unreachable!("a limit is longer than half of itself"));
+        let grace = Some(self.config.grace()).filter(|grace| has_own_grace && *grace < limit);
+        let mut limit = TimeLimit::new(limit, grace, &self.config)
+            .unwrap_or_else(|_| unreachable!("the grace period is shorter than the limit"));
         limit.start(instant(now));
         self.limit = Some(limit);
     }

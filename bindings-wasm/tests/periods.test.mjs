@@ -32,14 +32,25 @@ test("an explicit period that is not valid is refused", limit, async () => {
     [{ period: { start: new Date(NaN), end: midnight } }, "RangeError", /period.start must be a finite/],
     [{ period: { start: midnight, end: midnight + 999 } }, "RangeError", /at least one second after/],
     [{ period, due: midnight + DAY }, "RangeError", /due must be between/],
+    [{ period: { start: midnight * 1_000, end: (midnight + DAY) * 1_000 } }, "RangeError", /year 9999/],
     [{ period, offset: 1_000 }, "TypeError", /need oncePer/],
     [{ period, oncePer: DAY }, "TypeError", /cannot be combined/],
-    [{ period, limit: 2, slotsOnly: true }, "TypeError", /single exclusive/],
+    [{ period, limit: 2, slotsOnly: true }, "TypeError", /an exclusive lock/],
     [{ oncePer: DAY, offset: 1_500 }, "RangeError", /whole seconds/],
   ]) {
     await assert.rejects(locks.request("job", options, never), { name, message });
   }
-  await assert.rejects(locks.requestAll(["a", "b"], { period }, never), /single exclusive/);
+  const readerFirst = [{ name: "a", limit: 2, slotsOnly: true }, "b"];
+  await assert.rejects(locks.requestAll(readerFirst, { period }, never), /an exclusive lock/);
+});
+
+test("a_period_on_several_locks_is_recorded_for_the_first", limit, async () => {
+  const { store, locks, record } = setUp();
+  await assert.rejects(locks.requestAll(["job", "data"], daily, never), /it ran/);
+  const job = (leases) => [leases.get("data").token, leases.period.end.getTime()];
+  assert.deepEqual(await locks.requestAll(["job", "data"], daily, job), [2n, midnight + DAY]);
+  assert.equal(await locks.acquireAll(["job", "data"], daily), null);
+  assert.deepEqual([record(), store.fences.size, store.holders.size], [midnight + DAY, 1, 0]);
 });
 
 test("a turn has its period, for any length and offset", limit, async () => {
@@ -78,17 +89,17 @@ test("an unexpected skip goes to the console each time, unless there is a hook",
 
 test("a job that was told to stop is not recorded, whatever it returns", limit, async (t) => {
   const skip = skipper(t);
-  const caller = new AbortController();
-  for (const [options, stop] of [
+  for (const [options, stop, callsDone] of [
     [{ atMost: 600_000 }, () => skip(550_000)],
-    [{ signal: caller.signal }, () => caller.abort()],
+    [{ atMost: 600_000 }, () => skip(550_000), true],
     [{}, (store) => ((store.fault = ({ kind }) => kind === "renew" && new Promise(() => {})), skip(HOUR - 60_000))],
   ]) {
     const { store, locks, warnings } = setUp({ ttl: HOUR, grace: 100_000 });
     const job = async (turn) => {
       stop(store);
       // With only the grace period left, a lease's own timer tells it to stop.
-      await until(() => turn.signal.aborted || options.signal?.aborted);
+      await until(() => turn.signal.aborted);
+      if (callsDone) await turn.done();
       return "stopped";
     };
     assert.equal(await locks.request("job", { ...daily, ...options }, job), "stopped");
@@ -97,9 +108,10 @@ test("a job that was told to stop is not recorded, whatever it returns", limit, 
   }
 });
 
-test("a job that outlasts the timeout of its wait, or calls done() itself, is recorded", limit, async () => {
+test("a job is recorded even if the signal for its wait has aborted since", limit, async () => {
   for (const stop of [
     (_, caller) => caller.abort(new DOMException("timed out", "TimeoutError")),
+    (_, caller) => caller.abort(),
     (turn, caller) => (caller.abort(), turn.done()),
   ]) {
     const [{ locks, warnings, record }, caller] = [setUp(), new AbortController()];

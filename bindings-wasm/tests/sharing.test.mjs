@@ -25,7 +25,7 @@ test("options that are wrong, or that the store lacks, are refused", patience, a
     [{ slotsOnly: true }, "TypeError", /needs a limit/],
     [{ oncePer: 60 }, "RangeError", /whole seconds/],
     [{ oncePer: 1_000, atLeast: 1_000 }, "TypeError", /cannot be combined/],
-    [{ oncePer: 1_000, limit: 2, slotsOnly: true }, "TypeError", /single exclusive/],
+    [{ oncePer: 1_000, limit: 2, slotsOnly: true }, "TypeError", /an exclusive lock/],
     [{ noRetry: true }, "TypeError", /need oncePer/],
     [{ atMost: 0 }, "RangeError", /more than 0/],
   ]) {
@@ -141,11 +141,12 @@ test("at_most_warns_one_grace_before", patience, async (t) => {
   await checkWarning(skip, [], 590_000, 595_000);
   await checkWarning(skip, [{ grace: 100_000 }], 480_000, 500_000);
   await checkWarning(skip, [{ grace: 100_000 }, { grace: 200_000 }], 380_000, 400_000);
+  await checkWarning(skip, [{ grace: 400_000 }], 180_000, 200_000);
 });
 
 test("at_most_within_the_grace: the grace period is shortened to half of the limit", patience, async (t) => {
   const skip = skipper(t);
-  for (const grace of [400_000, 600_000, 700_000]) await checkWarning(skip, [{}, { grace }], 280_000, 300_000);
+  for (const grace of [600_000, 700_000]) await checkWarning(skip, [{}, { grace }], 280_000, 300_000);
   const lease = await new LockManager(memory()).acquire("a", { atMost: 1e-6 });
   await assert.rejects(Promise.all([lease.lost(), until(() => lease.signal.aborted)]), TimeLimitError);
 });
