@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-import weakref
-from collections.abc import Callable
 from typing import Any
 
 from . import _native
@@ -60,11 +58,3 @@ class Canceller:
         if self.cancelled and sys.version_info >= (3, 11):
             return task.uncancel() <= self.earlier_requests
         return self.cancelled
-
-
-def cancellation_check(task: asyncio.Task[Any]) -> Callable[[], bool]:
-    """Return a test for whether `task` is cancelled from now on, even if it catches the error."""
-    if sys.version_info < (3, 11):  # A task keeps no trace of a cancellation that it has caught.
-        return lambda: False
-    earlier_requests, reference = task.cancelling(), weakref.ref(task)
-    return lambda: (alive := reference()) is not None and alive.cancelling() > earlier_requests

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Optional
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
 from ._blocks import Block, BlockManager
-from ._cancelling import Canceller, cancellation_check
+from ._cancelling import Canceller
 from ._errors import LeaseLost, lease_lost
 from ._frames import Place, current_task, iterated_generator
 from ._nesting import Claim, forget, note_block
@@ -164,19 +164,14 @@ class BaseLease(BlockManager):
         self._has_block = True
         if block.is_statement and frame is not None:
             self._places = note_block(*self._origin, self._native, frame)
-        if task := current_task():
-            self._watch_cancellation(task)
-            if is_async:
-                self._canceller = Canceller(task, self._native, iterated_generator(frame))
-
-    def _watch_cancellation(self, task: asyncio.Task[Any]) -> None:
-        """Only a job with a period needs to know whether its task was cancelled."""
+        if is_async and (task := current_task()):
+            self._canceller = Canceller(task, self._native, iterated_generator(frame))
 
     def _exit(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         try:
-            if isinstance(self, Lease) and not self._released:
+            if isinstance(self, JobLease) and not self._released:
                 if kind is None:
                     return self.done()
                 self._warn_if_clean_exit(error)
@@ -195,7 +190,7 @@ class BaseLease(BlockManager):
             if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
                 self._begin_release()
                 return None
-            if isinstance(self, Lease) and not self._released:
+            if isinstance(self, JobLease) and not self._released:
                 if kind is None:
                     return await self.done_async()
                 self._warn_if_clean_exit(error)
@@ -243,18 +238,11 @@ class BaseLease(BlockManager):
         return f"<tenure.{type(self).__name__} {tokens}, {state}>"
 
 
-class Lease(BaseLease):
-    """An exclusive lease."""
+class JobLease(BaseLease):
+    """A lease that can have a period."""
 
     # Whether the lock has a period that is recorded after the job.
     _records_success = False
-    # For the block of such a job in a task.
-    _was_cancelled: Optional[Callable[[], bool]] = None
-
-    @property
-    def token(self) -> int:
-        """The fencing token. Send it with every write."""
-        return self._native.tokens[0][1]
 
     @property
     def period(self) -> Optional[tuple[datetime, datetime]]:
@@ -300,7 +288,7 @@ class Lease(BaseLease):
         self.check()
         if not self._records_success:
             return None
-        if self._was_told_to_stop():
+        if self.should_stop:
             self._warn_unrecorded("the job was told to stop")
             return None
         return self._end(self._native.finish)
@@ -308,13 +296,6 @@ class Lease(BaseLease):
     def _finish_record(self, record: _Release) -> None:
         self._finish_release(record)
         self._loss = self._loss or self._native.loss()
-
-    def _watch_cancellation(self, task: asyncio.Task[Any]) -> None:
-        if self._records_success:
-            self._was_cancelled = cancellation_check(task)
-
-    def _was_told_to_stop(self) -> bool:
-        return self.should_stop or (self._was_cancelled is not None and self._was_cancelled())
 
     def _warn_if_clean_exit(self, error: BaseException | None) -> None:
         """Explain why a block that looks successful is not recorded."""
@@ -327,6 +308,15 @@ class Lease(BaseLease):
     def _warn_unrecorded(self, cause: str) -> None:
         message = f"the period was not recorded, so the job may run again: {cause}"
         log(logging.WARNING, f"lock {self.name!r}: {message}", {"lock": self.name})
+
+
+class Lease(JobLease):
+    """An exclusive lease."""
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Send it with every write."""
+        return self._native.tokens[0][1]
 
 
 class Leadership(Lease):
@@ -366,7 +356,7 @@ class Permit(BaseLease):
         return self._native.read_token
 
 
-class MultiLease(BaseLease):
+class MultiLease(JobLease):
     """The leases of a multi-lock. It is valid only while all of them are."""
 
     @property

@@ -19,7 +19,7 @@ from ._deferred import deferred_bodies, refuse_unfinished
 from ._errors import Busy, NoFixedName, NotHeld
 from ._frames import current_owner, current_task
 from ._holds import Holds
-from ._lease import BaseLease, Lease, ReadLease
+from ._lease import BaseLease, JobLease, Lease, ReadLease
 from ._nesting import Claim, refuse_deadlock
 from ._process import prepare, request, request_async
 from ._reports import lock_status
@@ -239,7 +239,7 @@ class Lock(BlockManager, Generic[L]):
         try:
             lease, settings, target = self._kind(native), self._settings, self._target
             lease._origin = target.connection.identity, target.claim
-            if target.get().records_success and isinstance(lease, Lease):
+            if target.get().records_success and isinstance(lease, JobLease):
                 lease._records_success = True
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)

@@ -179,17 +179,32 @@ class Store:
         return Lock(_per_call(target, name), settings, Permit)
 
     def multi_lock(
-        self, names: PerCall[Iterable[Name]], **options: Unpack[Options]
+        self,
+        names: PerCall[Iterable[Name]],
+        *,
+        once_per: Optional[Duration] = None,
+        at_least: Optional[Duration] = None,
+        period: Optional[tuple[Time, Time]] = None,
+        offset: Optional[Duration] = None,
+        due: Optional[datetime] = None,
+        retry: bool = True,
+        **options: Unpack[Options],
     ) -> Lock[MultiLease]:
-        """Return a lock on all of `names`, which cannot deadlock with other multi-locks."""
+        """Return a lock on all of `names`, which cannot deadlock with other multi-locks.
+
+        The options are those of `lock`. A period belongs to the first name.
+        """
         settings = Settings(options)
+        schedule = native_period(once_per, at_least, period, offset, due, retry)
 
         def target(names: Iterable[Name]) -> Target:
             if isinstance(names, (str, bytes)):
                 raise TypeError("names must be a list of names, not one name")
             keys = [encode("name", name) for name in names]
             claim = Claim(tuple(keys))
-            return Target(self._connection, claim, lambda it: it.multi_lock(keys, settings.native))
+            return Target(
+                self._connection, claim, lambda it: it.multi_lock(keys, settings.native, schedule)
+            )
 
         return Lock(_per_call(target, names), settings, MultiLease)
 

@@ -10,13 +10,16 @@ use tenure_core::{Failure, PeriodCheck, PeriodStep, RecordFailure, Token, Wait};
 use tenure_store::{ErrorKind, FenceError, LockName, Store, StoreError, period_fence};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{context::LockContext, request};
+use crate::context::LockContext;
 
 /// The shortest timeout of one request. A fence can take several round trips.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The time that the check gets even if the wait for the lock has used up the caller's timeout.
 const SHORTEST_CHECK: Duration = Duration::from_secs(1);
+
+/// The same for the wait for the release, if the job does not run.
+const SHORTEST_RELEASE: Duration = Duration::from_millis(250);
 
 /// The record of one job.
 #[derive(Clone)]
@@ -67,6 +70,17 @@ impl Record {
         }
     }
 
+    /// Returns how much longer `wait` allows for the release of the job's lock.
+    pub(super) fn time_for_release(&self, wait: Wait) -> Duration {
+        match (&self.lock, wait) {
+            (Some(lock), Wait::Once) => lock.config.attempt_timeout(),
+            (Some(lock), Wait::Until(end)) => {
+                SHORTEST_RELEASE.max(end.saturating_since(lock.now()))
+            }
+            _ => Duration::MAX,
+        }
+    }
+
     /// Raises the record to `seconds`. Returns the record instead if it is higher.
     async fn raise(
         &self,
@@ -89,7 +103,7 @@ impl Record {
                 Ok(Err(FenceError::Stale(stale))) => return Ok(Some(stale.highest.get())),
                 Ok(Err(FenceError::Store(error))) => error,
                 Ok(Err(other)) => StoreError::unknown(other),
-                Err(_) => request::timed_out(),
+                Err(_) => StoreError::unknown("the store did not answer in time"),
             };
             if logged.replace(error.kind()) != Some(error.kind()) {
                 tracing::warn!(lock = %self.name, %error, "a request for the period's record failed");
