@@ -63,6 +63,14 @@ impl LeaseTask {
         locked(&self.state)
     }
 
+    /// Locks the state, and applies the notices that the next step would. A store reports that a
+    /// session has ended just before it frees the session's locks, and does not wait for that step.
+    pub(super) fn lock_with_notices(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock();
+        state.engine.receive_notices(&self.waker);
+        state
+    }
+
     pub(super) fn scheduler(&self) -> Arc<Scheduler<Self>> {
         self.waker.scheduler()
     }

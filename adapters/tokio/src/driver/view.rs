@@ -130,7 +130,7 @@ impl LeaseView {
 
     /// Calls `access`, unless the lease is inherited.
     pub(super) fn with_engine<T>(&self, access: impl FnOnce(&mut Engine) -> T) -> Option<T> {
-        (!self.0.is_inherited()).then(|| access(&mut self.0.lock().engine))
+        (!self.0.is_inherited()).then(|| access(&mut self.0.lock_with_notices().engine))
     }
 }
 

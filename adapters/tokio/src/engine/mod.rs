@@ -181,6 +181,16 @@ impl Engine {
         }
     }
 
+    /// Passes notices to the machine, and returns whether there were any.
+    pub(crate) fn receive_notices(&mut self, inbox: &impl Inbox) -> bool {
+        let mut received = false;
+        for notice in inbox.take_notices() {
+            self.machine.handle(self.context.now(), notice);
+            received = true;
+        }
+        received
+    }
+
     /// Applies the result of a batched renewal, unless it has timed out.
     pub(crate) fn renewed(&mut self, op: OpId, result: Result<Reply, StoreError>) {
         if let Some(entry) = self.in_flight.remove(op) {
@@ -293,11 +303,7 @@ impl Engine {
 impl Engine {
     /// Passes notices and responses to the machine, and returns whether there were any.
     fn receive(&mut self, cx: &mut Context<'_>, inbox: &impl Inbox) -> bool {
-        let mut received = false;
-        for notice in inbox.take_notices() {
-            self.machine.handle(self.context.now(), notice);
-            received = true;
-        }
+        let mut received = self.receive_notices(inbox);
         let mut next = 0;
         while let Some((entry, response)) = self.in_flight.poll_next(&mut next, cx) {
             self.respond(&entry, response);

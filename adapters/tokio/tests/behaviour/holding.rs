@@ -221,6 +221,7 @@ async fn the_end_of_a_session_ends_the_lease_at_once() {
     assert_eq!(guard.remaining(), None);
     let before = clock.elapsed();
     store.end_session();
+    assert_eq!(guard.held(), None, "the store may free the lock before the lease's next step");
     assert_eq!(soon(guard.lost()).await, LossReason::SessionLost);
     assert!(on_time(clock.elapsed() - before, Duration::ZERO));
 }
