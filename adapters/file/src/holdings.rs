@@ -1,7 +1,12 @@
 use std::{
     collections::{HashMap, hash_map::Entry},
-    mem,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    io, mem,
+    os::fd::OwnedFd,
+    process,
+    sync::{
+        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use tenure_core::{Nonce, Token};
@@ -29,7 +34,7 @@ pub(crate) struct Key {
     pub(crate) nonce: Nonce,
 }
 
-/// A lock that is held.
+/// A lock that is held. Dropping it unlocks, unless its descriptor was given out.
 #[derive(Debug)]
 pub(crate) struct Holding {
     pub(crate) file: LockFile,
@@ -40,17 +45,27 @@ pub(crate) struct Holding {
     pub(crate) entry: Option<LockFile>,
     /// Locked while the record is written, which must not happen after the release.
     released: Mutex<bool>,
+    /// Whether its descriptor was given out, to keep the lock beyond this holding.
+    lent: AtomicBool,
+    /// The process that acquired it. A forked child neither unlocks nor writes.
+    process: u32,
 }
 
 impl Holding {
     pub(crate) fn new(file: LockFile, token: Token, entry: Option<LockFile>) -> Self {
-        Self { file, token, shown: Mutex::default(), entry, released: Mutex::new(false) }
+        let (released, lent, process) = (Mutex::new(false), AtomicBool::new(false), process::id());
+        Self { file, token, shown: Mutex::default(), entry, released, lent, process }
+    }
+
+    /// Returns a descriptor that keeps the lock until it is closed, or the lock is released.
+    pub(crate) fn lend_descriptor(&self) -> io::Result<OwnedFd> {
+        self.file.descriptor().inspect(|_| self.lent.store(true, Ordering::Relaxed))
     }
 
     /// Rewrites the record that names the holder, unless the lock was released.
     pub(crate) fn describe(&self, lock: &LockName, holder: Holder) -> Result<(), Failure> {
         let released = self.released.lock().unwrap_or_else(PoisonError::into_inner);
-        if *released {
+        if *released || self.is_inherited() {
             return Ok(());
         }
         let record = Record { token: self.token, holder: Some(holder) };
@@ -60,12 +75,34 @@ impl Holding {
     /// Unlocks, also for processes that inherited the lock. Closing the files follows, so errors are
     /// ignored.
     pub(crate) fn release(&self, lock: &LockName) {
+        if self.is_inherited() {
+            return;
+        }
         *self.released.lock().unwrap_or_else(PoisonError::into_inner) = true;
-        let _ = match &self.entry {
-            Some(entry) => entry.unlock(),
-            None => self.file.write(&Record { token: self.token, holder: None }, lock),
-        };
-        let _ = self.file.unlock();
+        if self.entry.is_none() {
+            let _ = self.file.write(&Record { token: self.token, holder: None }, lock);
+        }
+        self.unlock();
+    }
+
+    fn unlock(&self) {
+        for file in self.entry.iter().chain([&self.file]) {
+            let _ = file.unlock();
+        }
+    }
+
+    fn is_inherited(&self) -> bool {
+        self.process != process::id()
+    }
+}
+
+impl Drop for Holding {
+    fn drop(&mut self) {
+        // Closing is not enough: a process that was forked meanwhile has the descriptors too.
+        let released = *self.released.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if !released && !*self.lent.get_mut() && !self.is_inherited() {
+            self.unlock();
+        }
     }
 }
 
@@ -148,15 +185,17 @@ impl Holdings {
         (!slots.is_empty()).then(|| grants.collect())
     }
 
-    /// Forgets the holding of `grant`. Returns whether it was still held.
-    pub(crate) fn revoke(&self, grant: &Arc<Grant>) -> bool {
+    /// If `grant` is still held, tells its holder that it is lost, and then drops its holding.
+    pub(crate) fn revoke(&self, grant: &Arc<Grant>) {
         let mut slots = self.slots();
         let held =
             matches!(slots.get(&grant.key), Some(Slot::Held(_, it)) if Arc::ptr_eq(it, grant));
         let removed = held.then(|| slots.remove(&grant.key));
         // Closing the file is I/O.
         drop(slots);
-        removed.is_some()
+        if removed.is_some() {
+            grant.notices.session_lost(grant.key.nonce);
+        }
     }
 
     /// Closes every lock file.

@@ -87,9 +87,7 @@ impl Monitor {
         });
         let _slow_disk = restored.recv_timeout(RESTORE_TIMEOUT);
         for grant in lost {
-            if self.holdings.revoke(&grant) {
-                grant.notices.session_lost(grant.key.nonce);
-            }
+            self.holdings.revoke(&grant);
         }
     }
 }

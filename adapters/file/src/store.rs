@@ -38,8 +38,8 @@ const MAX_REOPENS: usize = 8;
 /// A store that keeps its locks as files in one folder. It is cheap to clone, and clones share
 /// their locks.
 ///
-/// Every lock is released when the last clone is dropped or the process ends, unless another
-/// process inherited it (see [`descriptor`](Self::descriptor)).
+/// Every lock is released when the last clone is dropped, unless its [`descriptor`](Self::descriptor)
+/// is open elsewhere. It also ends with the process and the children that were forked meanwhile.
 ///
 /// While the store holds a lock, a background thread checks every 100 ms that the lock file has not
 /// been deleted or replaced. If it has, the holder loses the lock.
@@ -88,7 +88,7 @@ impl FileStore {
     /// closed on exec.
     #[must_use]
     pub fn descriptor(&self, lock: &LockName) -> Option<OwnedFd> {
-        self.inner.holdings.of(lock)?.file.descriptor().ok()
+        self.inner.holdings.of(lock)?.lend_descriptor().ok()
     }
 }
 
@@ -418,7 +418,7 @@ impl Inner {
         if deleted { Reply::Gone } else { Reply::Released }
     }
 
-    /// Closes, and no more: whoever inherited the lock keeps it.
+    /// Unlike a release, this leaves the lock to a descriptor that was given out.
     fn disconnect(&self, key: &Key) -> Reply {
         drop(self.holdings.remove(key));
         Reply::Released
@@ -643,6 +643,24 @@ mod tests {
         fault::inject(Doing::Write, Errno::NOSPC);
         assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, file).is_err());
         assert_eq!(grant(&store, &lock), 1);
+    }
+
+    #[test]
+    fn a_forked_child_keeps_no_lock_that_is_given_up_without_a_release() {
+        for mode in [Mode::Exclusive, Mode::Shared] {
+            let folder = tempfile::tempdir().unwrap();
+            let store = FileStore::open(folder.path()).unwrap();
+            let lock = LockName::new("nightly").unwrap();
+            let key = Key { lock: lock.clone(), nonce: tenure_core::Nonce::from_bytes([7; 16]) };
+            store.inner.acquire(&key, mode, None, Notices::new(|_| {})).unwrap();
+            let holding = store.inner.holdings.get(&key).unwrap();
+            let files = holding.entry.iter().chain([&holding.file]);
+            let _inherited: Vec<_> = files.map(|file| file.descriptor().unwrap()).collect();
+            drop(holding);
+            store.inner.disconnect(&key);
+            assert_eq!(store.inner.inspect(&lock).unwrap(), Inspection::Free, "{mode:?}");
+            assert_eq!(grant(&store, &lock), 2, "{mode:?}");
+        }
     }
 
     #[test]
