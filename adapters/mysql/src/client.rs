@@ -2,7 +2,9 @@
 
 use std::{borrow::Cow, fmt, io, net::IpAddr, time::Duration};
 
-use mysql_async::{Conn, Error, Opts, OptsBuilder, Params, Row, Value, prelude::Queryable};
+use mysql_async::{
+    Conn, Error, Opts, OptsBuilder, Params, Row, Statement, Value, prelude::Queryable,
+};
 use tenure_dialects::mysql::{SESSION, SILENCE};
 use tenure_store::{ConnectError, StoreError};
 use tenure_support::{
@@ -26,6 +28,8 @@ const CONNECT_STAGGER: Duration = Duration::from_secs(1);
 pub(crate) struct Connection {
     pub(crate) conn: Conn,
     address: Address,
+    /// Any prepared statement that takes a parameter, for [`Client::shut_down`].
+    with_parameter: Option<Statement>,
 }
 
 impl Connection {
@@ -39,7 +43,16 @@ impl Connection {
         };
         // Boxed, because the future of a login is large.
         let conn = Box::pin(opening).await.map_err(|error| connect_error(&address, &error))?;
-        Ok(Self { conn, address })
+        Ok(Self { conn, address, with_parameter: None })
+    }
+
+    /// Prepares a statement, which the client library then keeps.
+    pub(crate) async fn prepare(&mut self, text: &str) -> Result<(), Error> {
+        let statement = self.conn.prep(text).await?;
+        if statement.num_params() > 0 {
+            self.with_parameter = Some(statement);
+        }
+        Ok(())
     }
 
     /// Executes statements that return no rows.
@@ -64,6 +77,14 @@ impl Client for Connection {
 
     async fn ping(&mut self) -> bool {
         self.conn.ping().await.is_ok()
+    }
+
+    /// The client library's `disconnect` does nothing in the middle of a statement. But it shuts the
+    /// socket down after any error of its own, such as a missing parameter, for which it sends nothing.
+    async fn shut_down(&mut self) {
+        if let Some(statement) = &self.with_parameter {
+            let _ = self.conn.exec_drop(statement, ()).await;
+        }
     }
 }
 

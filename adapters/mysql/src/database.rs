@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use mysql_async::prelude::Queryable as _;
 use tenure_core::{Leader, ReadToken, Token};
 use tenure_dialects::{
     mysql::{
@@ -42,7 +41,7 @@ pub(crate) async fn open_checked(
     let settings = Box::pin(gather(&mut connection.conn)).await.map_err(failed)?;
     let guarantees = assess(&settings, tenancy)?;
     for statement in statements {
-        connection.conn.prep(*statement).await.map_err(failed)?;
+        connection.prepare(statement).await.map_err(failed)?;
     }
     Ok((connection, guarantees))
 }

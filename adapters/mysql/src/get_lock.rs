@@ -132,7 +132,7 @@ impl UserLocks {
         // The markers only help other clients, so a server that refuses them is still usable.
         let announced = connection.query(get_lock::ANNOUNCE.into(), Vec::new()).await;
         announced.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))?;
-        let (id, session) = (connection.conn.id(), Session::start(connection));
+        let (id, session) = (connection.conn.id(), Session::start_for_locks(connection));
         Ok((Self { session, id, checked: HashSet::new(), counters: None }, guarantees))
     }
 

@@ -142,7 +142,7 @@ impl Address {
         let hosts = if ips.is_empty() || ips.len() == names.len() {
             (0..names.len()).map(alone).collect()
         } else {
-            // The client library reports the mismatch.
+            // Connecting reports the mismatch.
             vec![config.clone()]
         };
         let database = common.get_dbname().unwrap_or(&user);

@@ -19,6 +19,8 @@ use crate::address::Address;
 const PERMANENT: Failure = Failure::Refused { permanent: true, retry_after: None };
 const TEMPORARY: Failure = Failure::Refused { permanent: false, retry_after: None };
 
+const CHECK_HOST: &str = "check the host and port, and that PostgreSQL runs there";
+
 const WRONG_PASSWORD: &str = "this user and password are not accepted: check the password in the \
     URL (write % as %25), password_file, PGPASSWORD or ~/.pgpass (mode 0600)";
 
@@ -172,12 +174,21 @@ pub(crate) fn code_of(reply: &DbError) -> ErrorCode {
     ErrorCode::state(reply.code().code().as_bytes())
 }
 
-/// Returns whether the client library left a host because the address asks for a writable one.
-pub(crate) fn is_read_only_host(error: &Error) -> bool {
-    let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
-    cause.is_some_and(|cause| {
-        cause.kind() == io::ErrorKind::PermissionDenied && cause.raw_os_error().is_none()
-    })
+/// Returns the error for a socket that could not be opened.
+pub(crate) fn unreachable(address: &Address, error: &io::Error) -> StoreError {
+    let text = server_text(&error.to_string(), address.secrets());
+    StoreError::not_sent(format!("{address}: error connecting to server: {text}; {CHECK_HOST}"))
+        .with_kind(ErrorKind::Unreachable)
+}
+
+/// Returns the error for a host that `target_session_attrs` rules out.
+pub(crate) fn wrong_kind_of_host(address: &Address, read_only: bool) -> StoreError {
+    let text = if read_only { "does not allow writes" } else { "is not read only" };
+    StoreError::not_sent(format!(
+        "{address}: error connecting to server: database {text}; list the primary in the URL, or \
+         wait for the failover"
+    ))
+    .with_kind(ErrorKind::Unreachable)
 }
 
 fn failure_of(reply: &DbError) -> Failure {
@@ -217,10 +228,8 @@ fn no_connection(address: &Address, error: &Error) -> StoreError {
         (Failure::NotSent, Authentication, remedy)
     } else if text.contains("TLS") {
         (Failure::NotSent, Tls, "check the server's ssl setting, and sslmode or PGSSLMODE")
-    } else if is_read_only_host(error) {
-        (Failure::NotSent, Unreachable, "list the primary in the URL, or wait for the failover")
     } else {
-        (Failure::NotSent, Unreachable, "check the host and port, and that PostgreSQL runs there")
+        (Failure::NotSent, Unreachable, CHECK_HOST)
     };
     StoreError::new(failure, format!("{address}: {text}; {remedy}")).with_kind(kind)
 }

@@ -25,15 +25,13 @@ use tokio::{
     task::AbortHandle,
     time::{Instant, sleep, timeout, timeout_at},
 };
-use tokio_postgres::{
-    AsyncMessage, Client, Connection, Error, Row, Socket, error::SqlState, tls::MakeTlsConnect,
-};
-use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_postgres::{AsyncMessage, Client, Error, Row, error::SqlState};
 
 use crate::{
     address::Address,
     converse::{Channel, converse},
-    errors::{is_read_only_host, not_connected, statement_failed, unreplicated},
+    errors::{not_connected, statement_failed, unreplicated},
+    login::{Login, LoginError, Server, log_in},
     notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
 };
@@ -57,6 +55,7 @@ const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Session {
     address: Address,
     client: Client,
+    server: Arc<Server>,
     prepared: Vec<(&'static str, tokio_postgres::Statement)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
@@ -85,13 +84,16 @@ impl Session {
         listener: impl SessionListener,
     ) -> Result<Self, StoreError> {
         let address = address.with_current_passwords();
-        let (client, mut connection) = connect(&address).await?;
+        let Login { client, connection, server } = connect(&address).await?;
         let broken = Arc::new(AtomicBool::new(false));
         let (latest, notifications) = watch::channel(String::new());
         let notices = Arc::new(NoticeLog::default());
         let io_task = tokio::spawn({
             let (broken, notices) = (Arc::clone(&broken), Arc::clone(&notices));
             async move {
+                // Even if the task is aborted, the listener is dropped before the connection.
+                let mut connection = connection;
+                let listener = listener;
                 while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
                     if let AsyncMessage::Notification(notification) = message {
                         listener.notified(notification.payload());
@@ -109,6 +111,7 @@ impl Session {
         Ok(Self {
             address,
             client,
+            server: Arc::new(server),
             prepared: Vec::new(),
             opened: Instant::now(),
             broken,
@@ -197,11 +200,11 @@ impl Session {
 
     /// Asks the server, over another connection, to cancel this session's statement.
     pub(crate) fn cancel(&self) -> impl Future<Output = ()> + Send + 'static {
-        let token = self.client.cancel_token();
+        let (token, server) = (self.client.cancel_token(), Arc::clone(&self.server));
         let tls = self.address.tls.connector();
         async move {
             // If this fails, the statement ends when the server notices the closed connection.
-            let _ = timeout(timeouts::DEFAULT, token.cancel_query(tls)).await;
+            let _ = timeout(timeouts::DEFAULT, server.cancel(token, tls)).await;
         }
     }
 
@@ -273,18 +276,15 @@ impl Channel for Session {
     }
 }
 
-type Connected =
-    (Client, Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>);
-
 /// Connects to the first host that accepts.
-async fn connect(address: &Address) -> Result<Connected, StoreError> {
+async fn connect(address: &Address) -> Result<Login, StoreError> {
     let tls = address.tls.connector();
     // With several hosts, it ends before the caller's timeout, which could not name the silent ones.
     let limit = (address.hosts().count() > 1).then(|| timeouts::before_sending(None));
     let deadline = limit.map(|limit| Instant::now() + limit);
     let mut attempts = Vec::new();
     for (place, host) in address.hosts() {
-        let connecting = host.connect(tls.clone());
+        let connecting = log_in(host, &tls);
         attempts.push(async move {
             let connected = match deadline {
                 Some(deadline) => {
@@ -299,14 +299,14 @@ async fn connect(address: &Address) -> Result<Connected, StoreError> {
         Ok(connected) => return Ok(connected),
         Err(errors) => errors,
     };
-    if errors.iter().filter_map(|(_, error)| error.as_ref()).any(is_read_only_host) {
+    if errors.iter().any(|(_, error)| matches!(error, Some(LoginError::WrongKind { .. }))) {
         let pause = sleep(MIN_RECONNECT_INTERVAL);
         let _ = timeout_at(deadline.unwrap_or_else(|| pause.deadline()), pause).await;
     }
     let errors = errors.iter().map(|(host, error)| {
         let host = address.shown_as(host);
         let silent = || StoreError::not_sent(format!("{host}: no answer to the login"));
-        error.as_ref().map_or_else(silent, |error| not_connected(&host, error))
+        error.as_ref().map_or_else(silent, |error| error.explain(&host))
     });
     Err(of_all_hosts(&errors.collect::<Vec<_>>()))
 }

@@ -3,7 +3,10 @@ use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
 use tenure_dialects::record::{Document, Trouble, sqlite};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::record::{Backend, Key, Listed, Stored, Version, Write};
+use tenure_support::{
+    record::{Backend, Key, Listed, Stored, Version, Write},
+    without_fork,
+};
 use tokio::{sync::Semaphore, task::spawn_blocking};
 
 use crate::error::store_error;
@@ -15,8 +18,11 @@ const BUSY_PAUSE: Duration = Duration::from_millis(2);
 
 /// The database file.
 ///
-/// Each request has its own connection. An open one must not cross a `fork`, and would go on using a
-/// file that was deleted while other processes lock its replacement.
+/// Each request has its own connection. One that stayed open would go on using a file that was deleted
+/// while other processes lock its replacement.
+///
+/// A `fork` waits for the connection to close. SQLite counts the process's file locks in memory, so a
+/// child would inherit locks that nobody releases, and mutexes too.
 #[derive(Debug)]
 pub(crate) struct Database {
     pub(crate) path: PathBuf,
@@ -74,14 +80,17 @@ impl Database {
     ) -> Result<T, StoreError> {
         let turn = Arc::clone(&self.turn).acquire_owned().await.map_err(StoreError::not_sent)?;
         let path = self.path.clone();
-        let outcome = spawn_blocking(move || {
-            let _turn = turn;
+        let request = move || {
             let flags = flags | OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
             let mut connection = Connection::open_with_flags(path, flags)?;
             connection.busy_handler(Some(wait_while_busy))?;
             // With less, a power failure can undo a commit, and its token would be issued again.
             connection.execute_batch("PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON")?;
             work(&connection)
+        };
+        let outcome = spawn_blocking(move || {
+            let _turn = turn;
+            without_fork(request)
         });
         outcome.await.map_err(StoreError::unknown)?.map_err(|error| store_error(self, &error))
     }

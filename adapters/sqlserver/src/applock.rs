@@ -56,7 +56,7 @@ impl SessionLockBackend for Database {
             let refused = matches!(error.failure(), Failure::Refused { .. });
             ConnectError::Unreachable(if refused { error } else { StoreError::not_sent(error) })
         })?;
-        Ok(AppLocks { session: Session::start(connection), id })
+        Ok(AppLocks { session: Session::start_for_locks(connection), id })
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {

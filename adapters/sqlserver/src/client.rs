@@ -77,6 +77,11 @@ impl Client for Connection {
     async fn ping(&mut self) -> bool {
         matches!(first_row(&mut self.client, "SELECT 1;", Vec::new()).await, Ok(Some(_)))
     }
+
+    async fn shut_down(&mut self) {
+        let closing: Boxed<'_, ()> = Box::pin(self.client.close_connection());
+        let _ = closing.await;
+    }
 }
 
 impl fmt::Display for Connection {

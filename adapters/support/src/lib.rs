@@ -3,6 +3,7 @@
 pub mod admission;
 mod attempts;
 mod connect_gate;
+mod fork;
 #[cfg(feature = "http")]
 pub mod http;
 mod mutex;
@@ -21,6 +22,7 @@ mod waiters;
 
 pub use attempts::{Attempt, Attempts};
 pub use connect_gate::ConnectGate;
+pub use fork::without_fork;
 pub use mutex::locked;
 pub use pool::{Pool, PoolConnector};
 pub use race::race_connect;

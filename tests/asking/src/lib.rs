@@ -7,7 +7,11 @@
     reason = "helpers of tests are tests"
 )]
 
+#[cfg(unix)]
+mod child;
 mod requests;
 pub mod sql;
 
+#[cfg(unix)]
+pub use child::IdleChild;
 pub use requests::*;

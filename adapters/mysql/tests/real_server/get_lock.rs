@@ -197,6 +197,7 @@ async fn a_connection_that_does_not_answer_is_closed() {
     let (notices, mut arrive) = notices();
     ask(&store, &name(&first), acquire(1)).await.unwrap();
     tell(&store, &second, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
     let shortly = Duration::from_millis(50);
     assert!(timeout(shortly, ask(&store, &name(&first), renew(1))).await.is_err());

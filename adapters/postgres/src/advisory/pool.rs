@@ -178,10 +178,11 @@ impl Pool {
         Ok(Checkout { pool: self, connection })
     }
 
-    /// Closes a session, and notifies the holders of its locks.
+    /// Notifies the holders of a session's locks, and then closes it.
     pub(crate) fn close(&self, connection: &LockConnection) {
-        connection.session.close();
+        connection.session.discard();
         self.ended(connection.id);
+        connection.session.close();
     }
 
     async fn unlock(&self, connection: &Arc<LockConnection>, key: Key, limit: Duration) {
@@ -473,6 +474,13 @@ impl SessionListener for EndListener {
         if let Some(pool) = self.pool.upgrade() {
             pool.ended(self.id);
         }
+    }
+}
+
+impl Drop for EndListener {
+    fn drop(&mut self) {
+        // A runtime that shuts down drops the session's task.
+        self.ended();
     }
 }
 

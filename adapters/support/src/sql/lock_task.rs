@@ -158,7 +158,7 @@ impl Queue {
     }
 }
 
-/// A session and its locks. Dropping it notifies their holders.
+/// A session and its locks. Dropping it notifies their holders, and then closes the session.
 struct Locks<S> {
     session: S,
     held: HashMap<LockName, Held>,

@@ -1,6 +1,8 @@
 use std::{
     borrow::Cow,
     fmt,
+    future::pending,
+    process,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -39,6 +41,13 @@ pub trait Client: Channel + 'static {
 
     /// Returns whether the server answers.
     fn ping(&mut self) -> impl Future<Output = bool> + Send;
+
+    /// Shuts the connection down, even in the middle of a statement. Closing alone tells the server
+    /// nothing while a forked child has a copy. Only a [session for locks](Session::start_for_locks)
+    /// calls this.
+    fn shut_down(&mut self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 /// A task that owns one connection, and executes its statements in order.
@@ -49,7 +58,15 @@ pub struct Session {
     server: String,
     commands: mpsc::UnboundedSender<Command>,
     state: Arc<State>,
-    task: AbortHandle,
+    task: Task,
+}
+
+enum Task {
+    Abortable(AbortHandle),
+    /// It shuts the connection down when the sender is dropped.
+    HoldingLocks {
+        _alive: oneshot::Sender<()>,
+    },
 }
 
 #[derive(Default)]
@@ -68,11 +85,43 @@ struct Command {
 
 impl Session {
     /// Starts the task on the caller's runtime.
-    pub fn start(client: impl Client) -> Self {
-        let (commands, queue) = mpsc::unbounded_channel();
-        let (server, state) = (client.to_string(), Arc::<State>::default());
-        let task = tokio::spawn(serve(client, queue, Arc::clone(&state))).abort_handle();
-        Self { server, commands, state, task }
+    pub fn start(mut client: impl Client) -> Self {
+        Self::with_task(client.to_string(), |queue, state| {
+            let task = tokio::spawn(async move { serve(&mut client, queue, state).await });
+            Task::Abortable(task.abort_handle())
+        })
+    }
+
+    /// Like [`start`](Self::start), for a session that holds locks. Even after a failure or
+    /// [`close`](Self::close) it stays open until it is dropped, so that the holders can be told first.
+    /// Then it is [shut down](Client::shut_down).
+    pub fn start_for_locks(mut client: impl Client) -> Self {
+        let ((alive, dropped), opener) = (oneshot::channel(), process::id());
+        Self::with_task(client.to_string(), |queue, state| {
+            tokio::spawn(async move {
+                let serving = async {
+                    serve(&mut client, queue, state).await;
+                    pending().await
+                };
+                tokio::select! {
+                    biased;
+                    _ = dropped => {}
+                    () = serving => {}
+                }
+                if process::id() == opener {
+                    let _ = timeout(timeouts::DEFAULT, client.shut_down()).await;
+                }
+            });
+            Task::HoldingLocks { _alive: alive }
+        })
+    }
+
+    fn with_task(
+        server: String,
+        start: impl FnOnce(mpsc::UnboundedReceiver<Command>, Arc<State>) -> Task,
+    ) -> Self {
+        let ((commands, queue), state) = (mpsc::unbounded_channel(), Arc::<State>::default());
+        Self { server, commands, task: start(queue, Arc::clone(&state)), state }
     }
 
     /// Returns the channel for a request that has `time_left`. Each statement may take at least
@@ -86,7 +135,9 @@ impl Session {
     /// Closes the connection at once.
     pub fn close(&self) {
         self.state.broken.store(true, Ordering::Relaxed);
-        self.task.abort();
+        if let Task::Abortable(task) = &self.task {
+            task.abort();
+        }
     }
 
     pub(super) async fn closed(&self) {
@@ -104,7 +155,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.task.abort();
+        self.close();
     }
 }
 
@@ -142,7 +193,7 @@ impl fmt::Display for SessionChannel<'_> {
 }
 
 async fn serve<C: Client>(
-    mut client: C,
+    client: &mut C,
     mut queue: mpsc::UnboundedReceiver<Command>,
     state: Arc<State>,
 ) {

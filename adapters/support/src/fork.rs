@@ -1,0 +1,80 @@
+//! Keeps a `fork` by another thread of the program out of a piece of work.
+//!
+//! There is no mutex here, because a fork could leave it locked.
+
+use std::{
+    sync::atomic::{AtomicUsize, Ordering::SeqCst},
+    thread,
+    time::Duration,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_micros(100);
+
+/// The number of forks that have begun and not ended.
+static FORKS: AtomicUsize = AtomicUsize::new(0);
+/// The number of [`Delay`]s.
+static DELAYS: AtomicUsize = AtomicUsize::new(0);
+
+/// Runs `work` between forks: it waits for one that has begun, and the next one waits for `work`.
+///
+/// `work` must end soon without the help of the program's threads, and must not fork or call this
+/// function.
+pub fn without_fork<T>(work: impl FnOnce() -> T) -> T {
+    #[cfg(unix)]
+    register();
+    loop {
+        let delay = Delay::begin();
+        if FORKS.load(SeqCst) == 0 {
+            return work();
+        }
+        drop(delay);
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Makes a fork that begins from now on wait until it is dropped.
+struct Delay(());
+
+impl Delay {
+    fn begin() -> Self {
+        DELAYS.fetch_add(1, SeqCst);
+        Self(())
+    }
+}
+
+impl Drop for Delay {
+    fn drop(&mut self) {
+        DELAYS.fetch_sub(1, SeqCst);
+    }
+}
+
+#[cfg(unix)]
+fn register() {
+    use std::sync::atomic::AtomicBool;
+
+    extern "C" fn before() {
+        FORKS.fetch_add(1, SeqCst);
+        while DELAYS.load(SeqCst) > 0 {
+            thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// It saturates, because a fork that began before the registration may run only this handler.
+    extern "C" fn in_parent() {
+        let _ = FORKS.fetch_update(SeqCst, SeqCst, |forks| forks.checked_sub(1));
+    }
+
+    /// What other threads had begun does not go on in the child.
+    extern "C" fn in_child() {
+        FORKS.store(0, SeqCst);
+        DELAYS.store(0, SeqCst);
+    }
+
+    // Not a `Once`, which a fork could leave locked. Registering twice does no harm.
+    static REGISTERED: AtomicBool = AtomicBool::new(false);
+    if !REGISTERED.load(SeqCst) {
+        // SAFETY: the handlers only use atomics and sleep, and do not unwind.
+        let result = unsafe { libc::pthread_atfork(Some(before), Some(in_parent), Some(in_child)) };
+        REGISTERED.store(result == 0, SeqCst);
+    }
+}
