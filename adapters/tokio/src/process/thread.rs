@@ -13,7 +13,7 @@ use std::{
 };
 
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::locked;
+use tenure_support::{locked, without_fork};
 use tokio::{
     runtime::{Builder, Handle},
     task::{JoinError, JoinHandle},
@@ -135,7 +135,12 @@ fn start() -> io::Result<Handle> {
         let mut builder = Builder::new_current_thread();
         // Idle threads stay: once a job has used up the process limit, a renewal could start no other.
         builder.enable_all().thread_name("tenure-blocking").thread_keep_alive(Duration::MAX);
-        match builder.build() {
+        #[cfg(target_os = "linux")]
+        let build = || super::signal_pipe::build_runtime(&mut builder);
+        #[cfg(not(target_os = "linux"))]
+        let build = || builder.build();
+        // The first runtime initialises tokio's globals, which a child would wait for forever.
+        match without_fork(build) {
             Ok(runtime) => {
                 drop(sender.send(Ok(runtime.handle().clone())));
                 runtime.block_on(pending())
