@@ -29,6 +29,15 @@ pub(crate) fn steps(report: &mut Report) {
     });
 }
 
+/// Runs the tests of `fork` with their full number of forks.
+pub(crate) fn fork_steps(report: &mut Report) {
+    report.step("python: a thousand forks", || {
+        let mut python = module(&setup::python()?);
+        python.env("PYTHONPATH", debug_package()?).env("TENURE_TEST_FORKS", "1000");
+        pytest(python.env("PYTEST_ADDOPTS", "tests/test_fork.py"))
+    });
+}
+
 /// Tests the wheel and an install from git, each in a new virtual environment.
 pub(crate) fn install_steps(report: &mut Report) {
     report.step("python: the wheel", || test_installed(&wheel()?.display().to_string()));

@@ -129,7 +129,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 20] = [
+const LONG: [(&str, Steps); 21] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", |report, length| ci::steps(report, false, length.seeds)),
     ("features", |report, _| check::features(report)),
@@ -153,6 +153,7 @@ const LONG: [(&str, Steps); 20] = [
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
+    ("forks", |report, _| python::fork_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("portability", |report, _| portability::steps(report)),

@@ -26,7 +26,8 @@ pub(crate) use self::connection::Opener;
 /// In a forked child, the client and its locks connect again on first use. The child never renews or
 /// releases a lease of its parent: there, such a guard reports
 /// [`LossReason::Forked`](crate::LossReason::Forked). The child does keep copies of the parent's
-/// descriptors open, so if the parent crashes, its session locks last until the child exits.
+/// descriptors open, so if the parent crashes, its session locks last until the child exits. Those that
+/// the parent releases or loses are free.
 #[derive(Clone)]
 pub struct Client {
     connection: Arc<Connection>,
