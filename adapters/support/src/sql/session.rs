@@ -1,7 +1,7 @@
 use std::{
     borrow::Cow,
     fmt,
-    future::pending,
+    future::{pending, ready},
     process,
     sync::{
         Arc,
@@ -46,7 +46,7 @@ pub trait Client: Channel + 'static {
     /// nothing while a forked child has a copy. Only a [session for locks](Session::start_for_locks)
     /// calls this.
     fn shut_down(&mut self) -> impl Future<Output = ()> + Send {
-        async {}
+        ready(())
     }
 }
 

@@ -105,8 +105,11 @@ fn build_in_private_table(
         if numbers.contains(&number) {
             // SAFETY: the table is private, and this thread uses no descriptor but `sender`.
             unsafe { libc::close(number) };
+            continue;
+        }
         // SAFETY: as above.
-        } else if unsafe { libc::dup2(sender.as_raw_fd(), number) } < 0 {
+        let result = unsafe { libc::dup2(sender.as_raw_fd(), number) };
+        if result < 0 {
             return Err(io::Error::last_os_error());
         }
     }
