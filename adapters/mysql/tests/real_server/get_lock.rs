@@ -204,7 +204,9 @@ async fn a_connection_that_does_not_answer_is_closed() {
     let closed = ask_within(&store, &name(&first), disconnect(1), Some(shortly)).await;
     assert_eq!(closed.unwrap(), Reply::Released);
     assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
-    becomes_free(&mut database.client().await, &first).await;
+    let mut client = database.client().await;
+    let freed = timeout(SILENCE * 2 / 3, becomes_free(&mut client, &first)).await;
+    freed.expect("the lock was left to the server's idle timeout");
 }
 
 #[tokio::test]
