@@ -147,6 +147,7 @@ async fn a_session_that_does_not_answer_is_closed() {
     let (notices, mut arrive) = notices();
     ask(&store, &name("a"), acquire(1)).await.unwrap();
     tell(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    #[cfg(unix)]
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
     let shortly = Some(Duration::from_millis(50));

@@ -2,6 +2,7 @@ use std::{
     borrow::Cow,
     fmt,
     future::{pending, ready},
+    panic::AssertUnwindSafe,
     process,
     sync::{
         Arc,
@@ -65,7 +66,7 @@ enum Task {
     Abortable(AbortHandle),
     /// It shuts the connection down when the sender is dropped.
     HoldingLocks {
-        _alive: oneshot::Sender<()>,
+        _alive: AssertUnwindSafe<oneshot::Sender<()>>,
     },
 }
 
@@ -112,7 +113,7 @@ impl Session {
                     let _ = timeout(timeouts::DEFAULT, client.shut_down()).await;
                 }
             });
-            Task::HoldingLocks { _alive: alive }
+            Task::HoldingLocks { _alive: AssertUnwindSafe(alive) }
         })
     }
 

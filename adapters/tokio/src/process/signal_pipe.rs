@@ -87,6 +87,8 @@ fn build_apart(builder: &mut Builder, first: RawFd) -> io::Result<Option<Runtime
         // The runtime owns this number.
         mem::forget(place);
     }
+    // The silent socket's peer stays open. On gVisor tokio would otherwise read an end of file, and panic.
+    mem::forget(receiver);
     Ok(Some(mem::ManuallyDrop::into_inner(runtime)))
 }
 
