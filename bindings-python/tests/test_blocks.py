@@ -112,6 +112,36 @@ def test_calls_by_hand_can_be_mixed_with_a_statement(memory, name):
         lock.__exit__(*NO_ERROR)
 
 
+def test_an_exit_by_hand_releases_the_permit_that_its_function_entered_last(memory, name):
+    semaphore = memory.semaphore(name, 3)
+    with semaphore as outer:
+        inner = semaphore.__enter__()
+        wrapper = Wrapper(semaphore)
+        wrapped = wrapper.__enter__()
+        semaphore.__exit__(*NO_ERROR)
+        assert held([outer, inner, wrapped]) == [True, False, True]
+        wrapper.__exit__(*NO_ERROR)
+
+
+@pytest.mark.parametrize("how", ["saved", "patched"])
+def test_an_exit_that_was_saved_earlier_releases_its_callers_permit(memory, name, how, monkeypatch):
+    semaphore = memory.semaphore(name, 2)
+    leave, original = semaphore.__exit__, tenure.Lock.__exit__
+    if how == "patched":
+        monkeypatch.setattr(tenure.Lock, "__exit__", lambda *arguments: original(*arguments))
+
+    def work():
+        if how == "patched":
+            with semaphore as permit:
+                return permit
+        permit = semaphore.__enter__()
+        leave(*NO_ERROR)
+        return permit
+
+    with semaphore as own:
+        assert held([own, in_a_new_thread(work)]) == [True, False]
+
+
 def test_a_new_thread_does_not_inherit_the_lease_of_one_that_has_ended(memory, name):
     lock = memory.lock(name)
     lease = in_a_new_thread(lock.acquire)
@@ -242,6 +272,21 @@ def test_a_loss_in_an_async_generator_is_raised_from_the_generator(memory, name)
 
     with pytest.raises(tenure.LeaseLost):
         asyncio.run(main())
+
+
+def test_a_loss_cancels_the_task_that_a_generator_holds_the_lock_for(memory, name):
+    async def dependency():
+        async with memory.lock(name, at_most=2):
+            yield
+
+    async def main():
+        generator = dependency()
+        await generator.__anext__()
+        with pytest.raises(asyncio.CancelledError):
+            await asyncio.sleep(TIMEOUT)
+        await generator.aclose()
+
+    asyncio.run(main())
 
 
 def forms(store, name):

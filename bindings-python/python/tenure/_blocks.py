@@ -29,7 +29,7 @@ class Caller(NamedTuple):
     """Who uses `__enter__` or `__exit__`, with the strongest evidence first."""
 
     receiver: Optional[int]
-    place: Optional[Place]
+    place: object
     # The thread or task that looked the method up. It may let a thread pool make the call.
     owner: object
 
@@ -58,17 +58,21 @@ class Block:
 _pending: dict[Place, tuple[Block, int, object]] = {}
 
 
-def _caller(frame: FrameType, *, entering: bool) -> Caller:
-    # The frame of a plain function may be gone by the exit, and another may have its ID.
-    place = place_of(frame) if is_resumable(frame) or not entering else None
-    return Caller(receiver_of(frame), place, current_owner())
+def _caller(frame: FrameType, *, is_statement: bool = False) -> Caller:
+    owner = current_owner()
+    # The frame of a plain function may be gone by the exit, and one of another thread have its ID.
+    place = place_of(frame) if is_resumable(frame) else (place_of(frame), owner)
+    return Caller(None if is_statement else receiver_of(frame), place, owner)
 
 
 def _block_entered_by(frame: FrameType) -> Block:
-    pending = _pending.pop(place_of(frame), None)
-    if pending is not None and pending[1] <= frame.f_lasti:
-        return pending[0]
-    return Block(_caller(frame, entering=True))
+    if pending := _pending.pop(place_of(frame), None):
+        block, looked_up_at, _ = pending
+        # A statement never calls an `__exit__` that was looked up by hand.
+        belongs = block.is_statement or not begins_with_statement(frame, back=3)
+        if belongs and looked_up_at <= frame.f_lasti:
+            return block
+    return Block(_caller(frame))
 
 
 class _Enter:
@@ -92,7 +96,7 @@ class _Enter:
         frame = sys._getframe(1)
         if begins_with_statement(frame):
             return functools.partial(self.function, manager)
-        caller = _caller(frame, entering=True)
+        caller = _caller(frame)
 
         def enter() -> object:
             return manager._enter(Block(caller), sys._getframe().f_back)
@@ -112,11 +116,7 @@ class _Exit:
     def __get__(self, manager: BlockManager | None, _: object = None) -> object:
         frame = sys._getframe(1)
         is_statement = begins_with_statement(frame)
-        if is_statement:
-            caller = Caller(None, place_of(frame), current_owner())
-        else:
-            caller = _caller(frame, entering=manager is None)
-        block = Block(caller, is_statement=is_statement)
+        block = Block(_caller(frame, is_statement=is_statement), is_statement=is_statement)
         # A statement drops its `__exit__` however it ends, even if a signal handler keeps it from
         # making the call. An `ExitStack` that is dropped says nothing about the work.
         guard = _native.SlotGuard(block.slot) if is_statement else None

@@ -37,10 +37,15 @@ def is_resumable(frame: FrameType) -> bool:
 
 def begins_with_statement(frame: FrameType, back: int = 0) -> bool:
     """Return whether the current instruction, or one of `back` before it, begins a `with`."""
+    return not _WITH.isdisjoint(_instructions(frame, back))
+
+
+def _instructions(frame: FrameType, back: int) -> bytes:
+    """Return the opcodes of the current instruction and of `back` before it."""
     code, at = frame.f_code.co_code, frame.f_lasti
     while code[at] == opcode.EXTENDED_ARG:
         at += 2
-    return not _WITH.isdisjoint(code[max(at - 2 * back, 0) : at + 1 : 2])
+    return code[max(at - 2 * back, 0) : at + 1 : 2]
 
 
 def receiver_of(frame: FrameType) -> int | None:
@@ -93,13 +98,13 @@ def blocked_places(frame: FrameType | None, task: asyncio.Task[Any] | None) -> l
 
 
 def iterated_generator(frame: FrameType | None) -> Place | None:
-    """Return the async generator that can yield inside the block that `frame` is entering.
+    """Return the async generator of an `async for` that can yield inside `frame`'s new block.
 
-    One that serves as a context manager does not count: what runs at its `yield` is the block.
+    Any other may serve as a context manager, so what runs at its `yield` counts as the block.
     """
     while frame is not None and (caller := frame.f_back) is not None:
         if frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR:
-            if caller.f_code.co_name != "__aenter__":
+            if opcode.opmap["GET_ANEXT"] in _instructions(caller, back=3):
                 return place_of(frame)
         elif frame.f_code.co_name not in _ENTRIES:
             break

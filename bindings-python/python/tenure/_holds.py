@@ -49,6 +49,10 @@ class Holds(Generic[L]):
 
     def _leave_by_hand(self, caller: Caller) -> L | None:
         owner = current_owner()
+        # A thread or task with a block of its own does not call on behalf of another.
+        has_own = any(block.caller.owner == its == owner for block, its in self._blocks())
+        if has_own and caller.owner != owner:
+            caller = Caller(None, None, owner)
         while True:
             ranks = {
                 block: (*block.caller.likeness(caller), its_owner == owner, block.is_loose)
