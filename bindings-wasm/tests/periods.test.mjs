@@ -47,8 +47,8 @@ test("an explicit period that is not valid is refused", limit, async () => {
 test("a_period_on_several_locks_is_recorded_for_the_first", limit, async () => {
   const { store, locks, record } = setUp();
   await assert.rejects(locks.requestAll(["job", "data"], daily, never), /it ran/);
-  const job = (leases) => [leases.get("data").token, leases.period.end.getTime()];
-  assert.deepEqual(await locks.requestAll(["job", "data"], daily, job), [2n, midnight + DAY]);
+  const job = (leases) => [store.holders.size, leases.period.end.getTime()];
+  assert.deepEqual(await locks.requestAll(["job", "data"], daily, job), [2, midnight + DAY]);
   assert.equal(await locks.acquireAll(["job", "data"], daily), null);
   assert.deepEqual([record(), store.fences.size, store.holders.size], [midnight + DAY, 1, 0]);
 });
