@@ -119,9 +119,10 @@ pub enum tenure_loss_reason {
     TENURE_LOSS_SESSION_UNKNOWN = 4,
     /// Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
-    /// The lease has reached its tenure_time_limit.
-    TENURE_LOSS_TIME_LIMIT = 6,
 }
+
+/// The reason of a loss that tenure_time_limit_poll() reports, in place of a tenure_loss_reason.
+pub const TENURE_LOSS_TIME_LIMIT: u32 = 6;
 
 /// Why a lease was not acquired.
 #[repr(C)]
@@ -270,6 +271,9 @@ impl From<Event> for tenure_event {
             Event::Stopping { until } => {
                 Self { until: until.as_micros(), ..of(TENURE_EVENT_STOPPING) }
             }
+            Event::Lost { reason: LossReason::TimeLimit } => {
+                Self { reason: TENURE_LOSS_TIME_LIMIT, ..of(TENURE_EVENT_LOST) }
+            }
             Event::Lost { reason } => Self { reason: loss(reason) as u32, ..of(TENURE_EVENT_LOST) },
             Event::Released { confirmed } => {
                 Self { confirmed: confirmed.into(), ..of(TENURE_EVENT_RELEASED) }
@@ -319,7 +323,6 @@ fn loss(reason: LossReason) -> tenure_loss_reason {
         LossReason::SessionLost => TENURE_LOSS_SESSION_LOST,
         LossReason::SessionUnknown => TENURE_LOSS_SESSION_UNKNOWN,
         LossReason::ClockWentBack => TENURE_LOSS_CLOCK_WENT_BACK,
-        LossReason::TimeLimit => TENURE_LOSS_TIME_LIMIT,
         LossReason::Gone | _ => TENURE_LOSS_GONE,
     }
 }

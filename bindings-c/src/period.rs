@@ -11,7 +11,7 @@ use crate::{
     input::{kinds, micros, token},
     opaque::{Opaque, init, open},
     redis::Text,
-    tenure_result::{self, TENURE_ERROR_SCHEDULE, TENURE_ERROR_UNSUPPORTED},
+    tenure_result::{self, TENURE_ERROR_NO_SUCH_VALUE, TENURE_ERROR_UNSUPPORTED},
 };
 
 /// The end of the year 9999. A later time is probably in a smaller unit, and would block the job.
@@ -121,6 +121,9 @@ kinds!(tenure_record_failure {
 
 /// Selects the period of a run that starts at `unix_now`. Call it before waiting for the job's lock,
 /// so that a long wait does not move the run into the next period.
+///
+/// Returns TENURE_ERROR_NO_SUCH_VALUE if a period is empty or not a whole number of seconds, a time is
+/// not in Unix seconds, or a field of the schedule does not suit its kind.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_period_init(
     period: *mut tenure_period,
@@ -130,7 +133,8 @@ pub unsafe extern "C" fn tenure_period_init(
     call(|| {
         // SAFETY: as the header says.
         let schedule = unsafe { read(schedule) }?.try_into()?;
-        let check = PeriodCheck::new(schedule, time(unix_now)?).or(Err(TENURE_ERROR_SCHEDULE))?;
+        let check =
+            PeriodCheck::new(schedule, time(unix_now)?).or(Err(TENURE_ERROR_NO_SUCH_VALUE))?;
         // SAFETY: as the header says.
         unsafe { init(period, check) }
     })
@@ -248,7 +252,7 @@ impl TryFrom<tenure_schedule> for Schedule {
                 Self::between(time(given.start)?, time(given.end)?)
             }
             TENURE_SCHEDULE_EVERY | TENURE_SCHEDULE_AT_LEAST | TENURE_SCHEDULE_BETWEEN => {
-                return Err(TENURE_ERROR_SCHEDULE);
+                return Err(TENURE_ERROR_NO_SUCH_VALUE);
             }
         };
         if given.due != 0 {
@@ -261,5 +265,5 @@ impl TryFrom<tenure_schedule> for Schedule {
 fn time(unix_seconds: u64) -> Result<Duration, tenure_result> {
     (unix_seconds <= LATEST)
         .then_some(Duration::from_secs(unix_seconds))
-        .ok_or(TENURE_ERROR_SCHEDULE)
+        .ok_or(TENURE_ERROR_NO_SUCH_VALUE)
 }

@@ -30,7 +30,8 @@ pub enum tenure_result {
     TENURE_ERROR_MISALIGNED = 17,
     /// The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
-    /// A `kind`, or another field that holds an enum, has an invalid value.
+    /// A `kind`, or another field that holds an enum, has an invalid value. Also an invalid schedule or
+    /// time limit.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     /// A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
@@ -62,12 +63,6 @@ pub enum tenure_result {
     TENURE_ERROR_MALFORMED = 50,
     /// A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
-
-    /// A period is empty or not a whole number of seconds, a time is not in Unix seconds, or a field
-    /// of the schedule does not suit its kind.
-    TENURE_ERROR_SCHEDULE = 64,
-    /// The time limit is not longer than the grace period.
-    TENURE_ERROR_TIME_LIMIT = 65,
 }
 
 /// Returns a static description of a result. Never returns NULL.
@@ -91,7 +86,7 @@ fn text(result: u32) -> &'static CStr {
             TENURE_ERROR_NOT_INITIALISED,
             c"the object was never initialised, is of another type, or was freed",
         ),
-        (TENURE_ERROR_NO_SUCH_VALUE, c"a kind, or the like, has none of its values"),
+        (TENURE_ERROR_NO_SUCH_VALUE, c"a kind, a schedule or a time limit has an invalid value"),
         (TENURE_ERROR_TOKEN, c"a fencing token is from 1 to INT64_MAX"),
         (TENURE_ERROR_LENGTH, c"a length is more than an address space holds"),
         (TENURE_ERROR_BUFFER_TOO_SMALL, c"the buffer is too small: see the length written"),
@@ -113,11 +108,6 @@ fn text(result: u32) -> &'static CStr {
         ),
         (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: give it another"),
         (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not know this: see waiting and assurance"),
-        (
-            TENURE_ERROR_SCHEDULE,
-            c"invalid schedule: a period needs whole seconds, must contain its due time and set only the fields of its kind, and times are Unix seconds",
-        ),
-        (TENURE_ERROR_TIME_LIMIT, c"the time limit must be longer than the grace period"),
         (TENURE_ERROR_NODES, c"a quorum has 3, 5, 7 or 9 nodes"),
         (
             TENURE_ERROR_MALFORMED,

@@ -14,7 +14,7 @@ use crate::{
         tenure_held, tenure_output,
     },
     tenure_config,
-    tenure_result::{self, TENURE_ERROR_TIME_LIMIT, TENURE_NOT_HELD},
+    tenure_result::{self, TENURE_ERROR_NO_SUCH_VALUE, TENURE_NOT_HELD},
 };
 
 /// Limits how long a lease is held, however often it is renewed. It warns one grace period before the
@@ -48,7 +48,7 @@ kinds!(tenure_event_kind {
 
 /// Initialises a limit of `at_most`, which is not counting yet. `config` is that of the lease. If it
 /// has the default `grace`, the warning comes no earlier than half-way to the limit. Returns
-/// TENURE_ERROR_TIME_LIMIT unless the limit is longer than the grace period.
+/// TENURE_ERROR_NO_SUCH_VALUE unless the limit is longer than the grace period.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_time_limit_init(
     limit: *mut tenure_time_limit,
@@ -62,7 +62,7 @@ pub unsafe extern "C" fn tenure_time_limit_init(
         let new =
             TimeLimit::new(Duration::from_micros(at_most), grace, &LeaseConfig::try_from(config)?);
         // SAFETY: as the header says.
-        unsafe { init(limit, (new.or(Err(TENURE_ERROR_TIME_LIMIT))?, 0)) }
+        unsafe { init(limit, (new.or(Err(TENURE_ERROR_NO_SUCH_VALUE))?, 0)) }
     })
 }
 

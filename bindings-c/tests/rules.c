@@ -106,11 +106,11 @@ static void mistakes_are_refused(void)
     REQUIRE(tenure_period_poll(&unused, &step) == TENURE_ERROR_NOT_INITIALISED);
     REQUIRE(tenure_period_init(&period, NULL, 0) == TENURE_ERROR_NULL);
     REQUIRE(tenure_period_init(&period, &(tenure_schedule){0}, 0) == TENURE_ERROR_NO_SUCH_VALUE);
-    REQUIRE(tenure_period_init(&period, EVERY(0, .offset = 0), 0) == TENURE_ERROR_SCHEDULE);
-    REQUIRE(tenure_period_init(&period, EVERY(60, .offset = 1), 0) == TENURE_ERROR_SCHEDULE);
-    REQUIRE(tenure_period_init(&period, EVERY(60, .end = 5), 0) == TENURE_ERROR_SCHEDULE);
-    REQUIRE(tenure_period_init(&period, BETWEEN(9, 9), 0) == TENURE_ERROR_SCHEDULE);
-    REQUIRE(tenure_period_init(&period, EVERY(60, .offset = 0), 1700000000 * SECOND) == TENURE_ERROR_SCHEDULE);
+    REQUIRE(tenure_period_init(&period, EVERY(0, .offset = 0), 0) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_period_init(&period, EVERY(60, .offset = 1), 0) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_period_init(&period, EVERY(60, .end = 5), 0) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_period_init(&period, BETWEEN(9, 9), 0) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_period_init(&period, EVERY(60, .offset = 0), 1700000000 * SECOND) == TENURE_ERROR_NO_SUCH_VALUE);
     OK(tenure_period_init(&period, BETWEEN(9, 10), 0));
     REQUIRE(tenure_period_handle(&period, 9, UINT64_MAX) == TENURE_ERROR_TOKEN);
     REQUIRE(tenure_period_retry(&period, 0, 0, 0, &pause) == TENURE_ERROR_NO_SUCH_VALUE);
@@ -206,7 +206,7 @@ static void at_most_within_the_grace(void)
     REQUIRE(poll_at(&limit, 0).until == SECOND);
     OK(tenure_config_init(&config));
     config.grace = 2 * SECOND;
-    REQUIRE(tenure_time_limit_init(&limit, &config, 2 * SECOND) == TENURE_ERROR_TIME_LIMIT);
+    REQUIRE(tenure_time_limit_init(&limit, &config, 2 * SECOND) == TENURE_ERROR_NO_SUCH_VALUE);
 }
 
 static void a_lease_that_has_ended_reaches_no_limit(void)

@@ -56,13 +56,12 @@ async fn a_paused_writer_is_not_starved() {
     let world = World::new(Waiting::PollAndWatch);
     let reader = world.rw_lock().read().await.unwrap();
     let writer = granted([(world.lock("a"), Access::Exclusive)], 2 * TERM);
-    let (_guard, stream) = tokio::join!(writer, async {
+    let (_guard, (stream, _)) = tokio::join!(writer, async {
         sleep(SECOND).await;
         // To the writer, a pause of a TTL looks like this.
         assert!(world.store.break_lease(&name("a~turnstile")).is_some());
         let stream = stream_of_readers(&world).await;
-        reader.release().await;
-        stream
+        (stream, reader.release().await)
     });
     stream.abort();
 }
