@@ -44,6 +44,9 @@
 // programs should: a login or a permission that worked for the grant is often missing only briefly.
 #define TENURE_RETRY_REFUSALS 256
 
+// The reason of a loss that tenure_time_limit_poll() reports, in place of a tenure_loss_reason.
+#define TENURE_LOSS_TIME_LIMIT 6
+
 // The number of resources that a tenure_fence_map can hold.
 #define TENURE_FENCES 256
 
@@ -73,7 +76,8 @@ typedef enum {
     TENURE_ERROR_MISALIGNED = 17,
     // The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
-    // A `kind`, or another field that holds an enum, has an invalid value.
+    // A `kind`, or another field that holds an enum, has an invalid value. Also an invalid schedule or
+    // time limit.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     // A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
@@ -103,11 +107,6 @@ typedef enum {
     TENURE_ERROR_MALFORMED = 50,
     // A quorum must have 3, 5, 7 or 9 nodes.
     TENURE_ERROR_NODES = 51,
-    // A period is empty or not a whole number of seconds, a time is not in Unix seconds, or a field
-    // of the schedule does not suit its kind.
-    TENURE_ERROR_SCHEDULE = 64,
-    // The time limit is not longer than the grace period.
-    TENURE_ERROR_TIME_LIMIT = 65,
 } tenure_result;
 
 // How a client waits for a lock that is held.
@@ -182,8 +181,6 @@ typedef enum {
     TENURE_LOSS_SESSION_UNKNOWN = 4,
     // Your clock went backwards.
     TENURE_LOSS_CLOCK_WENT_BACK = 5,
-    // The lease has reached its tenure_time_limit.
-    TENURE_LOSS_TIME_LIMIT = 6,
 } tenure_loss_reason;
 
 // Why a lease was not acquired.
@@ -891,7 +888,7 @@ tenure_result tenure_shared_fence_save(const tenure_shared_fence *fence,
 
 // Initialises a limit of `at_most`, which is not counting yet. `config` is that of the lease. If it
 // has the default `grace`, the warning comes no earlier than half-way to the limit. Returns
-// TENURE_ERROR_TIME_LIMIT unless the limit is longer than the grace period.
+// TENURE_ERROR_NO_SUCH_VALUE unless the limit is longer than the grace period.
 tenure_result tenure_time_limit_init(tenure_time_limit *limit,
                                      const tenure_config *config,
                                      uint64_t at_most);
@@ -928,6 +925,9 @@ tenure_result tenure_time_limit_cancel(tenure_time_limit *limit);
 
 // Selects the period of a run that starts at `unix_now`. Call it before waiting for the job's lock,
 // so that a long wait does not move the run into the next period.
+//
+// Returns TENURE_ERROR_NO_SUCH_VALUE if a period is empty or not a whole number of seconds, a time is
+// not in Unix seconds, or a field of the schedule does not suit its kind.
 tenure_result tenure_period_init(tenure_period *period,
                                  const tenure_schedule *schedule,
                                  uint64_t unix_now);
