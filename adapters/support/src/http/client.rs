@@ -117,6 +117,8 @@ impl HttpClient {
         &self,
         requests: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        // Boxed, because each wrapper would hold a copy of this large future.
+        let requests = Box::pin(requests);
         timeout(BACKGROUND_TIMEOUT, self.background(requests)).await.unwrap_or_else(|_| {
             Err(StoreError::unknown(format!("{self}: no response within {BACKGROUND_TIMEOUT:?}")))
         })
