@@ -45,7 +45,7 @@ def test_the_django_command_runs_once_a_day_and_loads_without_a_server(load, red
 
     command = load("send_invoices.py", redis_url)["Command"]
     today = datetime.now(timezone.utc).date()
-    assert run(command) == ["invoice for Ada", "invoice for Grace"]
+    assert run(command) == ["invoice for customer 1", "invoice for customer 2"]
     assert run(command) == ["already sent today"] or datetime.now(timezone.utc).date() != today
     command = load("send_invoices.py", f"redis://127.0.0.1:{free_port()}")["Command"]
     with pytest.raises(CommandError):

@@ -20,9 +20,9 @@ class Command(BaseCommand):
     def handle(self, *args: object, **options: object) -> None:
         try:
             with store.lock("invoices", once_per=timedelta(days=1)) as lease:
-                for customer in ("Ada", "Grace"):
+                for customer in (1, 2):
                     lease.check()
-                    self.stdout.write(f"invoice for {customer}")
+                    self.stdout.write(f"invoice for customer {customer}")
         except tenure.AlreadyDone:
             self.stdout.write("already sent today")
         except tenure.TenureError as error:
