@@ -9,6 +9,7 @@ use tenure_store::{Inspection, Store as _};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::{Child, Command},
+    time::Instant,
 };
 
 use crate::{asking::*, tap::Tap};
@@ -81,8 +82,8 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
 async fn a_turn_takes_six_requests_and_no_new_key() {
     let server = server();
     let tap = Tap::before(server.port()).await;
-    // Long enough for a busy server to confirm the watch first.
-    let pause = Duration::from_secs(3);
+    // No poll falls into the test, however late the server confirms the watch.
+    let pause = Duration::from_secs(600);
     let next = Lock::builder(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy");
     let next = next.poll_pause(pause, pause).build().unwrap();
     let first = Lock::new(store(&server).await, "deploy").unwrap();
@@ -95,18 +96,43 @@ async fn a_turn_takes_six_requests_and_no_new_key() {
     }
     assert_eq!(places, vec![places[0].clone(); 3]);
 
-    let before = tap.requests();
+    let (before, started) = (tap.requests(), Instant::now());
     let held = first.acquire().await.unwrap();
     let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
     while tap.requests() < before + 5 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    // Longer than the pause after which whoever hears of no watch looks again.
-    tokio::time::sleep(pause + Duration::from_millis(500)).await;
     assert!(held.release().await.confirmed);
     let guard = waits.await.unwrap();
-    assert_eq!(tap.requests() - before, 6);
+    // A waiter checks its watch at most every 2.5 s, and renews less often than that.
+    let periodic = 2 * usize::try_from(started.elapsed().as_millis() / 2_500).unwrap();
+    let requests = tap.requests() - before;
+    assert!(requests <= 6 + periodic, "{requests} requests in {:?}", started.elapsed());
     assert!(guard.release().await.confirmed);
+}
+
+#[tokio::test]
+async fn a_waiter_with_a_watch_stops_polling() {
+    let server = server();
+    let tap = Tap::before(server.port()).await;
+    let pause = Duration::from_millis(10);
+    let next = Lock::builder(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy");
+    let next = next.poll_pause(pause, pause).build().unwrap();
+    let held = Lock::new(store(&server).await, "deploy").unwrap().acquire().await.unwrap();
+    let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
+    until_queued(&server, "deploy", 2).await;
+    let mut quiet = false;
+    for _ in 0..60 {
+        let before = tap.requests();
+        tokio::time::sleep(50 * pause).await;
+        quiet = tap.requests() == before;
+        if quiet {
+            break;
+        }
+    }
+    assert!(quiet, "it still polls");
+    assert!(held.release().await.confirmed);
+    assert!(waits.await.unwrap().release().await.confirmed);
 }
 
 #[tokio::test]
