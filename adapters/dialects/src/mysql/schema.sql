@@ -1,6 +1,10 @@
 -- What Tenure keeps in a database of MariaDB or MySQL. Safe to run again, and by many at once.
 -- The number in a table's name is the version of its layout; two versions can stand side by side.
 
+-- On MySQL, CREATE TABLE IF NOT EXISTS can deadlock with another client's ALTER TABLE, so one client
+-- runs this script at a time in each database.
+DO 0 /*!50700 + GET_LOCK(CONCAT('tenure:', SHA2(DATABASE(), 224)), 4) */;
+
 -- The lease table; times are UTC. A row keeps the token, so delete it only with `tenure store prune`.
 -- The column readers counts only while the lease is unexpired and its nonce is tenure:1:readers.
 CREATE TABLE IF NOT EXISTS tenure_v1_lease (
@@ -54,7 +58,7 @@ CREATE TABLE IF NOT EXISTS tenure_v1_holder (
 ) ENGINE = InnoDB COMMENT = 'Tenure: the host, process and label of holders; key_hash is the SHA-256 of the name';
 
 -- Adds the columns that the tables of an earlier release lack. MySQL has no ADD IF NOT EXISTS, so there
--- one client does it at a time.
+-- one client does it at a time, under the lock that earlier releases take too.
 SET @tenure_add = IF(VERSION() LIKE '%MariaDB%', 'ADD IF NOT EXISTS', 'ADD');
 DO 0 /*!50700 + GET_LOCK('tenure:schema', 4) */;
 SET @tenure_upgrade = IF(EXISTS (SELECT 1 FROM information_schema.COLUMNS
@@ -70,3 +74,4 @@ PREPARE tenure_upgrade FROM @tenure_upgrade;
 EXECUTE tenure_upgrade;
 DEALLOCATE PREPARE tenure_upgrade;
 DO 0 /*!50700 + RELEASE_LOCK('tenure:schema') */;
+DO 0 /*!50700 + RELEASE_LOCK(CONCAT('tenure:', SHA2(DATABASE(), 224))) */;

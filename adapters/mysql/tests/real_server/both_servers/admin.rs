@@ -1,8 +1,8 @@
 //! Holder records, listing, breaking, and the upgrade of the schema.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use tenure_core::Reply;
 use tenure_mysql::{MySqlGetLockStore, init, mysql_async::prelude::Queryable as _};
 use tenure_store::{BreakOutcome, ErrorKind, Store as _};
@@ -20,6 +20,25 @@ async fn the_first_releases_schema_keeps_working_and_init_upgrades_it_in_use() {
     database.client().await.query_drop(DOWNGRADE).await.unwrap();
     let upgrade = async || drop(try_join_all([init(&url), init(&url), init(&url)]).await.unwrap());
     sql::works_before_the_upgrade(&database.store().await, upgrade).await;
+}
+
+#[tokio::test]
+async fn concurrent_upgrades_do_not_deadlock() {
+    let database = Database::new().await;
+    let (url, mut client) = (database.url(), database.client().await);
+    for _ in 0..8 {
+        client.query_drop(DOWNGRADE).await.unwrap();
+        // Each starts a little later, so that some create tables while another alters them.
+        let inits = (0..6).map(async |position| {
+            tokio::time::sleep(position * Duration::from_millis(5)).await;
+            init(&url).await
+        });
+        for error in join_all(inits).await.into_iter().filter_map(Result::err) {
+            // A slow server may need longer than `init` waits.
+            assert_eq!(error.code(), None, "{error}");
+        }
+        init(&url).await.unwrap();
+    }
 }
 
 #[tokio::test]
