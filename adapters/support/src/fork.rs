@@ -3,7 +3,8 @@
 //! There is no mutex here, because a fork could leave it locked.
 
 use std::{
-    sync::atomic::{AtomicUsize, Ordering::SeqCst},
+    process,
+    sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst},
     thread,
     time::Duration,
 };
@@ -12,8 +13,9 @@ const POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// The number of forks that have begun and not ended.
 static FORKS: AtomicUsize = AtomicUsize::new(0);
-/// The number of [`Delay`]s.
-static DELAYS: AtomicUsize = AtomicUsize::new(0);
+/// The number of [`Delay`]s, with the ID of their process in the upper half. A fork that began before
+/// the handlers were registered leaves its child with the parent's number.
+static DELAYS: AtomicU64 = AtomicU64::new(0);
 
 /// Runs `work` between forks: it waits for one that has begun, and the next one waits for `work`.
 ///
@@ -37,9 +39,14 @@ struct Delay(());
 
 impl Delay {
     fn begin() -> Self {
-        DELAYS.fetch_add(1, SeqCst);
+        let process = u64::from(process::id()) << 32;
+        let _ = DELAYS.fetch_update(SeqCst, SeqCst, |all| Some(process | (own_delays(all) + 1)));
         Self(())
     }
+}
+
+fn own_delays(value: u64) -> u64 {
+    if value >> 32 == u64::from(process::id()) { value & u64::from(u32::MAX) } else { 0 }
 }
 
 impl Drop for Delay {
@@ -54,7 +61,7 @@ fn register() {
 
     extern "C" fn before() {
         FORKS.fetch_add(1, SeqCst);
-        while DELAYS.load(SeqCst) > 0 {
+        while own_delays(DELAYS.load(SeqCst)) > 0 {
             thread::sleep(POLL_INTERVAL);
         }
     }
@@ -76,5 +83,18 @@ fn register() {
         // SAFETY: the handlers only use atomics and sleep, and do not unwind.
         let result = unsafe { libc::pthread_atfork(Some(before), Some(in_parent), Some(in_child)) };
         REGISTERED.store(result == 0, SeqCst);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_delays_of_a_parent_do_not_count() {
+        DELAYS.store((u64::from(process::id() + 1) << 32) | 1, SeqCst);
+        assert_eq!(own_delays(DELAYS.load(SeqCst)), 0);
+        assert_eq!(without_fork(|| own_delays(DELAYS.load(SeqCst))), 1);
+        assert_eq!(own_delays(DELAYS.load(SeqCst)), 0);
     }
 }
