@@ -93,15 +93,21 @@ impl Address {
         format!("chroot {} on {}", self.chroot, self.servers)
     }
 
-    /// Opens a session of this timeout, or one as near as the servers allow.
+    /// Opens a session of this timeout, or one as near as the servers allow. Dropping the client
+    /// leaves the session to expire, because the work under its locks may still be running.
     pub(crate) async fn open(&self, timeout: Duration) -> Result<Client, Error> {
+        self.connect(Client::connector().with_session_timeout(timeout).with_detached()).await
+    }
+
+    /// Opens a session that holds no locks, and ends with its client.
+    pub(crate) async fn open_probe(&self, timeout: Duration) -> Result<Client, Error> {
         self.connect(Client::connector().with_session_timeout(timeout)).await
     }
 
     /// Connects to the session of `client`, which has given up, with the current password.
     pub(crate) async fn resume(&self, client: &Client) -> Result<Client, Error> {
         let connector = Client::connector().with_session_timeout(client.session_timeout());
-        self.connect(connector.with_session(client.session().clone())).await
+        self.connect(connector.with_session(client.session().clone()).with_detached()).await
     }
 
     async fn connect(&self, connector: Connector) -> Result<Client, Error> {

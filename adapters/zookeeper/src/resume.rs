@@ -30,7 +30,7 @@ pub(crate) async fn resume(refused: &Client, address: &Address) -> Option<Client
 }
 
 /// The new client does not know the last transaction that the old one saw, so its server may be
-/// behind. It is returned in any case: dropping it would close the session and free its locks.
+/// behind. It is returned in any case: without it, the session would expire.
 async fn catch_up(client: Client) -> Client {
     while client.sync("/").await.is_err() && !client.state().is_terminated() {
         sleep(FIRST_PAUSE).await;

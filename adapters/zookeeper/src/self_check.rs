@@ -90,7 +90,7 @@ pub(crate) async fn check_one_server(
     let lookups = address.each_server().map(|server| {
         let node = node.clone();
         timeout(Duration::from_secs(1), async move {
-            let found = server.open(DEFAULT_TERM).await.ok()?.check_stat(&node).await.ok()?;
+            let found = server.open_probe(DEFAULT_TERM).await.ok()?.check_stat(&node).await.ok()?;
             found.is_none().then_some(server)
         })
     });

@@ -63,8 +63,7 @@ impl Sessions {
         let opening = || {
             let sessions = Arc::clone(self);
             async move {
-                // It continues after the caller's timeout. If it were cancelled, the server would be
-                // left with a session that no client can close.
+                // It continues after the caller's timeout, so that the next request finds the session.
                 let limit = limit.max(timeouts::DEFAULT);
                 let (client, started) = open(&sessions.address, term, limit).await?;
                 Ok(sessions.insert(term, client, started))
@@ -73,7 +72,7 @@ impl Sessions {
         self.gate.get_or_open(&self.address, limit, existing, opening).await
     }
 
-    /// Adds a session that was requested at `started`, and closes unused ones. Call it on the
+    /// Adds a session that was requested at `started`, and drops unused ones. Call it on the
     /// store's runtime.
     pub(crate) fn insert(&self, term: Duration, client: Client, started: Instant) -> Arc<Session> {
         let pulse = Pulse::new(started, self.tick);
