@@ -1,13 +1,13 @@
 //! Connects once for all the threads and tasks that use a store first.
 
 use std::sync::{
-    Arc,
+    Arc, OnceLock,
     atomic::{AtomicU64, Ordering},
 };
 
 use pyo3::prelude::*;
 use tenure::Client;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 
 use crate::{
     error::{Error, Result},
@@ -20,31 +20,72 @@ pub(crate) struct Connector(Arc<Attempts>);
 
 struct Attempts {
     address: String,
+    client: OnceLock<Client>,
     /// Locked during an attempt.
-    latest: Mutex<Option<Result<Client>>>,
+    failure: Mutex<Option<Error>>,
     completed: AtomicU64,
+    closed: watch::Sender<bool>,
 }
 
 #[pymethods]
 impl Connector {
     #[new]
     fn new(address: String) -> Self {
-        Self(Arc::new(Attempts { address, latest: Mutex::new(None), completed: AtomicU64::new(0) }))
+        Self(Arc::new(Attempts {
+            address,
+            client: OnceLock::new(),
+            failure: Mutex::new(None),
+            completed: AtomicU64::new(0),
+            closed: watch::Sender::new(false),
+        }))
     }
 
     /// Callers that wait for an attempt share its failure. The next caller tries again.
     fn connect(&self) -> Operation {
         let attempts = Arc::clone(&self.0);
         let earlier = attempts.completed.load(Ordering::Relaxed);
+        let mut closed = attempts.closed.subscribe();
         Operation::new(async move {
-            let mut latest = attempts.latest.lock().await;
-            let is_new = attempts.completed.load(Ordering::Relaxed) != earlier;
-            if let Some(result) = latest.clone().filter(|result| is_new || result.is_ok()) {
-                return result.map(Store);
+            tokio::select! {
+                biased;
+                _ = closed.wait_for(|closed| *closed) => Err(Error::closed()),
+                connected = attempts.connect(earlier) => connected.map(Store),
             }
-            let result = tenure::connect(attempts.address.clone()).await.map_err(Error::from);
-            attempts.completed.fetch_add(1, Ordering::Relaxed);
-            latest.insert(result).clone().map(Store)
         })
+    }
+
+    /// Makes the attempt in progress and all later ones fail, and closes the store of an earlier one.
+    fn close(&self) -> Operation {
+        self.0.closed.send_replace(true);
+        let closing = self.0.client.get().map(Client::close);
+        Operation::new(async move {
+            if let Some(closing) = closing {
+                closing.await;
+            }
+            Ok(None::<()>)
+        })
+    }
+}
+
+impl Attempts {
+    /// `earlier` is the number of attempts that had been completed when the caller arrived.
+    async fn connect(&self, earlier: u64) -> Result<Client> {
+        let mut failure = self.failure.lock().await;
+        if let Some(client) = self.client.get() {
+            return Ok(client.clone());
+        }
+        let is_new = self.completed.load(Ordering::Relaxed) != earlier;
+        if let Some(error) = failure.as_ref().filter(|_| is_new) {
+            return Err(error.clone());
+        }
+        let result = tenure::connect(self.address.clone()).await;
+        self.completed.fetch_add(1, Ordering::Relaxed);
+        let client = result.map_err(|error| failure.insert(error.into()).clone())?;
+        let client = self.client.get_or_init(|| client);
+        // `close` on another thread may have found no client yet.
+        if *self.closed.borrow() {
+            drop(client.close());
+        }
+        Ok(client.clone())
     }
 }

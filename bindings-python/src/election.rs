@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use pyo3::prelude::*;
-use tenure::Leader;
+use tenure::{Client, Leader, Store as _};
 use tokio::sync::Mutex;
 
 use crate::{
+    error::Error,
     lock::{Lock, Target},
     operation::Operation,
 };
 
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct Election(pub(crate) tenure::Election);
+pub(crate) struct Election(pub(crate) tenure::Election, pub(crate) Client);
 
 #[pymethods]
 impl Election {
@@ -26,18 +27,21 @@ impl Election {
     }
 
     fn observe(&self) -> Observer {
-        Observer(Arc::new(Mutex::new(self.0.observe())))
+        Observer(Arc::new(Mutex::new(self.0.observe())), self.1.clone())
     }
 }
 
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct Observer(Arc<Mutex<tenure::Observer>>);
+pub(crate) struct Observer(Arc<Mutex<tenure::Observer>>, Client);
 
 #[pymethods]
 impl Observer {
     fn changed(&self) -> Operation {
-        let observer = Arc::clone(&self.0);
-        Operation::new(async move { Ok(observer.lock().await.changed().await.map(to_tuple)) })
+        let (observer, store) = (Arc::clone(&self.0), self.1.clone());
+        Operation::new(async move {
+            let leader = observer.lock().await.changed().await;
+            if store.is_closed() { Err(Error::closed()) } else { Ok(leader.map(to_tuple)) }
+        })
     }
 }
 

@@ -27,6 +27,10 @@ impl Error {
         Self { kind: kind.as_str(), message: message.to_string(), code: None, skip: None }
     }
 
+    pub(crate) fn closed() -> Self {
+        Self::new(ErrorKind::Closed, "the store is closed: connect again")
+    }
+
     /// Names the lock in the message.
     pub(crate) fn about(self, lock: &str) -> Self {
         Self { message: format!("lock '{lock}': {}", self.message), ..self }

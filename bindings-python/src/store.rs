@@ -46,6 +46,15 @@ impl Store {
         self.0.scope()
     }
 
+    /// Closing begins at once, and goes on if the operation is cancelled.
+    fn close(&self) -> Operation {
+        let closing = self.0.close();
+        Operation::new(async move {
+            closing.await;
+            Ok(None::<()>)
+        })
+    }
+
     fn guarantees(&self) -> ((String, String, String, String, String), Vec<String>) {
         let given = self.0.guarantees();
         let levels = (
@@ -93,7 +102,7 @@ impl Store {
     }
 
     fn election(&self, name: &[u8], settings: &Settings) -> Result<Election> {
-        Ok(Election(tenure::Election::new(settings.build(&self.0, name)?)?))
+        Ok(Election(tenure::Election::new(settings.build(&self.0, name)?)?, self.0.clone()))
     }
 
     fn fence(

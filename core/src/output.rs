@@ -127,6 +127,8 @@ pub enum LossReason {
     TimeLimit,
     /// The lease belongs to the process that this one was forked from. Only drivers report this.
     Forked,
+    /// The application closed the store's client. Only drivers report this.
+    Closed,
 }
 
 /// The reason why a lease was not acquired.

@@ -159,7 +159,8 @@ impl ConnectError {
             | ErrorKind::LeaseLost
             | ErrorKind::StaleToken
             | ErrorKind::InvalidArgument
-            | ErrorKind::Unsupported => false,
+            | ErrorKind::Unsupported
+            | ErrorKind::Closed => false,
         }
     }
 
@@ -213,6 +214,7 @@ impl fmt::Display for ConnectError {
                     | ErrorKind::StaleToken
                     | ErrorKind::InvalidArgument
                     | ErrorKind::Unsupported
+                    | ErrorKind::Closed
                     | ErrorKind::Other => "the store refused the request",
                 };
                 write!(f, "{summary}: {error}")

@@ -36,6 +36,8 @@ pub enum ErrorKind {
     Unsupported,
     /// Any other cause. A later release may give such an error a kind of its own.
     Other,
+    /// The application has closed the client.
+    Closed,
 }
 
 impl ErrorKind {
@@ -57,6 +59,7 @@ impl ErrorKind {
             Self::InvalidArgument => "invalid_argument",
             Self::Unsupported => "unsupported",
             Self::Other => "other",
+            Self::Closed => "closed",
         }
     }
 }

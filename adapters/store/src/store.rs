@@ -93,6 +93,12 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Returns whether the application has begun to close this store, which ends its leases and
+    /// waits. The default is `false`. A store that wraps another one should forward this method.
+    fn is_closed(&self) -> bool {
+        false
+    }
+
     /// Duplicates the file descriptor that holds `lock`, if this store locks local files. The lock
     /// outlives this process for as long as the duplicate is open. The default is `Ok(None)`.
     ///
@@ -156,6 +162,10 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn uses_background_thread(&self) -> bool {
         (**self).uses_background_thread()
+    }
+
+    fn is_closed(&self) -> bool {
+        (**self).is_closed()
     }
 
     #[cfg(unix)]

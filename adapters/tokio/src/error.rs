@@ -208,6 +208,7 @@ impl fmt::Display for Lost {
             LossReason::ClockWentBack => "this host's clock went backwards",
             LossReason::TimeLimit => "it reached its time limit (at_most)",
             LossReason::Forked => "it belongs to the parent of this forked process",
+            LossReason::Closed => "its store was closed",
             _ => "the reason is unknown",
         })
     }

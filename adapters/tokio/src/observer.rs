@@ -39,7 +39,7 @@ pub struct Leader {
 /// [`Election::observe`](crate::Election::observe).
 ///
 /// It yields each new leader and each new value, and `None` when no leader is known. The stream
-/// never ends.
+/// ends only when its store is [closed](crate::Client::close).
 ///
 /// It reads the store about once a second, and only while it is polled. An item may be out of date
 /// by the time the caller acts on it; see [`Leader::token`].
@@ -67,7 +67,8 @@ impl Observer {
         Self { machine, context: Arc::clone(context), waits: Waits::new(), value: Vec::new() }
     }
 
-    /// Waits for a new leader or a new value. Returns `None` when no leader is known.
+    /// Waits for a new leader or a new value. Returns `None` when no leader is known, and about
+    /// once a second if the store is closed.
     ///
     /// This method is cancel-safe.
     pub async fn changed(&mut self) -> Option<Leader> {
@@ -99,7 +100,11 @@ impl Observer {
                     ElectionOutput::Lease(_) | ElectionOutput::Proclaim { .. } => {}
                 }
             };
-            if !self.receive(cx) {
+            let received = self.receive(cx);
+            if received && self.context.store.is_closed() {
+                return Poll::Ready(None);
+            }
+            if !received {
                 let wait = due.map_or(Duration::MAX, |due| due.saturating_since(now));
                 ready!(
                     self.waits.sleep.insert(Box::pin(sleep(capped(wait, None)))).as_mut().poll(cx)
@@ -142,7 +147,7 @@ impl Stream for Observer {
     type Item = Option<Leader>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.poll_changed(cx).map(Some)
+        self.poll_changed(cx).map(|leader| (!self.context.store.is_closed()).then_some(leader))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use tenure_core::{Instant, Leader, NodeReply, NodeRequest, Nonce, Reply, RequestKind};
-use tenure_store::{Answer, Call, NodeCall, Notices, StoreError};
+use tenure_store::{Answer, Call, ErrorKind, NodeCall, Notices, StoreError};
 
 use crate::context::{Contended, LockContext};
 
@@ -178,4 +178,9 @@ impl Response {
 /// Returns the error of a request that timed out.
 pub(crate) fn timed_out() -> StoreError {
     StoreError::unknown("it did not answer in time")
+}
+
+/// Returns the error of a request that was not sent, because its store is closed.
+pub(crate) fn closed() -> StoreError {
+    StoreError::refused("the store is closed: connect again").with_kind(ErrorKind::Closed)
 }

@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from . import _native
 from ._errors import TenureError, as_attribute_error
-from ._process import request, request_async
+from ._process import prepare, request, request_async
 
 T = TypeVar("T")
 
@@ -19,6 +19,7 @@ class Connection:
     def __init__(self, address: str, native: _native.Store | None = None) -> None:
         self.native = native
         self._address = address
+        self._closed = False
         # By process ID, because a child cannot complete its parent's attempt.
         self._connectors: dict[int, _native.Connector] = {}
 
@@ -31,6 +32,12 @@ class Connection:
         if self.native is None:
             self.native = await request_async(self._connector().connect())
         return self.native
+
+    def close(self) -> _native.Operation[None]:
+        """Begin to close the store, and return the operation that waits for the end."""
+        self._closed = True
+        prepare()
+        return self._connector().close() if self.native is None else self.native.close()
 
     def connect_for_property(self) -> None:
         """Connect. A failure is also an `AttributeError`, which tools that list members expect."""
@@ -45,7 +52,10 @@ class Connection:
         return self._address, self.get().scope
 
     def _connector(self) -> _native.Connector:
-        return self._connectors.setdefault(os.getpid(), _native.Connector(self._address))
+        connector = self._connectors.setdefault(os.getpid(), _native.Connector(self._address))
+        if self._closed:  # Perhaps by the parent of this process.
+            connector.close()
+        return connector
 
 
 class Derived(Generic[T]):

@@ -77,6 +77,12 @@ class Overloaded(TenureError):
     kind = "overloaded"
 
 
+class Closed(TenureError):
+    """The store has been closed."""
+
+    kind = "closed"
+
+
 class Busy(TenureError):
     """The lock had another holder for as long as the caller was willing to wait."""
 
@@ -109,7 +115,7 @@ class LeaseLost(TenureError):
 
     reason: str = "unknown"
     """`expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back`, `time_limit`,
-    `forked` or `released`. It is `unknown` in a copy that was rebuilt from `args`."""
+    `forked`, `closed` or `released`. It is `unknown` in a copy that was rebuilt from `args`."""
 
 
 class NotHeld(RuntimeError, AttributeError):

@@ -77,8 +77,8 @@ def schema(address: str) -> str:
 class Store:
     """A connection to a store, which all threads and tasks of a process can share.
 
-    A forked child connects again on first use. The connection is closed when the store, its locks
-    and their leases have been garbage collected.
+    A forked child connects again on first use. The connection is closed by `close`, at the end of
+    a `with` block, or when the store, its locks and their leases have been garbage collected.
     """
 
     def __init__(self, native: Connection) -> None:
@@ -263,6 +263,30 @@ class Store:
         """Like `break_lock`, for asyncio."""
         store = await self._connection.get_async()
         return await request_async(store.break_lock(encode("name", name), token))
+
+    def close(self) -> None:
+        """Close the connections. Waits and later requests raise `Closed`.
+
+        Held leases are lost. They are not released, because their work may still be running, and
+        expire after their TTL. A session lock ends at once, with its connection.
+        """
+        request(self._connection.close())
+
+    async def close_async(self) -> None:
+        """Like `close`, for asyncio."""
+        await request_async(self._connection.close())
+
+    def __enter__(self) -> Store:  # noqa: PYI034 - `Self` needs Python 3.11
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Store:  # noqa: PYI034
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close_async()
 
     def __repr__(self) -> str:
         # The address may contain a password, and the scope does not.

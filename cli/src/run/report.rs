@@ -440,7 +440,9 @@ const fn describe(reason: LossReason) -> (&'static str, &'static str) {
             ("session_unknown", "the session with the store may have ended")
         }
         LossReason::ClockWentBack => ("clock_went_back", "this machine's clock went backwards"),
-        LossReason::TimeLimit | LossReason::Forked | _ => ("other", "the reason is unknown"),
+        LossReason::TimeLimit | LossReason::Forked | LossReason::Closed | _ => {
+            ("other", "the reason is unknown")
+        }
     }
 }
 

@@ -259,7 +259,7 @@ impl Lease {
             }
             LossReason::Expired | LossReason::ClockWentBack => self.owe(nonce, Undo::Release),
             // The machine never loses a lease for these reasons.
-            LossReason::TimeLimit | LossReason::Forked => {}
+            LossReason::TimeLimit | LossReason::Forked | LossReason::Closed => {}
         }
     }
 }

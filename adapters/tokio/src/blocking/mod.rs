@@ -74,6 +74,11 @@ where
     pending::wait(crate::connect::connect_with(open)).map_err(ConnectError::Unreachable)?
 }
 
+/// Closes `client`, like [`Client::close`]. In a callback on Tenure's thread, it does not wait.
+pub fn close(client: &Client) {
+    drop(pending::wait(client.close()));
+}
+
 /// Creates what the store at `address` needs, like [`tenure::init`](crate::init).
 ///
 /// # Errors

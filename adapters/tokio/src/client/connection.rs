@@ -1,24 +1,18 @@
 use std::{
-    pin::Pin,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
-use tenure_store::{ConnectError, ErrorKind, Guarantees, Profile, Store, StoreError};
-use tenure_support::{ConnectGate, timeouts};
+use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError};
 
-use crate::process::{fork::PerProcess, thread};
+use super::link::{Link, Opener, View};
+use crate::process::thread;
 
-/// Opens a store. It is called once in each process that uses the client.
-pub(crate) type Opener = Box<dyn Fn() -> Opening + Send + Sync>;
-
-type Opening = Pin<Box<dyn Future<Output = Result<Arc<dyn Store>, ConnectError>> + Send>>;
-
-/// The store behind a client, which each process opens for itself.
+/// The store behind a client, or its shared view.
 pub(super) struct Connection {
     pub(super) description: Description,
-    opener: Opener,
-    slot: PerProcess<Slot>,
+    pub(super) link: Arc<Link>,
+    view: View,
     this: Weak<Self>,
 }
 
@@ -38,57 +32,38 @@ pub(super) struct Description {
     shared: Option<Box<Self>>,
 }
 
-#[derive(Default)]
-struct Slot {
-    store: OnceLock<Arc<dyn Store>>,
-    gate: ConnectGate,
-}
-
 impl Connection {
     pub(super) async fn open(opener: Opener) -> Result<Arc<Self>, ConnectError> {
         let opening = async move {
             let store = opener().await?;
             let shared = store.shared().map(|view| Box::new(Description::of(&*view)));
             let description = Description { shared, ..Description::of(&*store) };
-            Ok(Self::new(description, opener, Some(store)))
+            Ok(Self::new(description, Arc::new(Link::new(opener, store)), View::Exclusive))
         };
         thread::run(opening).await.map_err(ConnectError::Unreachable)?
     }
 
-    fn new(description: Description, opener: Opener, store: Option<Arc<dyn Store>>) -> Arc<Self> {
-        let slot = PerProcess::<Slot>::new();
-        if let Some(store) = store {
-            slot.get().store.get_or_init(|| store);
-        }
-        Arc::new_cyclic(|this| Self { description, opener, slot, this: this.clone() })
+    fn new(description: Description, link: Arc<Link>, view: View) -> Arc<Self> {
+        Arc::new_cyclic(|this| Self { description, link, view, this: this.clone() })
     }
 
-    /// Returns the connection to the store's shared view. A forked child opens it through this one.
     pub(super) fn shared_view(&self) -> Option<Arc<Self>> {
-        let (description, this) = (self.description.shared.clone()?, self.to_arc()?);
-        let opener: Opener = Box::new(move || {
-            let this = Arc::clone(&this);
-            Box::pin(async move {
-                let store = this.get_or_open(None).await.map_err(ConnectError::Unreachable)?;
-                let gone = || StoreError::unsupported("the store no longer has a shared mode");
-                store.shared().ok_or_else(|| ConnectError::Unreachable(gone()))
-            })
-        });
-        Some(Self::new(*description, opener, self.store().and_then(|store| store.shared())))
+        let description = self.description.shared.clone()?;
+        Some(Self::new(*description, Arc::clone(&self.link), View::Shared))
     }
 
     pub(super) fn to_arc(&self) -> Option<Arc<Self>> {
         self.this.upgrade()
     }
 
-    /// Returns the store, if this process has opened it.
-    pub(super) fn store(&self) -> Option<&Arc<dyn Store>> {
-        self.slot.get().store.get()
+    /// Returns the store, if it is open in this process.
+    pub(super) fn store(&self) -> Option<Arc<dyn Store>> {
+        self.link.store(self.view)
     }
 
     /// Returns the store, if the caller can use it directly.
-    pub(super) fn local_store(&self) -> Option<&Arc<dyn Store>> {
-        self.store().filter(|_| thread::is_current())
+    pub(super) fn local_store(&self) -> Option<Arc<dyn Store>> {
+        thread::is_current().then(|| self.store())?
     }
 
     /// Runs a request that has `time_left` on Tenure's thread, and opens the store if necessary.
@@ -102,34 +77,12 @@ impl Connection {
         E: From<StoreError> + Send + 'static,
         F: Future<Output = Result<T, E>> + Send,
     {
-        let this = self.to_arc().ok_or_else(|| StoreError::not_sent("the client is closed"))?;
-        thread::run(async move { request(this.get_or_open(time_left).await?).await }).await?
-    }
-
-    async fn get_or_open(
-        self: Arc<Self>,
-        time_left: Option<Duration>,
-    ) -> Result<Arc<dyn Store>, StoreError> {
-        let limit = timeouts::before_sending(time_left);
-        let (existing, open) = (|| self.store().cloned(), || Arc::clone(&self).open_again());
-        self.slot.get().gate.get_or_open("the store", limit, existing, open).await
-    }
-
-    async fn open_again(self: Arc<Self>) -> Result<Arc<dyn Store>, StoreError> {
-        let store = (self.opener)().await.map_err(|error| {
-            let (kind, code) = (error.kind(), error.code().map(str::to_owned));
-            let text = format!("cannot connect again after a fork: {error}");
-            let temporary = error.is_temporary();
-            let error =
-                if temporary { StoreError::not_sent(text) } else { StoreError::refused(text) };
-            code.into_iter().fold(error.with_kind(kind), StoreError::with_code)
-        })?;
-        // A relative path, for example, may now lead to a folder whose locks exclude nobody.
-        if store.scope() != self.description.scope.as_deref() {
-            let text = "after a fork, the address leads to another store than in the parent";
-            return Err(StoreError::refused(text).with_kind(ErrorKind::InvalidAddress));
-        }
-        Ok(Arc::clone(self.slot.get().store.get_or_init(|| store)))
+        let (link, view) = (Arc::clone(&self.link), self.view);
+        thread::run(async move {
+            let store = link.get_or_open(view, time_left).await?;
+            link.until_closed(|| request(store)).await?
+        })
+        .await?
     }
 }
 
@@ -146,17 +99,6 @@ impl Description {
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
             shared: None,
-        }
-    }
-}
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        // A store may need its runtime to close its connections.
-        if let Some(store) = self.store.take()
-            && let Ok(runtime) = thread::runtime()
-        {
-            runtime.spawn(async move { drop(store) });
         }
     }
 }

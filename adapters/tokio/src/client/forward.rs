@@ -31,7 +31,7 @@ impl Store for Connection {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         if let Some(store) = self.local_store() {
-            return store.execute(call);
+            return Box::pin(async move { self.link.until_closed(|| store.execute(call)).await? });
         }
         let Call { request, time_left, .. } = call;
         let (lock, notices) = (call.lock.clone(), call.notices.clone());
@@ -77,6 +77,10 @@ impl Store for Connection {
         true
     }
 
+    fn is_closed(&self) -> bool {
+        self.link.is_closed()
+    }
+
     #[cfg(unix)]
     fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
         self.store().map_or(Ok(None), |store| store.lock_descriptor(lock))
@@ -87,7 +91,7 @@ impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut tuple = f.debug_tuple("Client");
         match self.store() {
-            Some(store) => tuple.field(store).finish(),
+            Some(store) => tuple.field(&store).finish(),
             None => tuple.finish_non_exhaustive(),
         }
     }
@@ -99,8 +103,11 @@ impl Nodes for Connection {
     }
 
     fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
-        if let Some(nodes) = self.local_store().and_then(|store| store.nodes()) {
-            return nodes.ask(call);
+        if let Some(store) = self.local_store() {
+            return Box::pin(async move {
+                let nodes = supported(store.nodes())?;
+                self.link.until_closed(|| nodes.ask(call)).await?
+            });
         }
         let NodeCall { node, request, time_left, .. } = call;
         let lock = call.lock.clone();
@@ -114,7 +121,8 @@ impl Renewals for Connection {
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         Box::pin(async move {
             if let Some(local) = self.local_store().and_then(|store| store.renewals()) {
-                return local.renew(renewals, time_left).await;
+                let results = self.link.until_closed(|| local.renew(renewals, time_left)).await;
+                return results.unwrap_or_else(|error| for_each(renewals, &error));
             }
             let owned: Vec<_> =
                 renewals.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();
@@ -125,10 +133,7 @@ impl Renewals for Connection {
                     .collect();
                 Ok(supported(store.renewals())?.renew(&renewals, time_left).await)
             });
-            results.await.unwrap_or_else(|error: StoreError| {
-                let copy = || StoreError::new(error.failure(), error.to_string());
-                renewals.iter().map(|_| Err(copy().with_kind(error.kind()))).collect()
-            })
+            results.await.unwrap_or_else(|error| for_each(renewals, &error))
         })
     }
 }
@@ -240,4 +245,10 @@ impl Admin for Connection {
 
 fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {
     feature.ok_or_else(|| StoreError::unsupported("the store no longer supports this request"))
+}
+
+/// Returns `error` as the result of each renewal.
+fn for_each<T>(renewals: &[Renewal<'_>], error: &StoreError) -> Vec<Result<T, StoreError>> {
+    let copy = || StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
+    renewals.iter().map(|_| Err(copy())).collect()
 }

@@ -2,6 +2,7 @@
 
 mod connection;
 mod forward;
+mod link;
 
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
@@ -13,7 +14,7 @@ use tenure_store::{
 };
 
 use self::connection::Connection;
-pub(crate) use self::connection::Opener;
+pub(crate) use self::link::Opener;
 
 /// A [`Store`] whose connections and renewals live on Tenure's own thread, returned by
 /// [`connect`](crate::connect).
@@ -36,6 +37,23 @@ pub struct Client {
 impl Client {
     pub(crate) async fn open(opener: Opener) -> Result<Self, ConnectError> {
         Ok(Self { connection: Connection::open(opener).await? })
+    }
+
+    /// Closes this client and its clones, whatever locks and guards still refer to them.
+    ///
+    /// - Held leases are lost with [`LossReason::Closed`](crate::LossReason::Closed). They are not
+    ///   released, because their work may still be running, and expire after their TTL. **A session
+    ///   lock ends at once**, with its connection.
+    /// - Waits and later requests fail with [`ErrorKind::Closed`](crate::ErrorKind::Closed).
+    /// - Waiters leave their queues, and releases that have begun are completed. After that, or after
+    ///   5 s, the connections are closed.
+    ///
+    /// Closing begins with this call, and goes on if the future is dropped. It can be repeated. In a
+    /// forked child, it does not affect the parent. [`blocking::close`](crate::blocking::close) is the
+    /// form for threads.
+    #[doc(alias("shutdown", "disconnect"))]
+    pub fn close(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.connection.link.close()
     }
 
     /// Returns the store without a new allocation, which counts when there are a million locks.
@@ -95,6 +113,10 @@ impl Store for Client {
 
     fn uses_background_thread(&self) -> bool {
         self.connection.uses_background_thread()
+    }
+
+    fn is_closed(&self) -> bool {
+        self.connection.is_closed()
     }
 
     #[cfg(unix)]

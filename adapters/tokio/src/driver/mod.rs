@@ -4,6 +4,7 @@
 //! and a scheduler steps all the leases of one runtime.
 
 mod batch;
+mod closing;
 mod group;
 mod handle;
 mod scheduler;
@@ -13,4 +14,6 @@ mod timers;
 mod view;
 mod waker;
 
-pub(crate) use self::{group::GroupView, handle::Driver, view::LeaseView};
+pub(crate) use self::{
+    closing::end_leases_of_closed_stores, group::GroupView, handle::Driver, view::LeaseView,
+};

@@ -74,6 +74,12 @@ impl<J: Job> Scheduler<J> {
         locked(&self.queue).task == TaskState::Stopped
     }
 
+    /// Returns the jobs that are queued or have a timer. One that does both appears twice.
+    pub(super) fn jobs(&self) -> Vec<Arc<J>> {
+        let queue = locked(&self.queue);
+        queue.ready.iter().chain(queue.timers.jobs()).cloned().collect()
+    }
+
     /// Queues `job` to run soon.
     pub(super) fn push(self: &Arc<Self>, job: Arc<J>) {
         let mut queue = locked(&self.queue);

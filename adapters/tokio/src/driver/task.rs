@@ -133,6 +133,7 @@ impl Job for LeaseTask {
     fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>) {
         /// The pause before the next step after a panic.
         const RETRY: Duration = Duration::from_millis(1);
+        const IDLE: Duration = Duration::from_secs(3_600);
         let mut guard = self.lock();
         let state = &mut *guard;
         state.timer.take_if(|timer| Some(*timer) == fired);
@@ -141,7 +142,9 @@ impl Job for LeaseTask {
         }
         let step = catch_unwind(AssertUnwindSafe(|| self.step(state, true)));
         let step = step.unwrap_or(Step { sleep: Some(RETRY), renewal: None });
-        self.scheduler().set_timer(&self, &mut state.timer, step.sleep);
+        // Closing a store finds its leases by their timers, also those that block in the store.
+        let idle = (self.context.background && !state.engine.has_ended()).then_some(IDLE);
+        self.scheduler().set_timer(&self, &mut state.timer, step.sleep.or(idle));
         state.pending_release.take_if(|_| state.engine.has_reached(Milestone::CleanedUp));
         let waiter = state.waiter.take_if(|waiter| state.engine.has_reached(waiter.0));
         drop(guard);

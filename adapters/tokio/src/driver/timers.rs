@@ -61,6 +61,10 @@ impl<J> Timers<J> {
         due.into_iter().map(|timer| (timer.tick, timer.job)).collect()
     }
 
+    pub(super) fn jobs(&self) -> impl Iterator<Item = &Arc<J>> {
+        self.entries.iter().map(|timer| &timer.job)
+    }
+
     pub(super) fn take_all(&mut self) -> Vec<Arc<J>> {
         mem::take(&mut self.entries).into_iter().map(|timer| timer.job).collect()
     }

@@ -61,6 +61,11 @@ impl LeaseView {
         }
     }
 
+    /// Says whether work may rely on the lease. If not, closing its store releases it.
+    pub(crate) fn set_in_use(&self, in_use: bool) {
+        self.with_engine(|engine| engine.set_in_use(in_use));
+    }
+
     /// Has `token` cancelled together with this lease's own cancellation token.
     pub(crate) fn also_cancel(&self, token: &CancellationToken) {
         self.with_engine(|engine| engine.publisher().also_cancel(token));

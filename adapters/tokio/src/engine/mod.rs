@@ -22,7 +22,7 @@ use self::{
 use crate::{
     context::{Contended, LockContext},
     error::AcquireError,
-    machine::{self, Machine, Output},
+    machine::{self, Machine, Output, Stopped},
     request::{self, Request, Response},
     sleep,
     status::{Released, Status, Stopping, TokenWentBack},
@@ -47,6 +47,18 @@ pub(crate) struct Engine {
     released: Option<bool>,
     /// When the last step asked for the next one, or `NEVER`.
     alarm: Instant,
+    usage: Usage,
+}
+
+/// What closing the store does to an active lease.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Usage {
+    /// No work relies on the lease yet, so it is released.
+    Acquiring,
+    /// Work may be running, so the lease is left to expire.
+    InUse,
+    /// The store was closed before the caller had the lease.
+    Cancelled,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,6 +132,7 @@ impl Engine {
             phase: Phase::Active,
             released: None,
             alarm: Instant::NEVER,
+            usage: Usage::Acquiring,
         }
     }
 
@@ -127,6 +140,9 @@ impl Engine {
     /// renewals are returned instead of sent, if the store can renew many leases at once.
     pub(crate) fn step(&mut self, cx: &mut Context<'_>, inbox: &impl Inbox, batch: bool) -> Step {
         let mut step = Step::default();
+        if self.context.store.is_closed() {
+            self.close();
+        }
         self.receive(cx, inbox);
         for round in 1..=MAX_ROUNDS {
             let now = self.context.now();
@@ -163,6 +179,29 @@ impl Engine {
         self.machine.handle(self.context.now(), Input::Release);
         self.phase = self.phase.max(Phase::Ended);
         self.publisher.end_work();
+    }
+
+    /// Ends an active lease or wait, because its store is being closed.
+    pub(crate) fn close(&mut self) {
+        const LOST: LossReason = LossReason::Closed;
+        if self.phase != Phase::Active {
+            return;
+        }
+        if self.usage == Usage::InUse {
+            self.stop_machine();
+            self.apply(Event::Lost { reason: LOST });
+        } else {
+            self.usage = Usage::Cancelled;
+            self.publisher.publish(Status::Lost { reason: LOST });
+            self.give_up();
+        }
+    }
+
+    /// Says whether work may rely on the lease. [`take_outcome`](Self::take_outcome) assumes so.
+    pub(crate) fn set_in_use(&mut self, in_use: bool) {
+        if self.usage != Usage::Cancelled {
+            self.usage = if in_use { Usage::InUse } else { Usage::Acquiring };
+        }
     }
 
     /// Replaces a leader's value. The next step sends it.
@@ -249,7 +288,9 @@ impl Engine {
                 let contended = self.history.as_ref().is_some_and(|it| it.contended.is_some());
                 contended || self.has_reached(Milestone::Decided)
             }
-            Milestone::Decided => self.token.is_some() || self.denial().is_some(),
+            Milestone::Decided => {
+                self.token.is_some() || self.denial().is_some() || self.usage == Usage::Cancelled
+            }
             Milestone::Released => released,
             Milestone::CleanedUp if self.token.is_none() => self.is_finished(),
             Milestone::CleanedUp => {
@@ -270,6 +311,10 @@ impl Engine {
 
     /// Returns the grant or the denial, after [`Milestone::Decided`].
     pub(crate) fn take_outcome(&mut self) -> Option<Result<Token, AcquireError>> {
+        if self.usage == Usage::Cancelled {
+            return Some(Err(AcquireError::Failed(request::closed())));
+        }
+        self.usage = Usage::InUse;
         self.token.map(Ok).or_else(|| self.history.as_mut()?.take_denial().map(Err))
     }
 
@@ -362,11 +407,23 @@ impl Engine {
                 self.note_contention(&entry.request, contended);
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
             }
+            // No retry can succeed.
+            Err(error) if error.kind() == ErrorKind::Closed => {
+                self.close();
+                self.stop_machine();
+                self.publisher.publish(Status::Released);
+            }
             Err(error) => {
                 self.machine.handle(now, Input::Failed { op, failure: error.failure() });
                 self.note_failure(&entry.request, error);
             }
         }
+    }
+
+    /// Leaves whatever the store has to expire.
+    fn stop_machine(&mut self) {
+        self.machine = Box::new(Stopped { release_found_gone: self.machine.release_found_gone() });
+        self.phase = Phase::Closed;
     }
 
     /// Records the requests that the machine has just timed out, and drops them unless a late grant
@@ -542,8 +599,11 @@ const fn denial(reason: LossReason) -> DenyReason {
     match reason {
         LossReason::SessionLost | LossReason::SessionUnknown => DenyReason::SessionLost,
         LossReason::ClockWentBack => DenyReason::ClockWentBack,
-        LossReason::Expired | LossReason::Gone | LossReason::TimeLimit | LossReason::Forked | _ => {
-            DenyReason::TooLate
-        }
+        LossReason::Expired
+        | LossReason::Gone
+        | LossReason::TimeLimit
+        | LossReason::Forked
+        | LossReason::Closed
+        | _ => DenyReason::TooLate,
     }
 }

@@ -67,6 +67,7 @@ const fn cause(reason: LossReason) -> &'static str {
         LossReason::SessionUnknown => "session_unknown",
         LossReason::ClockWentBack => "clock_went_back",
         LossReason::TimeLimit => "time_limit",
+        LossReason::Closed => "closed",
         LossReason::Forked | _ => "other",
     }
 }

@@ -4,6 +4,7 @@ mod election;
 mod interface;
 mod lease;
 mod quorum;
+mod stopped;
 mod time_limit;
 
 use std::sync::{
@@ -13,8 +14,11 @@ use std::sync::{
 
 use tenure_core::{Election, Lease, Quorum, QuorumElection};
 
-pub(crate) use self::interface::{Machine, Output};
 use self::{election::Candidate, time_limit::TimeLimited};
+pub(crate) use self::{
+    interface::{Machine, Output},
+    stopped::Stopped,
+};
 use crate::context::LockContext;
 
 /// Creates the machine for one acquire. With a `value` to publish, it is a candidate in an election.

@@ -126,6 +126,7 @@ impl MultiLock {
                 // The time that is spent on waiting for later members is not the work's.
                 if let Some(earlier) = guard.view().0.last() {
                     earlier.adjust_time_limit(TimeLimit::pause);
+                    earlier.set_in_use(false);
                 }
                 let part = tokio::select! {
                     biased;
@@ -136,7 +137,10 @@ impl MultiLock {
             }
         }
         let view = guard.view();
-        view.0.iter().for_each(|lease| lease.adjust_time_limit(TimeLimit::start));
+        for lease in &view.0 {
+            lease.adjust_time_limit(TimeLimit::start);
+            lease.set_in_use(true);
+        }
         let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
         let records = join_all(identified.map(identify));
         records.await;

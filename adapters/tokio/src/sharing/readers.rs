@@ -76,6 +76,10 @@ impl Store for Readers {
         self.store.admin()
     }
 
+    fn is_closed(&self) -> bool {
+        self.store.is_closed()
+    }
+
     #[cfg(unix)]
     fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
         self.view.lock_descriptor(lock)

@@ -1,7 +1,7 @@
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 use tenure_core::{Turnstile, Wait, Waiting};
-use tenure_store::{Inspection, Sharing};
+use tenure_store::{ErrorKind, Inspection, Sharing};
 use tokio::time::{sleep, timeout};
 
 use super::lease;
@@ -70,13 +70,14 @@ async fn until_readers_hold(lock: &LockContext) {
 
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
     loop {
-        match lease::acquire(turnstile, Wait::Forever).await {
+        match lease::acquire_for_ordering(turnstile, Wait::Forever).await {
             Ok(guard) => {
                 let guard = held.insert(guard);
                 // So that an operator can see which writer holds off the readers.
                 identify(guard.view()).await;
                 guard.lost().await
             }
+            Err(error) if error.kind() == ErrorKind::Closed => return pending().await,
             Err(error) => {
                 tracing::warn!(lock = %turnstile.name, %error, "readers can overtake this writer");
                 return pending().await;

@@ -3,6 +3,7 @@
 mod admin;
 mod blocking;
 mod cancelling;
+mod closing;
 mod elections;
 mod faults;
 mod fence;
@@ -28,6 +29,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("cancelling", cancelling::CASES),
     ("holding", holding::CASES),
     ("releasing", releasing::CASES),
+    ("closing", closing::CASES),
     ("names", names::CASES),
     ("tokens", tokens::CASES),
     ("fence", fence::CASES),
