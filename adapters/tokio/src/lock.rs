@@ -8,6 +8,7 @@ use crate::{
     client::Client,
     context::{Contended, Identity, LockContext, Options},
     driver::Driver,
+    engine::Usage,
     error::{AcquireError, LockError},
     guard::Guard,
     identify::identify,
@@ -150,6 +151,7 @@ impl Lock {
         if self.context.identity().is_some() {
             Box::pin(identify(driver.view())).await;
         }
+        driver.view().set_usage(Usage::InUse)?;
         Ok(Guard::new(driver, token))
     }
 

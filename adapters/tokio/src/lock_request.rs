@@ -5,6 +5,7 @@ use std::time::Duration;
 use tenure_core::Access;
 
 use crate::{
+    engine::Usage,
     error::{AcquireError, LockError},
     lock::Lock,
     period::{Due, Job, Period, Skip, TurnError},
@@ -115,7 +116,15 @@ impl Request {
         async move {
             let (guard, due) = acquire.await?;
             let Some(due) = due else { return Ok(Outcome::Granted(guard, None)) };
-            let outcome = match (due.check().await, guard.check()) {
+            let checked = async {
+                guard.view().set_usage(Usage::Acquiring)?;
+                let skip = due.check().await?;
+                if skip.is_none() {
+                    guard.view().set_usage(Usage::InUse)?;
+                }
+                Ok(skip)
+            };
+            let outcome = match (checked.await, guard.check()) {
                 (Ok(None), Ok(())) => return Ok(Outcome::Granted(guard, Some(due))),
                 (Ok(None), Err(lost)) => Err(TurnError::Lost(lost)),
                 (Ok(Some(skip)), _) => Ok(Outcome::Skipped(skip)),

@@ -21,6 +21,6 @@ pub const LATE_TICKS: &str = "tenure_late_ticks_total";
 /// Counter of leases lost, labelled by [`CAUSE`].
 pub const LOST: &str = "tenure_lost_total";
 
-/// Label of [`LOST`]: `expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back` or
-/// `time_limit`.
+/// Label of [`LOST`]: `expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back`,
+/// `time_limit` or `closed`.
 pub const CAUSE: &str = "cause";

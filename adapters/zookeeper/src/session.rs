@@ -18,8 +18,8 @@ use crate::connection::{Connection, PendingResponse, Response};
 const BATCH: usize = 256;
 const BATCH_BYTES: usize = 128 * 1024;
 
-/// A session that the locks of one TTL share. Dropping it closes the session, and the server then
-/// removes its nodes.
+/// A session that the locks of one TTL share. Dropping it closes the connection, and leaves the
+/// session to expire.
 #[derive(Debug)]
 pub(crate) struct Session {
     connection: Arc<Connection>,

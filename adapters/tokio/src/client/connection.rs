@@ -6,7 +6,7 @@ use std::{
 use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError};
 
 use super::link::{Link, Opener, View};
-use crate::process::thread;
+use crate::{process::thread, request};
 
 /// The store behind a client, or its shared view.
 pub(super) struct Connection {
@@ -77,6 +77,10 @@ impl Connection {
         E: From<StoreError> + Send + 'static,
         F: Future<Output = Result<T, E>> + Send,
     {
+        // While the store is closing, only Tenure's own cleanup may use it.
+        if self.link.is_closed() && !thread::is_current() {
+            return Err(request::closed().into());
+        }
         let (link, view) = (Arc::clone(&self.link), self.view);
         thread::run(async move {
             let store = link.get_or_open(view, time_left).await?;

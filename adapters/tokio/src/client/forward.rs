@@ -121,8 +121,10 @@ impl Renewals for Connection {
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         Box::pin(async move {
             if let Some(local) = self.local_store().and_then(|store| store.renewals()) {
-                let results = self.link.until_closed(|| local.renew(renewals, time_left)).await;
-                return results.unwrap_or_else(|error| for_each(renewals, &error));
+                let results = self.link.until_closing(local.renew(renewals, time_left)).await;
+                // Not the kind `Closed`, because a release may still succeed.
+                let closing = || for_each(renewals, &StoreError::unknown("the store is closing"));
+                return results.unwrap_or_else(closing);
             }
             let owned: Vec<_> =
                 renewals.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();

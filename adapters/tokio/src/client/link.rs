@@ -44,6 +44,8 @@ pub(super) struct Link {
 struct Slot {
     views: Mutex<Option<Views>>,
     gate: ConnectGate,
+    /// Ends the batches of renewals, which no lease can take back.
+    closing: CancellationToken,
     /// Ends the requests in flight, each of which keeps the store alive.
     disconnected: CancellationToken,
 }
@@ -111,6 +113,15 @@ impl Link {
         }
     }
 
+    /// Runs a request, unless closing has begun or begins first.
+    pub(super) async fn until_closing<F: Future>(&self, request: F) -> Option<F::Output> {
+        tokio::select! {
+            biased;
+            () = self.slot.get().closing.cancelled() => None,
+            output = request => Some(output),
+        }
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         self.closed.load(Ordering::Relaxed)
     }
@@ -118,6 +129,7 @@ impl Link {
     /// Begins to close the store, and returns a future that waits for the end.
     pub(super) fn close(self: &Arc<Self>) -> impl Future<Output = ()> + Send + use<> {
         self.closed.store(true, Ordering::Relaxed);
+        self.slot.get().closing.cancel();
         let this = Arc::clone(self);
         let closing = thread::run_to_end(async move {
             // First, because a session lock ends with its connection.

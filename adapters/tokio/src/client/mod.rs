@@ -45,8 +45,9 @@ impl Client {
     ///   released, because their work may still be running, and expire after their TTL. **A session
     ///   lock ends at once**, with its connection.
     /// - Waits and later requests fail with [`ErrorKind::Closed`](crate::ErrorKind::Closed).
-    /// - Waiters leave their queues, and releases that have begun are completed. After that, or after
-    ///   5 s, the connections are closed.
+    /// - Waiters leave their queues, and the releases and periods' records that have begun are
+    ///   completed. After that, or after 5 s, the connections are closed. One that still owes a reply
+    ///   may stay open a few seconds longer.
     ///
     /// Closing begins with this call, and goes on if the future is dropped. It can be repeated. In a
     /// forked child, it does not affect the parent. [`blocking::close`](crate::blocking::close) is the

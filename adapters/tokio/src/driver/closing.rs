@@ -1,15 +1,36 @@
 //! Ends the leases and waits of a store that is being closed.
 
-use std::time::Duration;
+use std::{
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
 
-use tenure_support::timeouts;
+use tenure_store::Store;
+use tenure_support::{locked, timeouts};
 use tokio::time::{Instant, sleep};
 
 use super::schedulers;
-use crate::engine::Milestone;
+use crate::{engine::Milestone, process::fork::PerProcess};
 
-/// Ends every lease and wait on Tenure's thread whose store is closed. Then it waits, for a bounded
-/// time, until the waits have been undone and the releases that had begun are complete.
+static DELAYS: PerProcess<Mutex<Vec<Weak<Arc<dyn Store>>>>> = PerProcess::new();
+
+/// Makes the closing of a store wait for as long as it exists, within the same bound as a release.
+pub(crate) struct DelayClose {
+    _store: Arc<Arc<dyn Store>>,
+}
+
+impl DelayClose {
+    pub(crate) fn of(store: &Arc<dyn Store>) -> Self {
+        let store = Arc::new(Arc::clone(store));
+        let mut delays = locked(DELAYS.get());
+        delays.retain(|delay| delay.strong_count() > 0);
+        delays.push(Arc::downgrade(&store));
+        Self { _store: store }
+    }
+}
+
+/// Ends every lease and wait on Tenure's thread whose store is closed. It waits, for a bounded time,
+/// until the waits have been undone and the releases and records that had begun are complete.
 ///
 /// It must run on that thread, so that no step is in progress.
 pub(crate) async fn end_leases_of_closed_stores() {
@@ -23,9 +44,17 @@ pub(crate) async fn end_leases_of_closed_stores() {
     let started = Instant::now();
     loop {
         leases.retain(|lease| !lease.lock().engine.has_reached(Milestone::CleanedUp));
-        if leases.is_empty() || started.elapsed() >= timeouts::DEFAULT {
-            return;
+        if leases.is_empty() && !is_delayed() || started.elapsed() >= timeouts::DEFAULT {
+            break;
         }
         sleep(Duration::from_millis(1)).await;
     }
+    for lease in leases {
+        lease.lock().engine.disconnect();
+        lease.wake();
+    }
+}
+
+fn is_delayed() -> bool {
+    locked(DELAYS.get()).iter().filter_map(Weak::upgrade).any(|store| store.is_closed())
 }

@@ -4,7 +4,11 @@ use futures_util::future::select_all;
 use tenure_core::{Basis, LossReason};
 
 use super::view::LeaseView;
-use crate::status::{Status, Stopping, earlier};
+use crate::{
+    engine::Usage,
+    error::AcquireError,
+    status::{Status, Stopping, earlier},
+};
 
 /// Read access to leases that are valid only together (S39).
 ///
@@ -34,6 +38,11 @@ impl GroupView {
 
     pub(crate) fn status(&self) -> Status {
         Status::of_all(self.0.iter().map(LeaseView::status))
+    }
+
+    /// See [`LeaseView::set_usage`].
+    pub(crate) fn set_usage(&self, usage: Usage) -> Result<(), AcquireError> {
+        self.0.iter().try_for_each(|lease| lease.set_usage(usage))
     }
 
     /// Returns the longest time that a request for one of the leases may take.

@@ -15,5 +15,8 @@ mod view;
 mod waker;
 
 pub(crate) use self::{
-    closing::end_leases_of_closed_stores, group::GroupView, handle::Driver, view::LeaseView,
+    closing::{DelayClose, end_leases_of_closed_stores},
+    group::GroupView,
+    handle::Driver,
+    view::LeaseView,
 };

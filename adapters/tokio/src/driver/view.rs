@@ -7,7 +7,9 @@ use tokio_util::sync::CancellationToken;
 use super::task::LeaseTask;
 use crate::{
     context::LockContext,
-    engine::Engine,
+    engine::{Engine, Usage},
+    error::AcquireError,
+    request,
     sleep::capped,
     status::{Status, Stopping, TokenWentBack},
 };
@@ -61,9 +63,13 @@ impl LeaseView {
         }
     }
 
-    /// Says whether work may rely on the lease. If not, closing its store releases it.
-    pub(crate) fn set_in_use(&self, in_use: bool) {
-        self.with_engine(|engine| engine.set_in_use(in_use));
+    /// Sets what closing the store does to the lease. Every acquire ends by making it `InUse`, and
+    /// fails if the store was closed first.
+    pub(crate) fn set_usage(&self, usage: Usage) -> Result<(), AcquireError> {
+        if self.with_engine(|engine| engine.set_usage(usage)) == Some(false) {
+            return Err(AcquireError::Failed(request::closed()));
+        }
+        Ok(())
     }
 
     /// Has `token` cancelled together with this lease's own cancellation token.

@@ -52,11 +52,13 @@ pub(crate) struct Engine {
 
 /// What closing the store does to an active lease.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Usage {
+pub(crate) enum Usage {
     /// No work relies on the lease yet, so it is released.
     Acquiring,
     /// Work may be running, so the lease is left to expire.
     InUse,
+    /// The work has ended, and the lease is released once that is recorded. Closing waits for it.
+    Recording,
     /// The store was closed before the caller had the lease.
     Cancelled,
 }
@@ -184,7 +186,7 @@ impl Engine {
     /// Ends an active lease or wait, because its store is being closed.
     pub(crate) fn close(&mut self) {
         const LOST: LossReason = LossReason::Closed;
-        if self.phase != Phase::Active {
+        if self.phase != Phase::Active || self.usage == Usage::Recording {
             return;
         }
         if self.usage == Usage::InUse {
@@ -197,11 +199,22 @@ impl Engine {
         }
     }
 
-    /// Says whether work may rely on the lease. [`take_outcome`](Self::take_outcome) assumes so.
-    pub(crate) fn set_in_use(&mut self, in_use: bool) {
-        if self.usage != Usage::Cancelled {
-            self.usage = if in_use { Usage::InUse } else { Usage::Acquiring };
+    /// Like [`close`](Self::close), and leaves whatever is unfinished to expire.
+    pub(crate) fn disconnect(&mut self) {
+        if self.usage == Usage::Recording {
+            self.usage = Usage::InUse;
         }
+        self.close();
+        self.stop_machine();
+        self.publisher.publish(Status::Released);
+    }
+
+    /// Returns `false`, and changes nothing, if closing the store has already cancelled the acquire.
+    pub(crate) fn set_usage(&mut self, usage: Usage) -> bool {
+        if self.usage != Usage::Cancelled {
+            self.usage = usage;
+        }
+        self.usage == usage
     }
 
     /// Replaces a leader's value. The next step sends it.
@@ -314,7 +327,6 @@ impl Engine {
         if self.usage == Usage::Cancelled {
             return Some(Err(AcquireError::Failed(request::closed())));
         }
-        self.usage = Usage::InUse;
         self.token.map(Ok).or_else(|| self.history.as_mut()?.take_denial().map(Err))
     }
 
@@ -408,11 +420,7 @@ impl Engine {
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
             }
             // No retry can succeed.
-            Err(error) if error.kind() == ErrorKind::Closed => {
-                self.close();
-                self.stop_machine();
-                self.publisher.publish(Status::Released);
-            }
+            Err(error) if error.kind() == ErrorKind::Closed => self.disconnect(),
             Err(error) => {
                 self.machine.handle(now, Input::Failed { op, failure: error.failure() });
                 self.note_failure(&entry.request, error);
@@ -424,6 +432,7 @@ impl Engine {
     fn stop_machine(&mut self) {
         self.machine = Box::new(Stopped { release_found_gone: self.machine.release_found_gone() });
         self.phase = Phase::Closed;
+        self.in_flight.drop_useless(true, true);
     }
 
     /// Records the requests that the machine has just timed out, and drops them unless a late grant

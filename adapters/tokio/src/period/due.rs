@@ -10,7 +10,10 @@ use super::{
     record::{Record, system_time, time_of_day},
     skip::Skip,
 };
-use crate::{process::thread, sharing::MultiGuard, status::Released, watch::Watch};
+use crate::{
+    driver::DelayClose, engine::Usage, process::thread, sharing::MultiGuard, status::Released,
+    watch::Watch,
+};
 
 /// One period of one job, from [`Period::current`](crate::Period::current) or a
 /// [`Request`](crate::Request).
@@ -130,6 +133,7 @@ impl Due {
     ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
         let is_stopped = was_told_to_stop(&guard.watch()) && self.records_success();
         let record = self.record_success();
+        drop(guard.view().set_usage(Usage::Recording));
         let both = detached(self.record.background, async move {
             let recorded =
                 if is_stopped { Err(TurnError::Stopped) } else { record.await.map_err(Into::into) };
@@ -157,7 +161,9 @@ impl Due {
     fn record_success(&self) -> impl Future<Output = Result<(), StoreError>> + Send + use<> {
         let Self { mut check, record, .. } = self.clone();
         check.succeeded();
+        let unfinished = DelayClose::of(&record.store);
         async move {
+            let _unfinished = unfinished;
             record.drive(check, Wait::Forever).await.map(drop).inspect_err(|error| {
                 let lock = &record.name;
                 tracing::warn!(%lock, %error, "the period was not recorded, so the job may run again");

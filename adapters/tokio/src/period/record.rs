@@ -24,7 +24,7 @@ const SHORTEST_RELEASE: Duration = Duration::from_millis(250);
 /// The record of one job.
 #[derive(Clone)]
 pub(super) struct Record {
-    store: Arc<dyn Store>,
+    pub(super) store: Arc<dyn Store>,
     pub(super) name: LockName,
     pub(super) background: bool,
     /// The job's lock, unless the caller acquires it by itself.

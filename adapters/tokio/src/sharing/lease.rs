@@ -20,14 +20,6 @@ pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard
     Ok(Guard::new(driver, token))
 }
 
-/// Acquires a lease that protects no work, so that closing its store releases it.
-pub(super) async fn acquire_for_ordering(
-    lock: &Arc<LockContext>,
-    wait: Wait,
-) -> Result<Guard, AcquireError> {
-    acquire(lock, wait).await.inspect(|guard| guard.view().set_in_use(false))
-}
-
 /// Returns how much of `wait` is left, or `None` if it has no end.
 pub(super) fn time_left(lock: &LockContext, wait: Wait) -> Option<Duration> {
     match wait {

@@ -7,6 +7,7 @@ use tokio::time::{sleep, timeout};
 use super::{forms::acquire_forms, lease, member::Member, multi_guard::MultiGuard};
 use crate::{
     context::LockContext,
+    engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
     process::thread,
@@ -126,7 +127,6 @@ impl MultiLock {
                 // The time that is spent on waiting for later members is not the work's.
                 if let Some(earlier) = guard.view().0.last() {
                     earlier.adjust_time_limit(TimeLimit::pause);
-                    earlier.set_in_use(false);
                 }
                 let part = tokio::select! {
                     biased;
@@ -137,13 +137,11 @@ impl MultiLock {
             }
         }
         let view = guard.view();
-        for lease in &view.0 {
-            lease.adjust_time_limit(TimeLimit::start);
-            lease.set_in_use(true);
-        }
+        view.0.iter().for_each(|lease| lease.adjust_time_limit(TimeLimit::start));
         let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
         let records = join_all(identified.map(identify));
         records.await;
+        view.set_usage(Usage::InUse)?;
         Ok(view.0.len() == 1 || view.stopping().is_none())
     }
 }

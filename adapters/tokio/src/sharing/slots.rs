@@ -163,7 +163,7 @@ impl Slots {
     async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
         let _turn = tokio::select! {
             biased;
-            turn = lease::acquire_for_ordering(&self.queue, wait) => turn?,
+            turn = lease::acquire(&self.queue, wait) => turn?,
             found = self.try_now_and_then(first) => return Ok(found),
         };
         if self.plan.tries_before_waiting {

@@ -70,7 +70,7 @@ async fn until_readers_hold(lock: &LockContext) {
 
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
     loop {
-        match lease::acquire_for_ordering(turnstile, Wait::Forever).await {
+        match lease::acquire(turnstile, Wait::Forever).await {
             Ok(guard) => {
                 let guard = held.insert(guard);
                 // So that an operator can see which writer holds off the readers.

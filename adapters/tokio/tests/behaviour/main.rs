@@ -9,6 +9,7 @@
 mod acquire;
 mod background;
 mod blocking;
+mod closing;
 mod election;
 mod errors;
 mod holding;

@@ -1,0 +1,167 @@
+//! Closing a store while requests are under way. The behaviour suite has the cases for every store.
+
+use std::{
+    future::{pending, ready},
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use tenure::{
+    Client, Election, ErrorKind, Guarantees, Lock, LockName, MultiLock, Period, RwLock, Semaphore,
+    Store, Token,
+};
+use tenure_core::{Assurance, Waiting};
+use tenure_memory::{Fault, Gate, Kind, MemoryStore};
+use tenure_store::{Call, Executing, Inspecting, Profile, Renewal, Renewals, Renewing};
+use tokio::{spawn, sync::watch, time::sleep};
+
+/// Longer than any test, so that a free lock was released.
+const TTL: Duration = Duration::from_secs(3_600);
+
+#[tokio::test]
+async fn no_form_of_lock_is_released_while_it_is_in_use() {
+    let store = MemoryStore::new();
+    let client = connect(&store).await;
+    let shared = |name| RwLock::from_lock(lock(&client, name)).unwrap();
+    let _guards = (
+        shared("read").read().await.unwrap(),
+        shared("write").write().await.unwrap(),
+        Semaphore::from_lock(lock(&client, "permit"), 2).unwrap().acquire().await.unwrap(),
+        MultiLock::new([lock(&client, "a"), lock(&client, "b")]).unwrap().acquire().await.unwrap(),
+        Election::new(lock(&client, "leader")).unwrap().campaign("here").await.unwrap(),
+        lock(&client, "job").once_per(Period::of(TTL)).await.unwrap().unwrap(),
+    );
+    client.close().await;
+    assert_eq!(store.requests(Kind::Release), 0);
+}
+
+#[tokio::test]
+async fn a_record_that_has_begun_is_written_and_its_lock_released() {
+    let store = MemoryStore::new();
+    let (client, period) = (connect(&store).await, Period::of(TTL).due(UNIX_EPOCH + TTL));
+    let turn = lock(&client, "job").once_per(period).await.unwrap().unwrap();
+    let (guard, due) = turn.into_parts();
+    store.fail_next_of(Kind::Other, Fault::LoseRequest);
+    let done = due.finish_and_release(guard.into());
+    client.close().await;
+    assert!(done.await.unwrap().confirmed && is_free(&store, "job"));
+    assert!(lock(&connect(&store).await, "job").once_per(period).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn a_lock_whose_period_is_still_being_checked_is_released() {
+    let store = MemoryStore::new();
+    let client = connect(&store).await;
+    (0..1_000).for_each(|_| store.fail_next_of(Kind::Other, Fault::LoseRequest));
+    let job = lock(&client, "job");
+    let turn = spawn(async move { job.once_per(Period::of(TTL)).await.map(drop) });
+    until(|| store.requests(Kind::Other) > 0).await;
+    client.close().await;
+    assert_eq!(turn.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+    assert!(is_free(&store, "job"));
+}
+
+#[tokio::test]
+async fn a_waiting_multi_lock_releases_its_members_also_while_it_blocks_in_the_store() {
+    let blocking = MemoryStore::builder().waiting(Waiting::Block).assurance(Assurance::Session);
+    for store in [MemoryStore::new(), blocking.build()] {
+        let client = connect(&store).await;
+        let _held = lock(&connect(&store).await, "b").acquire().await.unwrap();
+        let both = MultiLock::new([lock(&client, "a"), lock(&client, "b")]).unwrap();
+        let waiting = spawn(async move { both.acquire().await.map(drop) });
+        until(|| store.requests(Kind::Acquire) >= 3).await;
+        client.close().await;
+        assert_eq!(waiting.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+        assert!(is_free(&store, "a") && !is_free(&store, "b"));
+    }
+}
+
+#[tokio::test]
+async fn a_closing_store_takes_no_new_request_and_ends_its_renewals() {
+    let store = Stalling { store: MemoryStore::new(), renewing: Arc::new(watch::channel(()).0) };
+    let client = connect(&store).await;
+    let brief = Lock::builder(client.clone(), "brief").term(Duration::from_secs(6));
+    let _renewed = brief.build().unwrap().acquire().await.unwrap();
+    until(|| store.renewing.receiver_count() > 0).await;
+    let release = Gate::new();
+    store.store.fail_next_of(Kind::Release, Fault::HoldAnswer(release.clone()));
+    drop(lock(&client, "job").acquire().await.unwrap());
+    release.arrived(1).await;
+
+    let closing = client.close();
+    let admitted = client.fences().unwrap().admit(b"job", Token::MIN).await;
+    assert_eq!(admitted.unwrap_err().kind(), ErrorKind::Closed);
+    assert_eq!(store.store.requests(Kind::Other), 0);
+    // A task on Tenure's thread runs after those that the close has woken.
+    for _ in 0..2 {
+        connect(&store).await;
+    }
+    assert_eq!(store.renewing.receiver_count(), 0);
+    release.open();
+    closing.await;
+}
+
+async fn connect(store: &(impl Store + Clone)) -> Client {
+    let store = store.clone();
+    tenure::connect_with(move || ready(Ok(store.clone()))).await.unwrap()
+}
+
+fn lock(client: &Client, name: &str) -> Lock {
+    Lock::builder(client.clone(), name).term(TTL).build().unwrap()
+}
+
+fn is_free(store: &MemoryStore, name: &str) -> bool {
+    store.holder(&LockName::new(name).unwrap()).is_none()
+}
+
+async fn until(condition: impl Fn() -> bool) {
+    for _ in 0..12_000 {
+        if condition() {
+            return;
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+    panic!("the condition was not met within a minute");
+}
+
+/// A store whose batches of renewals never end. Each has a receiver of `renewing` until it is dropped.
+#[derive(Clone, Debug)]
+struct Stalling {
+    store: MemoryStore,
+    renewing: Arc<watch::Sender<()>>,
+}
+
+impl Store for Stalling {
+    fn profile(&self) -> Profile {
+        self.store.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.store.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        self.store.execute(call)
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.store.inspect(lock)
+    }
+
+    fn fences(&self) -> Option<&dyn tenure::Fences> {
+        self.store.fences()
+    }
+
+    fn renewals(&self) -> Option<Arc<dyn Renewals>> {
+        Some(Arc::new(self.clone()))
+    }
+}
+
+impl Renewals for Stalling {
+    fn renew<'a>(&'a self, _: &'a [Renewal<'a>], _: Duration) -> Renewing<'a> {
+        Box::pin(async {
+            let _in_progress = self.renewing.subscribe();
+            pending().await
+        })
+    }
+}
