@@ -188,6 +188,11 @@ impl LeaseConfig {
         self.usable_of(Micros::of(term)).get()
     }
 
+    /// The part of the allowance that does not depend on the TTL.
+    pub(crate) const fn fixed_allowance(&self) -> Micros {
+        self.quantum.plus(self.margin)
+    }
+
     pub(crate) const fn usable_of(&self, term: Micros) -> Micros {
         let longest = Micros::of(Self::MAX_TERM);
         let term = if term.0 > longest.0 { longest } else { term };

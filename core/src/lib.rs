@@ -31,7 +31,7 @@ pub use fence::{Fence, OutOfOrder, StaleToken, WriteRefused};
 #[cfg(feature = "heapless")]
 pub use fence_map::{FenceMap, FenceMapError};
 pub use input::{Failure, Input, Promise, Reply, Wait};
-pub use lease::{Held, Lease};
+pub use lease::{DetachError, Detached, Held, Lease};
 pub use nonce::Nonce;
 pub use op::OpId;
 pub use output::{Basis, DenyReason, Event, LossReason, Output, RequestKind};

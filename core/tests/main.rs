@@ -14,6 +14,7 @@ mod any_input;
 mod common;
 mod config;
 mod deadlines;
+mod detach;
 mod election;
 mod fences;
 mod outcomes;

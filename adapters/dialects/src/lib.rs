@@ -19,4 +19,5 @@ pub mod record;
 pub mod redis;
 pub mod sql;
 pub mod sqlserver;
+pub mod ticket;
 pub mod zookeeper;

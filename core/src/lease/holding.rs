@@ -15,6 +15,8 @@ pub(super) struct Holding {
     /// Failed renewals since the last good one.
     failures: u32,
     stopping: bool,
+    /// Whether a renewal was requested for a detach.
+    topped_up: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -57,6 +59,17 @@ impl Holding {
             (true, true) => self.deadline,
             (false, _) => Instant::NEVER,
         }
+    }
+
+    /// Returns whether the last renewal failed, or was abandoned for the grace period.
+    pub(super) const fn is_at_risk(&self) -> bool {
+        self.failures > 0 || self.stopping
+    }
+
+    /// Returns `true`, at most once, if the store has granted less than `ttl`.
+    pub(super) fn needs_top_up(&mut self, ttl: Micros) -> bool {
+        matches!(self.tenancy, Tenancy::Term(granted) if granted < ttl)
+            && !core::mem::replace(&mut self.topped_up, true)
     }
 
     const fn bounded(&self) -> bool {
@@ -137,6 +150,7 @@ impl Lease {
             deadline: Instant::ZERO,
             failures: 0,
             stopping: false,
+            topped_up: false,
         };
         holding.rest_on(self.deadline(sent, term), self.config.spans().grace);
         if holding.bounded() && holding.stop <= self.now {

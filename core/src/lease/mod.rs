@@ -2,6 +2,7 @@
 
 mod canonical;
 pub(crate) mod debts;
+mod detach;
 mod events;
 mod holding;
 mod jitter;
@@ -10,6 +11,7 @@ mod seeking;
 pub(crate) mod slot;
 
 pub(crate) use self::canonical::relative;
+pub use self::detach::{DetachError, Detached};
 use self::{
     debts::{Debts, Lapsed, Undo},
     events::Events,
@@ -34,7 +36,8 @@ use crate::{
 /// Each use is a *generation*, which starts with `Acquire` and ends with
 /// [`Event::Closed`](crate::Event::Closed). Within a generation, the application receives either
 /// `Denied`, or `Acquired` followed by exactly one of `Lost` and `Released`. If the lease ends
-/// before `Acquired` is polled, the application receives `Lost` or `Released` without it.
+/// before `Acquired` is polled, the application receives `Lost` or `Released` without it. A lease
+/// that is [detached](Self::detach) ends with neither.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[doc(alias("lock", "mutex"))]
 pub struct Lease {
@@ -56,6 +59,8 @@ pub struct Lease {
     /// The nonce of the last `Watch` that was sent and not ended by `Unwatch`.
     watched: Option<Nonce>,
     release_found_gone: bool,
+    /// Whether any generation has ended with [`detach`](Self::detach).
+    has_detached: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -104,6 +109,7 @@ impl Lease {
             release: Slot::Idle,
             watched: None,
             release_found_gone: false,
+            has_detached: false,
         }
     }
 
@@ -310,6 +316,9 @@ impl Lease {
             Phase::Held(holding) => holding.nonce == nonce,
             Phase::Closed | Phase::Ending { .. } => false,
         };
+        if self.has_detached {
+            return;
+        }
         if !live {
             self.owe(nonce, Undo::Release);
         }

@@ -81,6 +81,7 @@ pub mod renewals;
 pub mod replication;
 pub mod settings;
 pub mod shared;
+pub mod ticket;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};
 

@@ -62,6 +62,7 @@ pub mod rest;
 mod script;
 pub mod settings;
 pub mod shared;
+pub mod ticket;
 mod trouble;
 mod wake;
 

@@ -127,9 +127,21 @@ impl Script {
     pub const RESET: Self =
         script!(include_str!("reset.lua"), "5043036a7b958d3570f3b53b60f89fff26159024");
 
+    /// Makes the lock `KEYS[1]` last for at least `ARGV[3]` ms, if it has the nonce `ARGV[1]` and the
+    /// token `ARGV[2]`. The holder's record, whose key is `ARGV[4]` and the nonce, is extended too, or
+    /// deleted if `ARGV[3]` is 0.
+    pub const TICKET: Self =
+        script!(include_str!("ticket.lua"), "2fa0fc0a86ba04cb2e6fa728e25e1ae1c987d4d4");
+
     /// Returns every script.
     pub fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::SHARED, Self::READ, Self::ADMIN, Self::RESET])
+        Self::ALL.into_iter().chain([
+            Self::SHARED,
+            Self::READ,
+            Self::ADMIN,
+            Self::RESET,
+            Self::TICKET,
+        ])
     }
 
     /// The scripts of exclusive locks, their fences, elections and quorums. See also

@@ -28,6 +28,16 @@ pub enum Sight {
     },
 }
 
+impl Sight {
+    /// Returns the remaining TTL of the grant with `token`, which was renewed for `ttl` before this
+    /// state was read. It counts from when the renewal was sent, and is `None` if the grant has ended.
+    #[must_use]
+    pub fn extended(self, token: Token, ttl: Duration) -> Option<Duration> {
+        let Self::Held { token: holder, remaining, shared: false } = self else { return None };
+        (holder == token).then(|| remaining.max(ttl))
+    }
+}
+
 impl<'a> Conversation<'a> for Look {
     type Reply = Sight;
 

@@ -1,0 +1,92 @@
+//! The fields of a ticket, their checksum, and URL-safe Base64 around them.
+
+const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/// Writes fields as text.
+pub(super) struct Encoder<'w> {
+    write: &'w mut dyn FnMut(char),
+    crc: u32,
+    /// The lowest `count` bits have not been written yet.
+    bits: u32,
+    count: u32,
+}
+
+impl<'w> Encoder<'w> {
+    pub(super) fn new(write: &'w mut dyn FnMut(char)) -> Self {
+        Self { write, crc: 0, bits: 0, count: 0 }
+    }
+
+    pub(super) fn bytes(&mut self, bytes: &[u8]) {
+        self.crc = crc32(self.crc, bytes);
+        for &byte in bytes {
+            self.push(byte, 8);
+        }
+    }
+
+    pub(super) fn number(&mut self, mut number: u64) {
+        while number > 0x7f {
+            self.bytes(&[number.to_le_bytes()[0] | 0x80]);
+            number >>= 7;
+        }
+        self.bytes(&[number.to_le_bytes()[0]]);
+    }
+
+    pub(super) fn text(&mut self, text: &[u8]) {
+        self.number(text.len() as u64);
+        self.bytes(text);
+    }
+
+    /// Appends the checksum, and fills the last digit with zeros.
+    pub(super) fn finish(mut self) {
+        self.bytes(&self.crc.to_le_bytes());
+        self.push(0, 5);
+    }
+
+    fn push(&mut self, value: u8, width: u32) {
+        self.bits = self.bits << width | u32::from(value);
+        self.count = self.count.saturating_add(width);
+        while let Some(rest) = self.count.checked_sub(6) {
+            self.count = rest;
+            let digit = DIGITS.get((self.bits >> rest & 63) as usize);
+            (self.write)(digit.map_or('A', |&digit| digit.into()));
+        }
+    }
+}
+
+/// Decodes `text` in place, and returns the fields if their checksum is right.
+pub(super) fn decode(text: &mut [u8]) -> Option<&[u8]> {
+    let (mut bits, mut count, mut len) = (0_usize, 0_u32, 0_usize);
+    for index in 0..text.len() {
+        let digit = *text.get(index)?;
+        bits = bits << 6 | DIGITS.iter().position(|&known| known == digit)?;
+        count = count.saturating_add(6);
+        if let Some(rest) = count.checked_sub(8) {
+            *text.get_mut(len)? = (bits >> rest).to_le_bytes()[0];
+            (bits, count, len) = (bits & !(usize::MAX << rest), rest, len.saturating_add(1));
+        }
+    }
+    let (fields, crc) = text.get(..len)?.split_last_chunk()?;
+    (bits == 0 && count < 6 && crc32(0, fields).to_le_bytes() == *crc).then_some(fields)
+}
+
+/// The fields that have not been read yet.
+pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+
+impl<'a> Fields<'a> {
+    pub(super) fn number(&mut self) -> Option<u64> {
+        let last = self.0.iter().position(|&byte| byte < 0x80)?;
+        let mut groups = self.0.split_off(..=last)?.iter().rev();
+        groups.try_fold(0_u64, |high, byte| Some(high.checked_mul(0x80)? | u64::from(byte & 0x7f)))
+    }
+
+    pub(super) fn text(&mut self) -> Option<&'a [u8]> {
+        let len = usize::try_from(self.number()?).ok()?;
+        self.0.split_off(..len)
+    }
+}
+
+/// Continues the checksum `crc`, which is 0 at the start.
+fn crc32(crc: u32, bytes: &[u8]) -> u32 {
+    let shift = |crc: u32, _| crc >> 1 ^ if crc & 1 == 1 { 0xedb8_8320 } else { 0 };
+    !bytes.iter().fold(!crc, |crc, &byte| (0..8).fold(crc ^ u32::from(byte), shift))
+}

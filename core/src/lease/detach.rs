@@ -1,0 +1,108 @@
+//! Hand-over: the machine lets go of a lease without releasing it.
+
+use core::{error, fmt, task::Poll, time::Duration};
+
+use super::*;
+use crate::Drift;
+
+/// A grant that no machine holds any more, as returned by [`Lease::detach`]. It lasts until its TTL
+/// runs out, and can be extended or released with its nonce. `Debug` omits the nonce.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "a ticket carries every field")]
+pub struct Detached {
+    /// The nonce that the store has recorded as the owner. Keep it secret.
+    pub nonce: Nonce,
+    /// The fencing token.
+    pub token: Token,
+    /// The TTL that the lease was configured with.
+    pub ttl: Duration,
+    /// The drift bound that the lease was configured with.
+    pub drift: Drift,
+    /// The resolution of the store's clock, plus the lease's safety margin.
+    pub margin: Duration,
+}
+
+/// Why [`Lease::detach`] failed. The lease is unchanged: if it was held, it is still held and renewed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DetachError {
+    /// The lease is not held.
+    NotHeld,
+    /// The lock ends with its session, so it cannot outlive its holder.
+    Session,
+    /// The last renewal failed or was not answered, so the store may still execute it.
+    AtRisk,
+}
+
+impl Detached {
+    /// Returns how long the grant can be relied on, if the store answered a request with `remaining`
+    /// and `elapsed` has passed since that request was sent (D1).
+    #[must_use]
+    pub const fn time_left(&self, remaining: Duration, elapsed: Duration) -> Duration {
+        let remaining = Micros::of(remaining);
+        let usable = remaining.less(self.drift.of_micros(remaining));
+        usable.less(Micros::at_least(self.margin)).less(Micros::at_least(elapsed)).get()
+    }
+}
+
+impl Lease {
+    /// Ends local validity and renewal, and leaves the grant in the store. The generation then ends
+    /// with [`Event::Closed`](crate::Event::Closed), without `Released` or `Lost`.
+    ///
+    /// It is pending while a renewal is in flight. It also renews a grant that is shorter than the
+    /// TTL first, such as one from a queue. Call [`poll`](Self::poll) after every call. While it is
+    /// pending, call it again after each [`handle`](Self::handle), before `poll`.
+    ///
+    /// From then on, the machine leaves a grant that arrives too late to expire, because it may be
+    /// the detached one.
+    ///
+    /// # Errors
+    ///
+    /// [`DetachError`], which names the cause.
+    pub fn detach(&mut self, now: Instant) -> Poll<Result<Detached, DetachError>> {
+        self.handle(now, Input::Tick);
+        let Phase::Held(holding) = &mut self.phase else {
+            return Poll::Ready(Err(DetachError::NotHeld));
+        };
+        if holding.is_session() {
+            return Poll::Ready(Err(DetachError::Session));
+        }
+        if self.establish.is_flying() {
+            return Poll::Pending;
+        }
+        if holding.is_at_risk() {
+            return Poll::Ready(Err(DetachError::AtRisk));
+        }
+        let (ttl, margin) = (self.config.spans().term, self.config.fixed_allowance());
+        if holding.needs_top_up(ttl.less(margin)) {
+            self.establish.hurry();
+            return Poll::Pending;
+        }
+        let (nonce, token, drift) = (holding.nonce, holding.token, self.config.drift());
+        self.events.holding_over();
+        self.end();
+        self.has_detached = true;
+        Poll::Ready(Ok(Detached { nonce, token, ttl: ttl.get(), drift, margin: margin.get() }))
+    }
+}
+
+impl fmt::Debug for Detached {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Detached").field("token", &self.token).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for DetachError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotHeld => "the lease has already ended",
+            Self::Session => "a session lock ends with its connection",
+            Self::AtRisk => {
+                "its last renewal failed or was not answered; the lease is still held here, so \
+                 try again or release it"
+            }
+        })
+    }
+}
+
+impl error::Error for DetachError {}

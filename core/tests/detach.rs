@@ -1,0 +1,116 @@
+//! Handing a lease over.
+
+use core::task::Poll;
+
+use tenure_core::{
+    Assurance, DetachError, Detached, Drift, Event, Failure, Input, Promise, Reply, RequestKind,
+    Wait,
+};
+
+use crate::common::{Machine, TERM, config, granted, ms, span, token};
+
+fn detach(machine: &mut Machine, millis: u64) -> Poll<Result<Detached, DetachError>> {
+    machine.lease.detach(ms(millis))
+}
+
+/// Delivers a reply without polling, as a driver does while a detach is pending.
+fn renewed(machine: &mut Machine, millis: u64, op: tenure_core::OpId, term: u64) {
+    machine
+        .push(millis, Input::Reply { op, reply: Reply::Renewed { term: span(term) }, as_of: None });
+}
+
+#[test]
+fn a_detached_lease_is_neither_held_nor_renewed_nor_released() {
+    let mut machine = Machine::new(config());
+    let nonce = machine.hold(0, 7);
+    let Poll::Ready(Ok(detached)) = detach(&mut machine, 10) else { panic!("not detached") };
+    assert_eq!((detached.nonce, detached.token, detached.ttl), (nonce, token(7), span(TERM)));
+    assert!(!format!("{detached:?}").contains(&nonce.to_string()));
+    assert!(!machine.held(10));
+    let said = machine.drain();
+    said.events(&[Event::Closed]);
+    assert_eq!((said.requests.len(), said.wait), (0, None));
+    machine.at(20, Input::Release).nothing();
+    machine.tick(2 * TERM).nothing();
+    assert_eq!(detach(&mut machine, 2 * TERM), Poll::Ready(Err(DetachError::NotHeld)));
+}
+
+#[test]
+fn a_late_copy_of_the_grant_is_not_released() {
+    let mut machine = Machine::new(config());
+    let first = machine.acquire(0, Wait::Forever).request();
+    machine.fail(1, first.op, Failure::Unknown).nothing();
+    let (now, said) = machine.run();
+    machine.reply(now, said.request().op, granted(first.nonce(), 7, TERM));
+    assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
+    machine.drain();
+    machine.reply(now, first.op, granted(first.nonce(), 7, TERM)).nothing();
+}
+
+#[test]
+fn it_waits_for_a_renewal_in_flight() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 7);
+    let (now, said) = machine.run();
+    assert_eq!(detach(&mut machine, now), Poll::Pending);
+    assert!(machine.held(now));
+    renewed(&mut machine, now, said.request().op, TERM);
+    assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
+}
+
+#[test]
+fn after_an_unanswered_renewal_it_fails_and_the_lease_is_still_renewed() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 7);
+    let (_, said) = machine.run();
+    let timeout = said.request().respond_by.as_micros().div_ceil(1_000);
+    assert_eq!(detach(&mut machine, timeout), Poll::Ready(Err(DetachError::AtRisk)));
+    assert!(machine.held(timeout));
+    machine.push(timeout, Input::Tick);
+    machine.drain().events(&[Event::AtRisk]);
+    let (now, said) = machine.run();
+    renewed(&mut machine, now, said.request().op, TERM);
+    assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
+}
+
+#[test]
+fn a_renewal_that_finds_the_lease_gone_fails_it() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 7);
+    let (now, said) = machine.run();
+    machine.push(now, Input::Reply { op: said.request().op, reply: Reply::Gone, as_of: None });
+    assert_eq!(detach(&mut machine, now), Poll::Ready(Err(DetachError::NotHeld)));
+}
+
+#[test]
+fn a_short_grant_is_renewed_once_first() {
+    let mut machine = Machine::new(config());
+    let asked = machine.acquire(0, Wait::Forever).request();
+    machine.reply(0, asked.op, granted(asked.nonce(), 7, 8_000));
+    assert_eq!(detach(&mut machine, 0), Poll::Pending);
+    let renewal = machine.drain().request();
+    assert_eq!(renewal.kind, RequestKind::Renew { nonce: asked.nonce(), term: span(TERM) });
+    // The store grants no more than that.
+    renewed(&mut machine, 1, renewal.op, 8_000);
+    assert!(matches!(detach(&mut machine, 1), Poll::Ready(Ok(_))));
+}
+
+#[test]
+fn a_session_lock_stays_with_its_holder() {
+    let mut machine = Machine::new(config().assurance(Assurance::Session));
+    let asked = machine.acquire(0, Wait::Forever).request();
+    let (nonce, promise) = (asked.nonce(), Promise::Session);
+    machine.reply(0, asked.op, Reply::Granted { nonce, token: token(7), promise });
+    assert_eq!(detach(&mut machine, 1), Poll::Ready(Err(DetachError::Session)));
+    assert!(machine.held(1));
+}
+
+#[test]
+fn the_time_left_counts_from_the_send_and_allows_for_drift() {
+    let config = config().drift(Drift::from_ppm(10_000)).quantum(span(1)).margin(span(4));
+    let mut machine = Machine::new(config);
+    machine.hold(0, 7);
+    let Poll::Ready(Ok(detached)) = detach(&mut machine, 0) else { panic!("not detached") };
+    assert_eq!(detached.time_left(span(100_000), span(300)), span(100_000 - 1_000 - 5 - 300));
+    assert_eq!(detached.time_left(span(100), span(300)), span(0));
+}
