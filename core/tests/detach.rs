@@ -87,7 +87,7 @@ fn a_short_grant_is_renewed_once_first() {
     let mut machine = Machine::new(config());
     let asked = machine.acquire(0, Wait::Forever).request();
     machine.reply(0, asked.op, granted(asked.nonce(), 7, 8_000));
-    assert_eq!(detach(&mut machine, 0), Poll::Pending);
+    assert_eq!([detach(&mut machine, 0), detach(&mut machine, 0)], [Poll::Pending; 2]);
     let renewal = machine.drain().request();
     assert_eq!(renewal.kind, RequestKind::Renew { nonce: asked.nonce(), term: span(TERM) });
     // The store grants no more than that.

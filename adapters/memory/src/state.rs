@@ -5,7 +5,8 @@ use std::{
 };
 
 use tenure_core::{
-    Assurance, Instant, Leader, Nonce, Promise, Reply, RequestKind, SharedFence, Token, Waiting,
+    Assurance, Detached, Instant, Leader, Nonce, Promise, Reply, RequestKind, SharedFence, Token,
+    Waiting,
 };
 use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, Notices, Shown};
 
@@ -187,6 +188,22 @@ impl State {
         Some((place.remaining(now), lock.freed_since(turn).unwrap_or_default()))
     }
 
+    /// Makes `grant` last for at least `ttl`, and returns the time that it has left.
+    pub(crate) fn extend(
+        &mut self,
+        now: Instant,
+        lock: &LockName,
+        grant: Detached,
+        ttl: Duration,
+    ) -> Option<Duration> {
+        let place = &mut self.lock(now, lock)?.with_token(grant.token)?.place;
+        if place.nonce != grant.nonce {
+            return None;
+        }
+        place.until = place.until.max(now.checked_add(ttl)?);
+        place.remaining(now)
+    }
+
     pub(crate) fn record(
         &mut self,
         now: Instant,
@@ -339,7 +356,11 @@ impl Lock {
         let held = self.leases.iter_mut().map(|lease| &mut lease.place);
         match held.chain(&mut self.queue).find(|place| place.nonce == renewed.nonce) {
             Some(place) => {
-                *place = Place { shared: place.shared, ..renewed };
+                *place = Place {
+                    shared: place.shared,
+                    until: place.until.max(renewed.until),
+                    ..renewed
+                };
                 Reply::Renewed { term: renewed.term }
             }
             None => Reply::Gone,
@@ -414,10 +435,15 @@ impl Place {
 
 impl Rules {
     fn place(self, now: Instant, ask: &Ask, term: Duration) -> Place {
-        let term = self.max_term.map_or(term, |most| most.min(term));
+        let term = self.granted(term);
         let until = if self.has_sessions() { None } else { now.checked_add(term) };
         let (nonce, shared) = (ask.request.nonce(), ask.shared);
         Place { nonce, term, until: until.unwrap_or(Instant::NEVER), shared }
+    }
+
+    /// Returns the TTL that the store grants for a request of `ttl`.
+    pub(crate) fn granted(self, ttl: Duration) -> Duration {
+        self.max_term.map_or(ttl, |most| most.min(ttl))
     }
 
     fn promise(self, term: Duration) -> Promise {

@@ -1,20 +1,22 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
+    hash::{BuildHasher as _, RandomState},
+    process,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use event_listener::Event;
 use tenure_core::{
-    Assurance, Instant, Leader, Nonce, ReadToken, Reply, RequestKind, SharedFence, StaleToken,
-    Token, Waiting,
+    Assurance, Detached, Instant, Leader, Nonce, ReadToken, Reply, RequestKind, SharedFence,
+    StaleToken, Token, Waiting,
 };
 use tenure_store::{
     Admin, AdminFuture, Admitting, Answer, BreakOutcome, Call, Clock, Executing, Failover,
     Fairness, Fences, Fencing, Guarantees, HolderInfo, Inspecting, Inspection, Leaders, LockName,
     LockStatus, Looking, Notices, Page, Proclaiming, Profile, Sharing, Store, StoreError,
-    SystemClock, Tenancy, period_fence,
+    SystemClock, Tenancy, TicketScope, Tickets, period_fence,
 };
 
 use crate::{
@@ -205,6 +207,13 @@ impl MemoryStoreBuilder {
                     fairness,
                 )
                 .with_sharing(sharing),
+                ticket_scope: TicketScope {
+                    kind: "memory",
+                    // Each `RandomState` has other keys.
+                    database: format!("{:016x}", RandomState::new().hash_one(process::id())),
+                    namespace: String::new(),
+                    address: String::new(),
+                },
                 state: Mutex::default(),
                 script: Mutex::default(),
                 changed: Event::new(),
@@ -305,6 +314,10 @@ impl Store for MemoryStore {
     fn shared(&self) -> Option<Arc<dyn Store>> {
         let view = Self { for_readers: true, ..self.clone() };
         self.shared.rules.has_readers.then(|| Arc::new(view) as _)
+    }
+
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        (!self.for_readers && !self.shared.rules.has_sessions()).then_some(self as _)
     }
 
     fn admin(&self) -> Option<&dyn Admin> {
@@ -420,10 +433,31 @@ impl Leaders for MemoryStore {
     }
 }
 
+/// Faults apply to these requests as [`Kind::Other`]. With any fault, the request is not executed.
+impl Tickets for MemoryStore {
+    fn ticket_scope(&self) -> &TicketScope {
+        &self.shared.ticket_scope
+    }
+
+    fn extend_grant<'a>(
+        &'a self,
+        lock: &'a LockName,
+        grant: Detached,
+        ttl: Duration,
+    ) -> AdminFuture<'a, Option<Duration>> {
+        Box::pin(async move {
+            self.goes_wrong()?;
+            let (mut state, now) = self.shared.state();
+            Ok(state.extend(now, lock, grant, self.shared.rules.granted(ttl)))
+        })
+    }
+}
+
 struct Shared {
     rules: Rules,
     clock: Arc<dyn Clock>,
     guarantees: Guarantees,
+    ticket_scope: TicketScope,
     state: Mutex<State>,
     script: Mutex<Script>,
     /// A lease may have become free, for those who block.

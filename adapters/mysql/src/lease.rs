@@ -7,7 +7,7 @@ use tenure_dialects::mysql::{
     shared::Operation,
 };
 use tenure_store::{
-    BreakOutcome, Call, ConnectError, LockName, Profile, Sharing, StoreError, Tenancy,
+    BreakOutcome, Call, ConnectError, LockName, Profile, Sharing, StoreError, Tenancy, TicketScope,
 };
 use tenure_support::{
     delegate_sql_store,
@@ -49,8 +49,15 @@ impl MySqlStore {
         let opening = open_checked(&address, Tenancy::Term, &lease::STATEMENTS);
         let (connection, guarantees) = connect_in_time(&address, opening).await?;
         let scope = format!("database {} on {address}", quoted(address.database()));
+        let tickets = TicketScope {
+            kind: "mysql",
+            database: address.database().to_owned(),
+            namespace: String::new(),
+            address: address.to_string(),
+        };
         let database = Database::new(address, Kind::Lease, Some(Session::start(connection)));
-        Ok(Self(LeaseStore::new(database, guarantees.with_sharing(Sharing::Turnstile), scope)))
+        let guarantees = guarantees.with_sharing(Sharing::Turnstile);
+        Ok(Self(LeaseStore::with_tickets(database, guarantees, scope, tickets)))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Where a client's locks and token counter are.
 
-use tenure_store::StoreError;
+use tenure_store::{StoreError, TicketScope};
 
 use crate::{address::Address, errors::not_connected, session::Session};
 
@@ -50,6 +50,15 @@ impl Scope {
     pub(crate) fn of_leases(&self, address: &Address) -> String {
         let schema = printable(self.schema.as_deref().unwrap_or_default());
         format!("schema {schema} of database {} at {address}", printable(&self.database))
+    }
+
+    pub(crate) fn of_tickets(&self, address: &Address) -> TicketScope {
+        TicketScope {
+            kind: "postgres",
+            database: self.database.clone(),
+            namespace: self.schema.clone().unwrap_or_default(),
+            address: address.to_string(),
+        }
     }
 
     pub(crate) fn of_advisory_locks(&self, address: &Address) -> String {

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{self as dialect, Ask, Layout};
-use tenure_store::{Answer, Call, Executing, StoreError};
+use tenure_store::{Answer, Call, Executing, StoreError, TicketScope};
 use tenure_support::timeouts;
 use tokio::{spawn, time::timeout};
 
@@ -24,6 +24,7 @@ pub(crate) struct Client {
     pub(crate) keys: KeyOptions,
     pub(crate) wakeups: Arc<Wakeups>,
     pub(crate) holders: HolderRecords<Nodes>,
+    pub(crate) ticket_scope: TicketScope,
 }
 
 impl fmt::Debug for Client {

@@ -24,6 +24,7 @@ mod session;
 mod settings;
 mod shared;
 mod store;
+mod tickets;
 mod transport;
 mod url;
 mod url_options;

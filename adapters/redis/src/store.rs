@@ -4,7 +4,7 @@ use tenure_core::Waiting;
 use tenure_dialects::redis::{self as dialect, Layout, Script, Sight, Trouble};
 use tenure_store::{
     Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
-    Leaders, LockName, Profile, Sharing, Store, StoreError,
+    Leaders, LockName, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
 };
 use tenure_support::{race_connect, timeouts};
 use tokio::time::timeout;
@@ -128,10 +128,19 @@ impl RedisStore {
         guarantees.findings.extend(findings);
 
         let scope = keys.scope(place);
+        // Not the node that answered first, which differs between clients of one cluster.
+        let mut addresses: Vec<_> = servers.iter().map(ToString::to_string).collect();
+        addresses.sort();
+        let ticket_scope = TicketScope {
+            kind: "redis",
+            database: server.address().database.to_string(),
+            namespace: keys.prefix().to_owned(),
+            address: addresses.join(","),
+        };
         let renewals = (layout == Layout::Standalone)
             .then(|| Arc::new(Renewals { server, keys: keys.clone() }));
         let holders = HolderRecords::new(Arc::clone(&nodes), keys.clone());
-        let client = Arc::new(Client { nodes, layout, keys, wakeups, holders });
+        let client = Arc::new(Client { nodes, layout, keys, wakeups, holders, ticket_scope });
         Ok(Self(Arc::new(Shared { client, renewals, guarantees, scope, queue_id })))
     }
 
@@ -200,6 +209,10 @@ impl Store for RedisStore {
     fn shared(&self) -> Option<Arc<dyn Store>> {
         let (base, client) = (Arc::new(self.clone()), Arc::clone(&self.0.client));
         Some(Arc::new(SharedView { base, client }))
+    }
+
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        Some(self.client())
     }
 
     fn admin(&self) -> Option<&dyn Admin> {

@@ -1,17 +1,19 @@
 use std::{
     path::{self, Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
+use tenure_core::Detached;
 use tenure_dialects::record::sqlite;
-use tenure_store::{ConnectError, StoreAddress};
+use tenure_store::{AdminFuture, ConnectError, LockName, StoreAddress, TicketScope, Tickets};
 use tenure_support::record::RecordStore;
 
 use crate::{database::Database, self_check::self_check};
 
 /// A store that keeps each lock as a row of an SQLite database. Clones share one queue of requests.
 #[derive(Clone, Debug)]
-pub struct SqliteStore(Arc<RecordStore<Database>>);
+pub struct SqliteStore(Arc<RecordStore<Database>>, Arc<TicketScope>);
 
 impl SqliteStore {
     /// Opens the database that `sqlite:///PATH` names. See [`open`](Self::open).
@@ -56,7 +58,14 @@ impl SqliteStore {
             database.may_be_missing = true;
         }
         let scope = format!("database {database}");
-        Ok(Self(Arc::new(RecordStore::new(database, guarantees, scope))))
+        let file = database.path.canonicalize().unwrap_or_else(|_| database.path.clone());
+        let tickets = TicketScope {
+            kind: "sqlite",
+            database: file.to_string_lossy().into_owned(),
+            namespace: String::new(),
+            address: String::new(),
+        };
+        Ok(Self(Arc::new(RecordStore::new(database, guarantees, scope)), Arc::new(tickets)))
     }
 }
 
@@ -66,7 +75,27 @@ fn file_of(url: &str) -> Result<PathBuf, ConnectError> {
     })
 }
 
-tenure_support::delegate_record_store!(SqliteStore);
+tenure_support::delegate_record_store!(
+    SqliteStore,
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        Some(self)
+    }
+);
+
+impl Tickets for SqliteStore {
+    fn ticket_scope(&self) -> &TicketScope {
+        &self.1
+    }
+
+    fn extend_grant<'a>(
+        &'a self,
+        lock: &'a LockName,
+        grant: Detached,
+        ttl: Duration,
+    ) -> AdminFuture<'a, Option<Duration>> {
+        Box::pin(self.0.extend(lock, grant, ttl))
+    }
+}
 
 /// Creates the URL's database and Tenure's table, as connecting does.
 ///

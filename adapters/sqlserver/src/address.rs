@@ -5,7 +5,8 @@ use mssql_tds::{
     core::{EncryptionOptions, EncryptionSetting},
 };
 use tenure_store::{
-    ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, UrlOptions,
+    ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TicketScope, TlsFiles, UrlError,
+    UrlOptions,
 };
 use tenure_support::timeouts;
 
@@ -66,6 +67,16 @@ impl Address {
     /// Describes the scope of both the locks and their counters.
     pub(crate) fn scope(&self) -> String {
         format!("database `{}` on {self}", self.database.escape_debug())
+    }
+
+    /// Database names ignore case under the default collation.
+    pub(crate) fn ticket_scope(&self) -> TicketScope {
+        TicketScope {
+            kind: "sqlserver",
+            database: self.database.to_lowercase(),
+            namespace: String::new(),
+            address: self.to_string(),
+        }
     }
 
     /// Where the server is, as the client library takes it.

@@ -37,7 +37,12 @@ impl SqlServerStore {
         let address = Address::parse(url)?;
         let connecting = Database::connect(&address, Tenancy::Term);
         let (database, guarantees) = connect_in_time(&address, connecting).await?;
-        Ok(Self(LeaseStore::new(database, guarantees, address.scope())))
+        Ok(Self(LeaseStore::with_tickets(
+            database,
+            guarantees,
+            address.scope(),
+            address.ticket_scope(),
+        )))
     }
 
     /// Identifies the server and database that this store is connected to.

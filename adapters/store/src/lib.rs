@@ -20,6 +20,7 @@ mod rotating;
 mod secret;
 mod secret_file;
 mod store;
+mod tickets;
 mod unanswered;
 mod url;
 
@@ -45,5 +46,6 @@ pub use rotating::Rotating;
 pub use secret::Secret;
 pub use secret_file::read_secret_file;
 pub use store::{Answer, Call, Executing, Inspecting, Profile, Store};
+pub use tickets::{TicketScope, Tickets};
 pub use unanswered::Unanswered;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};

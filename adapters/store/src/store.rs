@@ -6,7 +6,7 @@ use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Waiting};
 
 use crate::{
     Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Pruner, Renewals,
-    StoreError,
+    StoreError, Tickets,
 };
 
 /// A lock store, as a driver uses it.
@@ -86,6 +86,11 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// Returns the operations on detached leases, if the store supports tickets. The default is `None`.
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        None
+    }
+
     /// Returns whether this store's leases are driven on Tenure's own thread instead of the caller's
     /// runtime, as those of `tenure::connect` are. The default is `false`. A store that wraps another
     /// one should forward this method.
@@ -158,6 +163,10 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn admin(&self) -> Option<&dyn Admin> {
         (**self).admin()
+    }
+
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        (**self).tickets()
     }
 
     fn uses_background_thread(&self) -> bool {

@@ -7,6 +7,7 @@ pub mod blocking;
 mod client;
 mod connect;
 mod context;
+mod detach;
 mod driver;
 mod election;
 mod engine;
@@ -27,6 +28,7 @@ mod sharing;
 mod sleep;
 mod status;
 pub mod store;
+pub mod ticket;
 mod turn;
 mod watch;
 
@@ -45,6 +47,7 @@ pub use sharing::{
     Holding, Member, MultiGuard, MultiLock, Named, Permit, ReadGuard, RwLock, Semaphore,
 };
 pub use status::{Released, Status, StatusReceiver, Stopping, TokenWentBack};
+pub use ticket::Ticket;
 pub use turn::Turn;
 pub use watch::Watch;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tenure_core::Access;
 
 use crate::{
+    driver::LeaseView,
     error::{AcquireError, LockError},
     lock::Lock,
     period::{Due, Job, Period, Skip, TurnError},
@@ -138,6 +139,12 @@ impl Request {
     ) -> impl Future<Output = Result<(MultiGuard, Option<Due>), AcquireError>> + Send + use<> {
         let due = self.period.as_ref().map(|job| job.due(timeout));
         let acquire = self.locks.begin(timeout);
-        async move { Ok((acquire.await?, due)) }
+        async move {
+            let guard = acquire.await?;
+            if due.is_some() {
+                guard.view().0.iter().for_each(LeaseView::set_has_period);
+            }
+            Ok((guard, due))
+        }
     }
 }

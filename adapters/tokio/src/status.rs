@@ -29,7 +29,7 @@ pub enum Status {
         /// Why the lease was lost.
         reason: LossReason,
     },
-    /// The lease was released. This status is final, also if the release
+    /// The lease was released or detached. This status is final, also if the release
     /// [revealed a loss](Released::found_gone).
     Released,
 }

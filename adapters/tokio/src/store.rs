@@ -4,7 +4,7 @@
 //! are the library's job. `tenure::memory` is the smallest complete example.
 
 pub use tenure_core::{
-    Failure, Input, Instant, Leader, NodeReply, NodeRequest, Nonce, Promise, ReadToken, Reply,
-    RequestKind, Token, Waiting,
+    Detached, Failure, Input, Instant, Leader, NodeReply, NodeRequest, Nonce, Promise, ReadToken,
+    Reply, RequestKind, Token, Waiting,
 };
 pub use tenure_store::*;

@@ -74,7 +74,7 @@ impl Lease {
             return Poll::Ready(Err(DetachError::AtRisk));
         }
         let (ttl, margin) = (self.config.spans().term, self.config.fixed_allowance());
-        if holding.needs_top_up(ttl.less(margin)) {
+        if holding.needs_top_up(ttl.less(margin), self.establish == Slot::Due) {
             self.establish.hurry();
             return Poll::Pending;
         }

@@ -66,10 +66,10 @@ impl Holding {
         self.failures > 0 || self.stopping
     }
 
-    /// Returns `true`, at most once, if the store has granted less than `ttl`.
-    pub(super) fn needs_top_up(&mut self, ttl: Micros) -> bool {
+    /// Returns whether the store has granted less than `ttl`, and has not been asked for more yet.
+    pub(super) fn needs_top_up(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
         matches!(self.tenancy, Tenancy::Term(granted) if granted < ttl)
-            && !core::mem::replace(&mut self.topped_up, true)
+            && (!core::mem::replace(&mut self.topped_up, true) || renewal_is_due)
     }
 
     const fn bounded(&self) -> bool {

@@ -3,7 +3,7 @@ use std::pin::Pin;
 use anyhow::Result;
 use tenure::Tenancy;
 
-use crate::{ground::Ground, traits::Traits};
+use crate::{ground::Ground, subject::Subject};
 
 /// Something that a store must do.
 #[derive(Clone, Copy)]
@@ -48,6 +48,8 @@ pub(crate) enum Need {
     List,
     /// Breaking a lock.
     Break,
+    /// Tickets.
+    Tickets,
     /// A place for the value of whoever has a lock.
     Elections,
     /// Servers that bear a crowd.
@@ -61,7 +63,7 @@ pub(crate) enum Need {
 }
 
 impl Need {
-    pub(crate) fn is_met_by(self, traits: &Traits) -> bool {
+    pub(crate) fn is_met_by(self, Subject { traits, tickets, .. }: &Subject) -> bool {
         match self {
             Self::Term => traits.tenancy == Tenancy::Term,
             Self::Session => traits.tenancy == Tenancy::Session,
@@ -78,6 +80,7 @@ impl Need {
             Self::HolderInfo => traits.holder_info,
             Self::List => traits.list,
             Self::Break => traits.break_lock,
+            Self::Tickets => *tickets,
             Self::Elections => traits.elections,
             Self::Crowd => traits.crowded,
             Self::Prune => traits.prunes,

@@ -19,6 +19,7 @@ type Connecting = Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
 pub struct Subject {
     pub(crate) name: &'static str,
     pub(crate) traits: Traits,
+    pub(crate) tickets: bool,
     start: Arc<dyn Fn() -> Result<Box<dyn Rig>, Error> + Send + Sync>,
     connect: Arc<dyn Fn(String) -> Connecting + Send + Sync>,
 }
@@ -42,6 +43,7 @@ impl Subject {
         Self {
             name,
             traits: Traits::BASIC,
+            tickets: false,
             start: Arc::new(|| Ok(Box::new(String::new()))),
             connect,
         }
@@ -50,6 +52,11 @@ impl Subject {
     /// Sets what is expected of the store, which selects the cases.
     pub fn traits(self, traits: Traits) -> Self {
         Self { traits, ..self }
+    }
+
+    /// Sets whether the store must support [`tickets`](Store::tickets). The default is `false`.
+    pub fn tickets(self, tickets: bool) -> Self {
+        Self { tickets, ..self }
     }
 
     /// Tests a store that is already running at `address`.

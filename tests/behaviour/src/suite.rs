@@ -63,7 +63,7 @@ pub fn case_names(subject: &Subject) -> Vec<String> {
 fn cases_of(subject: &Subject) -> impl Iterator<Item = (String, Case)> {
     let all =
         MODULES.iter().flat_map(|(module, cases)| cases.iter().map(move |case| (module, case)));
-    all.filter(|(_, case)| case.needs.iter().all(|need| need.is_met_by(&subject.traits)))
+    all.filter(|(_, case)| case.needs.iter().all(|need| need.is_met_by(subject)))
         .map(|(module, case)| (format!("{}::{module}::{}", subject.name, case.name), *case))
 }
 

@@ -5,7 +5,7 @@
 use std::{convert::Infallible, env, future::ready, process::ExitCode};
 
 use anyhow::{Result, ensure};
-use tenure::memory::MemoryStore;
+use tenure::{Tenancy, memory::MemoryStore};
 use tenure_behaviour::{Subject, Traits, case_names};
 use tenure_catalogue::{Entry, STORES};
 
@@ -46,7 +46,7 @@ fn is_selected(name: &str, feature: &str) -> bool {
 fn memory() -> Subject {
     let store = MemoryStore::new();
     let subject = Subject::new("memory", move |_| ready(Ok::<_, Infallible>(store.clone())));
-    subject.traits(Traits {
+    subject.tickets(true).traits(Traits {
         elections: true,
         crowded: true,
         fenced: true,
@@ -61,7 +61,10 @@ fn memory() -> Subject {
 
 fn subject(entry: &'static Entry) -> Subject {
     let subject = Subject::new(entry.name, |url| async move { tenure::connect(&url).await });
-    subject.traits(entry.traits).rig(move || {
+    let tickets = ["redis", "postgres", "mysql", "sqlserver", "sqlite"].contains(&entry.feature)
+        && entry.traits.tenancy == Tenancy::Term
+        && entry.traits.whole;
+    subject.tickets(tickets).traits(entry.traits).rig(move || {
         let deployment = entry.start()?;
         init(&deployment.url())?;
         anyhow::Ok(deployment)

@@ -1,6 +1,6 @@
 use core::time::Duration;
 
-use tenure_core::{Failure, Instant, Nonce, Promise, Reply, RequestKind, Token};
+use tenure_core::{Detached, Failure, Instant, Nonce, Promise, Reply, RequestKind, Token};
 
 use super::{Holder, Record, Seen, Trouble, Version};
 
@@ -69,6 +69,8 @@ pub struct Conversation {
     seen: Option<Seen>,
     knows: Knows,
     races: u8,
+    /// The token of the grant, if the request is a ticket's extension.
+    extends: Option<Token>,
     stage: Stage,
 }
 
@@ -96,9 +98,20 @@ enum Stage {
 #[must_use]
 pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Conversation, Step) {
     let knows = if seen.is_some() { Knows::Remembered } else { Knows::Nothing };
-    let mut conversation = Conversation { request, seen, knows, races: 0, stage: Stage::Over };
+    let mut conversation =
+        Conversation { request, seen, knows, races: 0, extends: None, stage: Stage::Over };
     let step = conversation.go_on(now);
     (conversation, step)
+}
+
+/// Starts making a [detached](crate::ticket) `grant` last for at least `ttl`. The reply is `Renewed`
+/// with its remaining TTL, or `Gone`. The store must report each record's age, or else an expired lease
+/// would be revived.
+#[must_use]
+pub fn extend(grant: &Detached, ttl: Duration, now: Instant) -> (Conversation, Step) {
+    let (conversation, step) =
+        start(RequestKind::Renew { nonce: grant.nonce, term: ttl }, None, now);
+    (Conversation { extends: Some(grant.token), ..conversation }, step)
 }
 
 impl Conversation {
@@ -164,7 +177,7 @@ impl Conversation {
         }
         match self.request {
             RequestKind::Acquire { nonce, term, .. } => self.acquire(nonce, term, now),
-            RequestKind::Renew { nonce, term } => self.renew(nonce, term),
+            RequestKind::Renew { nonce, term } => self.renew(nonce, term, now),
             RequestKind::Release { nonce } => self.release(nonce, now),
             RequestKind::Enqueue { .. }
             | RequestKind::Claim { .. }
@@ -199,7 +212,14 @@ impl Conversation {
         }
     }
 
-    fn renew(&mut self, nonce: Nonce, term: Duration) -> Step {
+    fn renew(&mut self, nonce: Nonce, term: Duration, now: Instant) -> Step {
+        let left = self.seen.and_then(|seen| seen.ttl_left(now));
+        let held = left.and_then(|_| self.seen?.record.token);
+        if self.extends.is_some() && self.extends != held {
+            return Step::Done(Ok(Reply::Gone));
+        }
+        // A ticket may have extended the lease.
+        let term = term.max(left.unwrap_or_default());
         match self.seen.filter(|seen| seen.is_of(nonce)) {
             Some(Seen { record, .. }) => {
                 let holder = Some(Holder { nonce, term });

@@ -82,6 +82,14 @@ impl Seen {
         (self.record.token == Some(token)).then_some(Record { token: Some(token), holder: None })
     }
 
+    /// Like [`remaining`](Self::remaining), without a waiter's allowance for drift, which would add up
+    /// over repeated renewals.
+    pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {
+        let term = self.record.holder?.term;
+        let allowance = Drift::DEFAULT.of(term).saturating_add(QUANTUM);
+        self.remaining(now)?.checked_sub(allowance).filter(|left| !left.is_zero())
+    }
+
     pub(super) fn is_of(&self, nonce: Nonce) -> bool {
         self.record.holder.is_some_and(|holder| holder.nonce == nonce)
     }

@@ -75,6 +75,9 @@ if verb == 'release' or not value then
     ours = value and sub(value, 1, 32) == nonce
 end
 if ours then
+    -- A request that arrives late must not undo a ticket's extension.
+    local left = tonumber(try('PTTL', lock)) or 0
+    if left > tonumber(term) then term = left end
     local kept = try('PEXPIRE', lock, term)
     if type(kept) == 'table' then return kept end
     return verb == 'renew' and 'renewed' or 'granted ' .. sub(value, 34)

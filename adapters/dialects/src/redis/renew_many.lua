@@ -8,7 +8,8 @@ for i, key in ipairs(KEYS) do
     elseif not value or string.sub(value, 1, 33) ~= ARGV[2 * i - 1] .. ':' then
         answers[i] = 'g'
     else
-        answers[i] = type(redis.pcall('PEXPIRE', key, ARGV[2 * i])) == 'table' and 'f' or 'k'
+        local left, term = tonumber(redis.pcall('PTTL', key)) or 0, ARGV[2 * i]
+        answers[i] = type(redis.pcall('PEXPIRE', key, left > tonumber(term) and left or term)) == 'table' and 'f' or 'k'
     end
 end
 return table.concat(answers)

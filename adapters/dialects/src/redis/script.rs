@@ -43,13 +43,14 @@ impl Script {
         "b20818d6ca3cc757d12a2034ea462f182ed27956"
     );
 
-    /// Renews the lock `KEYS[1]`, held by the nonce `ARGV[1]`, for `ARGV[2]` ms. Never creates it.
+    /// Renews the lock `KEYS[1]`, held by the nonce `ARGV[1]`, for `ARGV[2]` ms. Never creates it,
+    /// and never shortens it, because a renewal may arrive after a ticket's extension.
     pub const RENEW: Self =
-        script!(include_str!("renew.lua"), "a1deec2110b2acf19a29e9b7e31f1f324baad5cd");
+        script!(include_str!("renew.lua"), "0864b46a06acfe952f35bef9d7b5778b679e2946");
 
     /// Renews a batch of locks.
     pub const RENEW_MANY: Self =
-        script!(include_str!("renew_many.lua"), "f3cb05cbd5db346c074095f5a52557d6fc152e57");
+        script!(include_str!("renew_many.lua"), "8d2269fc9e80330843740c78243dada6f2d1cabd");
 
     /// Releases the lock `KEYS[1]` if the nonce `ARGV[1]` holds it, and wakes waiters on
     /// [`CHANNEL`](super::CHANNEL), or on `ARGV[2]` if given. The release succeeds even if the user
@@ -60,7 +61,7 @@ impl Script {
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        "43cc8cc48bc1dcae506a0ba2e0f530d250bf42d8"
+        "8c908afa155f3c2051d9a2acd303926bebc57be6"
     );
 
     /// Reads the state of a lock.
@@ -131,7 +132,7 @@ impl Script {
     /// token `ARGV[2]`. The holder's record, whose key is `ARGV[4]` and the nonce, is extended too, or
     /// deleted if `ARGV[3]` is 0.
     pub const TICKET: Self =
-        script!(include_str!("ticket.lua"), "2fa0fc0a86ba04cb2e6fa728e25e1ae1c987d4d4");
+        script!(include_str!("ticket.lua"), "0cc817ae71b0d2464e4178ecb74458c8cbd59e1a");
 
     /// Returns every script.
     pub fn every() -> impl Iterator<Item = Self> {

@@ -52,8 +52,10 @@ impl PostgresStore {
         if counter.concern.is_some() {
             scope = format!("{scope} (advisory locks are refused here: {})", found.counters());
         }
+        let tickets = found.of_tickets(&address);
         let backend = Backend::connect(address, pooled, counter).await;
-        Ok(Self(LeaseStore::new(backend.map_err(ConnectError::Unreachable)?, guarantees, scope)))
+        let backend = backend.map_err(ConnectError::Unreachable)?;
+        Ok(Self(LeaseStore::with_tickets(backend, guarantees, scope, tickets)))
     }
 
     /// Returns what is known about the sequence of tokens for transaction locks.

@@ -9,6 +9,7 @@
 //!
 //! After `=>` follows the expected reply, in which `A..B` is a range of numbers and `-CODE` an error.
 //! `$a` is a nonce of 32 `a`, and `%1` a client ID of 16 `1`. `·` is a space in an argument.
+//! `$port` is the server's own port.
 
 use std::fs;
 
@@ -28,7 +29,7 @@ scripts!(
     acquire: ACQUIRE, renew: RENEW, renew_many: RENEW_MANY, release: RELEASE, queue: QUEUE,
     inspect: INSPECT, install: INSTALL, write: WRITE, proclaim: PROCLAIM, look: LOOK, lock: LOCK,
     raise: RAISE, census: CENSUS, form: FORM, seat: SEAT, unseat: UNSEAT, shared: SHARED, read: READ,
-    admin: ADMIN, reset: RESET
+    admin: ADMIN, reset: RESET, ticket: TICKET
 );
 
 #[test]
@@ -44,6 +45,7 @@ fn run_cases(name: &str) {
         cases = cases.replace(&format!("%{digit}"), &digit.repeat(16));
     }
     let server = Server::start(&[]);
+    cases = cases.replace("$port", &server.port().to_string());
     let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
     let (mut admin, mut user, mut subscriber) = (open(), open(), open());
     send(&mut admin, "ACL SETUSER app on nopass ~* &* +@all".split(' '));

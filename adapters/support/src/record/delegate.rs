@@ -1,8 +1,9 @@
 /// Implements `Store` for a tuple struct around an `Arc` of a [`RecordStore`](crate::record::RecordStore),
 /// which keeps the backend's type private. The calling crate must depend on `tenure-store`.
+/// Further methods of `Store` may follow the type.
 #[macro_export]
 macro_rules! delegate_record_store {
-    ($store:ty) => {
+    ($store:ty $(, $method:item)*) => {
         const _: () = {
             use tenure_store::{
                 Admin, Call, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Profile,
@@ -41,6 +42,8 @@ macro_rules! delegate_record_store {
                 fn admin(&self) -> Option<&dyn Admin> {
                     self.0.admin()
                 }
+
+                $($method)*
             }
         };
     };

@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Instant, Nonce, Reply, Token};
+use tenure_core::{Detached, Instant, Nonce, Reply, Token};
 use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, Version, fence};
 use tenure_store::{
     Admin, AdminFuture, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees,
@@ -104,18 +104,42 @@ impl<B: Backend> RecordStore<B> {
 
     async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let attempt = self.attempts.begin(call.request);
-        let (mut conversation, mut step) =
-            record::start(call.request, self.cache.get(call.lock), now());
+        let started = record::start(call.request, self.cache.get(call.lock), now());
+        self.converse(call.lock, started, || attempt.ensure_active()).await
+    }
+
+    /// Implements [`Tickets::extend_grant`](tenure_store::Tickets::extend_grant), for a backend that
+    /// reports the age of every record.
+    ///
+    /// # Errors
+    ///
+    /// The backend's error.
+    pub async fn extend(
+        &self,
+        lock: &LockName,
+        grant: Detached,
+        ttl: Duration,
+    ) -> Result<Option<Duration>, StoreError> {
+        let reply = self.converse(lock, record::extend(&grant, ttl, now()), || Ok(())).await?;
+        Ok(if let Reply::Renewed { term } = reply { Some(term) } else { None })
+    }
+
+    async fn converse(
+        &self,
+        lock: &LockName,
+        (mut conversation, mut step): (record::Conversation, Step),
+        ensure_active: impl Fn() -> Result<(), StoreError>,
+    ) -> Result<Reply, StoreError> {
         let error = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
                 Step::Done(Ok(reply)) => return Ok(reply),
                 Step::Done(Err(trouble)) => break self.error(trouble),
             };
-            if let Err(cancelled) = attempt.ensure_active() {
+            if let Err(cancelled) = ensure_active() {
                 break cancelled;
             }
-            let answer = match self.send(Key::Lock(call.lock.as_bytes()), operation).await {
+            let answer = match self.send(Key::Lock(lock.as_bytes()), operation).await {
                 Ok(answer) => answer,
                 Err(error) => break error,
             };
@@ -124,7 +148,7 @@ impl<B: Backend> RecordStore<B> {
             // Cached before the next write is sent, so that a release that overtakes the write
             // knows which version it must invalidate.
             if let Some(seen) = conversation.seen() {
-                self.cache.put(call.lock, seen, now);
+                self.cache.put(lock, seen, now);
             }
         };
         let failure = conversation.interrupted(error.failure());

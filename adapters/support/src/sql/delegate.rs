@@ -50,6 +50,10 @@ macro_rules! delegate_sql_store {
                 self.0.shared()
             }
 
+            fn tickets(&self) -> Option<&dyn ::tenure_store::Tickets> {
+                self.0.tickets()
+            }
+
             fn admin(&self) -> Option<&dyn ::tenure_store::Admin> {
                 self.0.admin()
             }

@@ -1,13 +1,13 @@
-use std::{fmt, future::ready, sync::Arc};
+use std::{fmt, future::ready, sync::Arc, time::Duration};
 
-use tenure_core::{Nonce, Reply, Token};
+use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Sight;
 use tenure_dialects::sql::Key;
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
-    Inspection, Leaders, LockName, LockStatus, Page, Profile, Pruner, Renewals, Sharing, Store,
-    StoreError,
+    Inspection, Leaders, LockName, LockStatus, Notices, Page, Profile, Pruner, Renewals, Sharing,
+    Store, StoreError, TicketScope, Tickets,
 };
 
 use super::{
@@ -59,12 +59,32 @@ struct Shared<B> {
     tables: TableService<B>,
     guarantees: Guarantees,
     scope: String,
+    tickets: Option<TableTickets<B>>,
+}
+
+struct TableTickets<B> {
+    backend: Arc<B>,
+    ticket_scope: TicketScope,
 }
 
 impl<B> LeaseStore<B> {
     /// Creates the store from a connected backend and the result of its self-check.
     pub fn new(backend: impl Into<Arc<B>>, guarantees: Guarantees, scope: String) -> Self {
-        Self(Arc::new(Shared { tables: TableService::new(backend.into()), guarantees, scope }))
+        let tables = TableService::new(backend.into());
+        Self(Arc::new(Shared { tables, guarantees, scope, tickets: None }))
+    }
+
+    /// Like [`new`](Self::new), for a store that supports tickets. Its renewals must never shorten a
+    /// lease.
+    pub fn with_tickets(
+        backend: impl Into<Arc<B>>,
+        guarantees: Guarantees,
+        scope: String,
+        ticket_scope: TicketScope,
+    ) -> Self {
+        let tables = TableService::new(backend.into());
+        let tickets = Some(TableTickets { backend: Arc::clone(tables.backend()), ticket_scope });
+        Self(Arc::new(Shared { tables, guarantees, scope, tickets }))
     }
 
     /// Returns the backend.
@@ -136,8 +156,36 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
         (self.0.guarantees.sharing != Sharing::None).then(|| SharedView::of(self))
     }
 
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        Some(self.0.tickets.as_ref()?)
+    }
+
     fn admin(&self) -> Option<&dyn Admin> {
         Some(self)
+    }
+}
+
+impl<B: LeaseBackend> Tickets for TableTickets<B> {
+    fn ticket_scope(&self) -> &TicketScope {
+        &self.ticket_scope
+    }
+
+    fn extend_grant<'a>(
+        &'a self,
+        lock: &'a LockName,
+        grant: Detached,
+        ttl: Duration,
+    ) -> AdminFuture<'a, Option<Duration>> {
+        Box::pin(async move {
+            let request = RequestKind::Renew { nonce: grant.nonce, term: ttl };
+            let (time_left, notices) = (Some(timeouts::DEFAULT), &Notices::new(drop));
+            if self.backend.execute(Call { lock, request, time_left, notices }).await?
+                == Reply::Gone
+            {
+                return Ok(None);
+            }
+            Ok(self.backend.inspect(lock).await?.extended(grant.token, ttl))
+        })
     }
 }
 

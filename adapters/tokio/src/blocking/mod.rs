@@ -34,6 +34,7 @@ mod lock;
 mod multi_guard;
 mod pending;
 mod sharing;
+pub mod ticket;
 mod turn;
 
 use tenure_store::{ConnectError, Store};

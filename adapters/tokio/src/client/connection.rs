@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError};
+use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError, TicketScope};
 
 use super::link::{Link, Opener, View};
 use crate::process::thread;
@@ -28,6 +28,7 @@ pub(super) struct Description {
     pub(super) has_renewals: bool,
     pub(super) has_pruner: bool,
     pub(super) has_admin: bool,
+    pub(super) ticket_scope: Option<TicketScope>,
     /// The description of the store's shared view, if it has one.
     shared: Option<Box<Self>>,
 }
@@ -98,6 +99,7 @@ impl Description {
             has_renewals: store.renewals().is_some(),
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
+            ticket_scope: store.tickets().map(|tickets| tickets.ticket_scope().clone()),
             shared: None,
         }
     }

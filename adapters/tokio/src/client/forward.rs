@@ -69,6 +69,10 @@ impl Store for Connection {
         self.shared_view().map(|view| view as _)
     }
 
+    fn tickets(&self) -> Option<&dyn tenure_store::Tickets> {
+        self.description.ticket_scope.as_ref().map(|_| self as _)
+    }
+
     fn admin(&self) -> Option<&dyn Admin> {
         self.description.has_admin.then_some(self as _)
     }

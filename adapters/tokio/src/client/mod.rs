@@ -3,6 +3,7 @@
 mod connection;
 mod forward;
 mod link;
+mod tickets;
 
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
@@ -10,7 +11,7 @@ use std::{fmt, sync::Arc};
 
 use tenure_store::{
     Admin, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Nodes,
-    Profile, Pruner, Renewals, Store,
+    Profile, Pruner, Renewals, Store, Tickets,
 };
 
 use self::connection::Connection;
@@ -105,6 +106,10 @@ impl Store for Client {
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
         self.connection.shared()
+    }
+
+    fn tickets(&self) -> Option<&dyn Tickets> {
+        self.connection.tickets()
     }
 
     fn admin(&self) -> Option<&dyn Admin> {

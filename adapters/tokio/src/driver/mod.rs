@@ -5,6 +5,7 @@
 
 mod batch;
 mod closing;
+mod detach;
 mod group;
 mod handle;
 mod scheduler;

@@ -45,6 +45,12 @@ impl InFlight {
         self.0.is_empty()
     }
 
+    pub(super) fn has_renewal(&self) -> bool {
+        self.0
+            .iter()
+            .any(|entry| matches!(entry.request, Request::Store(RequestKind::Renew { .. })))
+    }
+
     pub(super) fn first_timeout(&self) -> Option<Instant> {
         self.0.iter().map(|entry| entry.respond_by).min()
     }

@@ -1,5 +1,6 @@
 //! One machine together with its requests. The engine has no task and no timer of its own.
 
+mod detach;
 mod history;
 mod in_flight;
 mod metrics;
@@ -47,6 +48,10 @@ pub(crate) struct Engine {
     released: Option<bool>,
     /// When the last step asked for the next one, or `NEVER`.
     alarm: Instant,
+    /// Whether a detach waits for a renewal.
+    detaching: bool,
+    /// Whether the lease is held for a job with a period, and so cannot be detached.
+    pub(crate) has_period: bool,
     usage: Usage,
 }
 
@@ -132,6 +137,8 @@ impl Engine {
             phase: Phase::Active,
             released: None,
             alarm: Instant::NEVER,
+            detaching: false,
+            has_period: false,
             usage: Usage::Acquiring,
         }
     }
@@ -170,6 +177,7 @@ impl Engine {
                 cx.waker().wake_by_ref();
             }
         }
+        self.wake_detach();
         step
     }
 

@@ -55,7 +55,8 @@ impl StatusPublisher {
         }
     }
 
-    /// Returns what is notified at the warning, the loss and the start of the release.
+    /// Returns what is notified at the warning, the loss and the start of the release, and when a
+    /// detach can go on.
     pub(crate) fn changed(&mut self) -> Arc<Notify> {
         Arc::clone(self.subscribers.get_or_insert_default().changed.get_or_insert_default())
     }

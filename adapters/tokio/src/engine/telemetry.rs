@@ -1,6 +1,6 @@
 //! Logs and metrics for a machine's events.
 
-use tenure_core::{Event, LossReason, Token};
+use tenure_core::{Event, LossReason, Reply, Token};
 use tenure_store::{Answer, LockName, StoreError};
 
 use super::metrics;
@@ -78,6 +78,13 @@ pub(super) fn request_sent(lock: &LockName, request: &str) {
 
 pub(super) fn replied(lock: &LockName, request: &str, response: &Response) {
     match response {
+        // These two have the nonce, with which a reader of the log could release the lease.
+        Response::Store(Answer { reply: Reply::Granted { token, promise, .. }, .. }) => {
+            tracing::trace!(%lock, request, reply = "Granted", %token, ?promise, "reply");
+        }
+        Response::Store(Answer { reply: Reply::Enqueued { term, retry_after, .. }, .. }) => {
+            tracing::trace!(%lock, request, reply = "Enqueued", ?term, ?retry_after, "reply");
+        }
         Response::Store(Answer { reply, .. }) => tracing::trace!(%lock, request, ?reply, "reply"),
         Response::Node(reply) => tracing::trace!(%lock, request, ?reply, "reply"),
         Response::Proclaimed => tracing::trace!(%lock, request, "reply"),

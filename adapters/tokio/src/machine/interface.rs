@@ -1,6 +1,8 @@
-use std::sync::Arc;
+use std::{sync::Arc, task::Poll};
 
-use tenure_core::{Basis, Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token};
+use tenure_core::{
+    Basis, DetachError, Detached, Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token,
+};
 
 use crate::request::{Request, Response};
 
@@ -26,6 +28,11 @@ pub(crate) trait Machine: Send {
 
     /// Replaces the value that a leader publishes. Other machines have none.
     fn proclaim(&mut self, _now: Instant, _value: Arc<[u8]>) {}
+
+    /// See [`tenure_core::Lease::detach`]. Callers refuse the other machines first.
+    fn detach(&mut self, _now: Instant) -> Poll<Result<Detached, DetachError>> {
+        Poll::Ready(Err(DetachError::NotHeld))
+    }
 
     /// Returns the time limit, if the machine has one.
     fn time_limit(&mut self) -> Option<&mut TimeLimit> {

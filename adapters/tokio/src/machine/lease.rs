@@ -1,4 +1,6 @@
-use tenure_core::{Held, Input, Instant, Lease, LossReason, OpId, Token};
+use std::task::Poll;
+
+use tenure_core::{DetachError, Detached, Held, Input, Instant, Lease, LossReason, OpId, Token};
 use tenure_store::Answer;
 
 use super::interface::{Machine, Output, loss_after_tick};
@@ -29,6 +31,10 @@ impl Machine for Lease {
 
     fn release_found_gone(&self) -> bool {
         Self::release_found_gone(self)
+    }
+
+    fn detach(&mut self, now: Instant) -> Poll<Result<Detached, DetachError>> {
+        Self::detach(self, now)
     }
 
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {

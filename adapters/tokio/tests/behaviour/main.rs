@@ -25,6 +25,7 @@ mod runtime;
 mod scoped;
 mod sharing;
 mod store;
+mod tickets;
 mod time;
 mod time_limit;
 mod waiters;

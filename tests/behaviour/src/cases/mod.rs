@@ -17,6 +17,7 @@ mod restarts;
 mod sharing_multi;
 mod sharing_permits;
 mod sharing_readers;
+mod tickets;
 mod tokens;
 mod waiting;
 
@@ -36,6 +37,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("sharing_readers", sharing_readers::CASES),
     ("sharing_permits", sharing_permits::CASES),
     ("sharing_multi", sharing_multi::CASES),
+    ("tickets", tickets::CASES),
     ("admin", admin::CASES),
     ("elections", elections::CASES),
     ("periods", periods::CASES),

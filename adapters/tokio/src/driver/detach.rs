@@ -1,0 +1,33 @@
+use std::task::Poll;
+
+use tenure_core::{DetachError, Detached};
+
+use super::view::LeaseView;
+use crate::engine::Engine;
+
+impl LeaseView {
+    /// Detaches the lease. That happens in the poll that returns the grant, so a future that is
+    /// dropped leaves the lease held.
+    pub(crate) async fn detach(&self) -> Result<Detached, DetachError> {
+        let changed = self.with_engine(|engine| engine.publisher().changed());
+        let changed = changed.ok_or(DetachError::NotHeld)?;
+        loop {
+            let notified = changed.notified();
+            let polled = self.with_engine(Engine::detach).ok_or(DetachError::NotHeld)?;
+            self.0.wake();
+            if let Poll::Ready(outcome) = polled {
+                return outcome;
+            }
+            notified.await;
+        }
+    }
+
+    /// Records that the lease is held for a job with a period.
+    pub(crate) fn set_has_period(&self) {
+        self.with_engine(|engine| engine.has_period = true);
+    }
+
+    pub(crate) fn has_period(&self) -> bool {
+        self.with_engine(|engine| engine.has_period).unwrap_or_default()
+    }
+}

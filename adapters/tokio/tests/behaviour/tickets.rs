@@ -1,0 +1,116 @@
+//! Detaching a lease while requests fail or wait, and using its ticket.
+
+use std::{pin::pin, time::Duration};
+
+use futures_lite::future::poll_once;
+use tenure::{ErrorKind, Guard, MultiGuard, Ticket, blocking, ticket};
+use tenure_core::Waiting;
+use tenure_memory::{Fault, Gate, Kind, MemoryStore};
+use tokio::time::sleep;
+
+use crate::{
+    time::soon,
+    world::{SECOND, TERM, World, name},
+};
+
+/// Returns a guard whose renewal has been sent, and is answered when the gate opens.
+async fn renewing(world: &World) -> (Guard, Gate) {
+    let (guard, gate) = (world.lock("a").acquire().await.unwrap(), Gate::new());
+    world.store.fail_next_of(Kind::Renew, Fault::HoldRequest(gate.clone()));
+    gate.arrived(1).await;
+    (guard, gate)
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_renews_or_releases_a_detached_lease() {
+    let world = World::new(Waiting::Poll);
+    let guard = world.lock("a").acquire().await.unwrap();
+    let (watch, stop) = (guard.watch(), guard.cancellation_token());
+    let ticket = guard.detach().await.unwrap();
+    assert!(!watch.is_held() && stop.is_cancelled() && watch.lost().await.is_none());
+    assert_eq!(format!("{ticket:?}"), "Ticket { lock: LockName(\"a\"), token: Token(1), .. }");
+    sleep(TERM - SECOND).await;
+    assert!(world.is_held("a"));
+    sleep(2 * SECOND).await;
+    assert!(!world.is_held("a"));
+    assert_eq!([Kind::Renew, Kind::Release].map(|kind| world.store.requests(kind)), [0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn detach_waits_for_a_renewal_in_flight() {
+    let world = World::new(Waiting::Poll);
+    let (guard, gate) = renewing(&world).await;
+    let mut detaching = pin!(guard.detach());
+    assert!(tokio::time::timeout(SECOND, &mut detaching).await.is_err());
+    gate.open();
+    let ticket = soon(detaching).await.unwrap();
+    assert!(ticket::release(&world.store, &ticket).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_detach_that_fails_or_is_dropped_releases_the_lease() {
+    let world = World::new(Waiting::Poll);
+    let (guard, _closed) = renewing(&world).await;
+    assert_eq!(soon(guard.detach()).await.unwrap_err().kind(), ErrorKind::Unreachable);
+    world.is_left_empty().await;
+
+    let (guard, _closed) = renewing(&world).await;
+    assert!(poll_once(guard.detach()).await.is_none());
+    world.is_left_empty().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn in_the_bindings_a_lease_stays_held_and_a_late_renewal_does_no_harm() {
+    let world = World::new(Waiting::Poll);
+    let (guard, gate) = renewing(&world).await;
+    let guard = MultiGuard::from(guard);
+    assert_eq!(soon(guard.detach_in_place()).await.unwrap_err().kind(), ErrorKind::Unreachable);
+    sleep(2 * TERM).await;
+    let ticket = soon(guard.detach_in_place()).await.unwrap();
+    ticket::extend(&world.store, &ticket, Some(10 * TERM)).await.unwrap();
+    gate.open();
+    sleep(5 * TERM).await;
+    assert!(world.is_held("a"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_lease_has_no_ticket() {
+    let world = World::new(Waiting::Poll);
+    let guard = world.lock("a").acquire().await.unwrap();
+    world.store.break_lease(&name("a"));
+    guard.lost().await;
+    assert_eq!(guard.detach().await.unwrap_err().kind(), ErrorKind::LeaseLost);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_are_retried_and_a_release_whose_answer_is_lost_still_counts() {
+    let world = World::new(Waiting::Poll);
+    let ticket = world.lock("a").acquire().await.unwrap().detach().await.unwrap();
+    let extend = |ttl| ticket::extend(&world.store, &ticket, Some(ttl));
+    world.store.fail_all(Some(Fault::NotSent));
+    assert_eq!(extend(TERM).await.unwrap_err().kind(), ErrorKind::Unreachable);
+    world.store.fail_all(None);
+    for ttl in [Duration::ZERO, Duration::MAX] {
+        assert_eq!(extend(ttl).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
+    }
+    world.store.fail_next(Fault::LoseRequest);
+    // The default drift bound takes a thousandth.
+    assert!(extend(1_000 * SECOND).await.unwrap() <= 999 * SECOND);
+    world.store.fail_next_of(Kind::Release, Fault::LoseAnswer);
+    assert!(ticket::release(&world.store, &ticket).await.unwrap());
+}
+
+#[test]
+fn a_thread_hands_a_lease_to_another() {
+    let memory = MemoryStore::new();
+    let store = blocking::connect_with(move || std::future::ready(Ok(memory.clone()))).unwrap();
+    let lock = blocking::Lock::builder(store.clone(), "a").term(100 * TERM).build().unwrap();
+    let text = lock.acquire().unwrap().detach().unwrap().expose().to_owned();
+    assert_eq!(lock.try_acquire().unwrap_err().kind(), ErrorKind::Busy);
+    let other = std::thread::spawn(move || {
+        let ticket = Ticket::parse(text).unwrap();
+        assert!(blocking::ticket::extend(&store, &ticket, None).unwrap() > 50 * TERM);
+        blocking::ticket::release(&store, &ticket).unwrap()
+    });
+    assert!(other.join().unwrap() && lock.try_acquire().is_ok());
+}

@@ -1,0 +1,157 @@
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use tenure::{
+    ErrorKind, Inspection, Lock, LockName, MultiGuard, MultiLock, Period, RwLock, Semaphore,
+    Store as _, StoreError, Ticket, admin, ticket,
+};
+use tenure_core::{Detached, RequestKind};
+use tenure_memory::MemoryStore;
+
+use crate::{
+    case::cases,
+    ground::{
+        Ground, TERM, ask, fresh_nonce, give_back, granted, is_taken, release, take, take_freed,
+        within,
+    },
+    subject::Client,
+};
+
+cases![
+    a_lease_is_detached_or_else_refused_and_released,
+    #[needs(Tickets)]
+    another_client_extends_a_lease_and_releases_it_to_a_waiter,
+    #[needs(Tickets)]
+    a_stale_ticket_leaves_a_new_holder_alone,
+    #[needs(Tickets)]
+    a_detached_lease_expires_and_is_not_revived,
+    #[needs(Tickets)]
+    a_late_renewal_does_not_undo_an_extension,
+    #[needs(Tickets)]
+    only_a_plain_exclusive_lock_is_detached,
+];
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+async fn a_lease_is_detached_or_else_refused_and_released(ground: &Ground) -> Result<()> {
+    let (client, lock) = (ground.client().await?, ground.lock().await?);
+    let foreign = detached(&Lock::new(MemoryStore::new(), ground.name())?).await?;
+    let (kind, cause) = if client.tickets().is_some() {
+        ensure!(ticket::release(&client, &detached(&lock).await?).await?);
+        (ErrorKind::InvalidArgument, "from another store (memory")
+    } else {
+        let cause = "does not support tickets";
+        fails(take(&lock).await?.detach().await, ErrorKind::Unsupported, cause)?;
+        (ErrorKind::Unsupported, cause)
+    };
+    fails(ticket::extend(&client, &foreign, None).await, kind, cause)?;
+    fails(ticket::release(&client, &foreign).await, kind, cause)?;
+    give_back(take_freed(&lock).await?).await
+}
+
+async fn another_client_extends_a_lease_and_releases_it_to_a_waiter(ground: &Ground) -> Result<()> {
+    let first = ground.builder(ground.client().await?, ground.name()).identify(Some("first"));
+    let ticket = detached(&first.build()?).await?;
+    let (client, lock) = (ground.client().await?, ground.lock().await?);
+    is_taken(&lock).await?;
+    for ttl in [Some(HOUR), Some(Duration::from_secs(1)), None] {
+        let left = ticket::extend(&client, &ticket, ttl).await?;
+        ensure!(HOUR / 2 < left && left < HOUR + TERM, "{left:?} after an extension by {ttl:?}");
+    }
+    let status = admin::status(&client, ticket.name()).await?;
+    let [grant] = status.grants.as_slice() else { bail!("{status:?}") };
+    ensure!(grant.token == Some(ticket.token()) && grant.remaining > Some(HOUR / 2), "{status:?}");
+    ensure!(grant.info.is_some() || !ground.traits().holder_info, "{status:?}");
+
+    let (next, released) = tokio::join!(take(&lock), ticket::release(&client, &ticket));
+    let next = next?;
+    ensure!(released? && next.token() > ticket.token());
+    give_back(next).await
+}
+
+async fn a_stale_ticket_leaves_a_new_holder_alone(ground: &Ground) -> Result<()> {
+    let (client, lock) = (ground.client().await?, ground.lock().await?);
+    let stale = detached(&lock).await?;
+    ensure!(ticket::release(&client, &stale).await?);
+    let guard = take(&lock).await?;
+    has_ended(&client, &stale).await?;
+    ensure!(remaining(&client, guard.name()).await?.is_some_and(|left| left < 2 * TERM));
+    give_back(guard).await
+}
+
+async fn a_detached_lease_expires_and_is_not_revived(ground: &Ground) -> Result<()> {
+    let (client, lock) = (ground.client().await?, ground.brief_lock().await?);
+    let ticket = detached(&lock).await?;
+    let expired = async {
+        while remaining(&client, lock.name()).await?.is_some() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        anyhow::Ok(())
+    };
+    within("the lease to expire", expired).await??;
+    has_ended(&client, &ticket).await?;
+    give_back(take_freed(&ground.lock().await?).await?).await
+}
+
+/// The renewal is sent on behalf of a holder that has given up on it and detached its lease since.
+async fn a_late_renewal_does_not_undo_an_extension(ground: &Ground) -> Result<()> {
+    let (client, nonce, name) =
+        (ground.client().await?, fresh_nonce(), LockName::new(ground.name())?);
+    let token = granted(ground, &client, nonce).await?;
+    let grant = Detached { nonce, token, ttl: TERM, drift: Default::default(), margin: TERM / 100 };
+    let tickets = client.tickets().context("no tickets")?;
+    ensure!(tickets.extend_grant(&name, grant, HOUR).await?.is_some());
+    ask(&client, ground.name(), RequestKind::Renew { nonce, term: TERM }).await?;
+    ensure!(remaining(&client, &name).await? > Some(HOUR / 2), "the renewal shortened the lease");
+    release(ground, &client, nonce).await
+}
+
+async fn only_a_plain_exclusive_lock_is_detached(ground: &Ground) -> Result<()> {
+    let client = ground.client().await?;
+    let lock = |name| ground.builder(client.clone(), format!("{}-{name}", ground.name()));
+    let both = MultiLock::new([lock("a").build()?, lock("b").build()?])?;
+    let permits = Semaphore::slots_only(lock("permits").build()?, 2)?;
+    let mut guards: Vec<(&str, MultiGuard)> = vec![
+        ("at_most", take(&lock("limited").at_most(HOUR).build()?).await?.into()),
+        ("several locks", within("both", both.acquire()).await??),
+        ("permit", within("a permit", permits.acquire()).await??.into()),
+    ];
+    if ground.traits().readers {
+        let shared = RwLock::from_lock(lock("shared").build()?)?;
+        guards.push(("reader", within("a reader", shared.read()).await??.into()));
+    }
+    if ground.traits().fenced {
+        let turn = within("a turn", lock("job").build()?.once_per(Period::of(HOUR))).await??;
+        guards.push(("period", turn.context("skipped")?.into_parts().0.into()));
+    }
+    for (cause, guard) in guards {
+        fails(guard.detach().await, ErrorKind::Unsupported, cause)?;
+    }
+    Ok(())
+}
+
+/// Acquires `lock`, and returns its ticket as another process would read it.
+async fn detached(lock: &Lock) -> Result<Ticket> {
+    let guard = take(lock).await?;
+    let token = guard.token();
+    let ticket: Ticket = within("the ticket", guard.detach()).await??.expose().parse()?;
+    ensure!(ticket.token() == token && ticket.name() == lock.name(), "{ticket:?}");
+    Ok(ticket)
+}
+
+async fn has_ended(client: &Client, ticket: &Ticket) -> Result<()> {
+    fails(ticket::extend(client, ticket, Some(HOUR)).await, ErrorKind::LeaseLost, "has ended")?;
+    ensure!(!ticket::release(client, ticket).await?, "a lease that had ended was released");
+    Ok(())
+}
+
+async fn remaining(client: &Client, name: &LockName) -> Result<Option<Duration>> {
+    let inspection = client.inspect(name).await?;
+    Ok(if let Inspection::Held { remaining, .. } = inspection { remaining } else { None })
+}
+
+fn fails<T>(result: Result<T, StoreError>, kind: ErrorKind, cause: &str) -> Result<()> {
+    let error = result.err().with_context(|| format!("no error with \"{cause}\""))?;
+    ensure!(error.kind() == kind && error.to_string().contains(cause), "{error:?}");
+    Ok(())
+}
