@@ -136,6 +136,14 @@ impl From<StoreError> for Failure {
     }
 }
 
+/// Converts the error of detaching a lease, or of a request with its ticket.
+pub(crate) fn of_ticket(error: &StoreError) -> Failure {
+    let failure = Failure::from(error);
+    let codes = [(ErrorKind::LeaseLost, LOST), (ErrorKind::InvalidArgument, USAGE)];
+    let code = codes.into_iter().find(|(kind, _)| *kind == error.kind());
+    Failure { code: code.map_or(failure.code, |(_, code)| code), ..failure }
+}
+
 impl From<TurnError> for Failure {
     fn from(error: TurnError) -> Self {
         let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);

@@ -26,6 +26,7 @@ mod seen;
 mod state;
 mod status;
 mod store;
+mod ticket;
 mod timestamp;
 mod usage;
 mod variables;
@@ -86,6 +87,9 @@ fn obey(cli: Cli) -> Result<u8, Failure> {
     }
     match cli.command {
         Command::Run(args) => block_on(run::main(*args)),
+        Command::Acquire(args) => block_on(run::acquire::main(args)),
+        Command::Extend(args) => block_on(ticket::extend(args)),
+        Command::Release(args) => block_on(ticket::release(args)),
         Command::Elect(args) => block_on(elect::main(args)),
         Command::Leader(args) => block_on(leader::main(args)),
         Command::Status(args) => block_on(status::main(args)),

@@ -26,6 +26,7 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
     };
     let sections = match command {
         Some("run") => notes::RUN,
+        Some("acquire" | "extend" | "release") => notes::TICKETS,
         Some("elect") => notes::ELECT,
         Some("list") => notes::LIST,
         Some("break") => notes::BREAK,

@@ -260,6 +260,43 @@ slot counts its own tokens.",
     ),
 ];
 
+pub(crate) const TICKETS: &[Section] = &[
+    (
+        "Examples",
+        "\
+TENURE_TICKET=$(tenure acquire --ttl 1h deploy)
+export TENURE_TICKET
+tenure extend --ttl 30m
+tenure release
+
+tenure acquire --no-wait deploy > ticket
+tenure release < ticket",
+    ),
+    (
+        "Tickets",
+        "\
+A ticket is a secret, so it is never an argument. It does not contain
+the store's URL: name the same store in each command. Tickets work on
+Redis (not RedLock), SQLite, and the lease tables of PostgreSQL, MySQL
+and SQL Server.
+
+Nothing stops the work when the lease ends, and two processes with one
+ticket are two holders. Send the fencing token with every write;
+`tenure extend --json` prints it.",
+    ),
+    (
+        "Exit status",
+        "\
+\x20 0  the lock was acquired, extended or released
+ 64  invalid arguments, a store without tickets, or a ticket that is
+     malformed or from another store
+ 69  the store is unreachable, or refused the request
+ 70  the lease has ended
+ 71  acquire could not print the ticket, and gave the lock back
+ 75  acquire found the lock held, and the wait is over (see -E)",
+    ),
+];
+
 pub(crate) const PERIOD: &[Section] = &[
     (
         "A record that is too far ahead",

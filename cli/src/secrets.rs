@@ -4,7 +4,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use tenure::StoreAddress;
+use tenure::{StoreAddress, Ticket};
 
 use crate::{calendar::Cron, exit::Failure};
 
@@ -50,6 +50,7 @@ pub(crate) fn check_label(label: &str) -> Result<(), Failure> {
 }
 
 fn check_published(option: &str, text: &str) -> Result<(), Failure> {
+    refuse_ticket(option, text)?;
     if has_credentials(text) {
         return Err(Failure::usage(format_args!(
             "{option} contains credentials, which every client of the store could read: leave them \
@@ -70,10 +71,11 @@ pub(crate) fn check_folder(folder: &OsStr) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns `text`, or a placeholder if it could be a URL, a login or a connection string.
+/// Returns `text`, or a placeholder if it could be a URL, a login, a connection string or a ticket.
 pub(crate) fn redact(text: &OsStr) -> OsString {
     let lossy = text.to_string_lossy();
     match lossy.split_once("://") {
+        None if lossy.contains("tenure1_") => "(hidden)".into(),
         Some((scheme, _)) if scheme.chars().all(is_scheme_char) => format!("{scheme}://…").into(),
         None if !lossy.contains(['@', '=']) => text.to_owned(),
         None if is_time_or_schedule(&lossy) => text.to_owned(),
@@ -105,6 +107,7 @@ fn is_time_or_schedule(text: &str) -> bool {
 
 fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {
     let text = text.to_string_lossy();
+    refuse_ticket(what, &text)?;
     let problem = if is_store_url(&text) {
         "is a store's URL"
     } else if has_credentials(&text) {
@@ -113,6 +116,16 @@ fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {
         return Ok(());
     };
     Err(Failure::usage(format_args!("{what} {problem}: {ADVICE}, and {instead}")))
+}
+
+fn refuse_ticket(what: &str, text: &str) -> Result<(), Failure> {
+    if Ticket::parse(text).is_ok() {
+        return Err(Failure::usage(format_args!(
+            "{what} is a ticket, which is a secret: only `tenure extend` and `tenure release` take \
+             one, from TENURE_TICKET or standard input"
+        )));
+    }
+    Ok(())
 }
 
 /// Also recognises quoted URLs, and the spellings of JDBC and SQLAlchemy.

@@ -76,9 +76,9 @@ fn replace_tips(error: &mut clap::Error) {
 
 fn subcommand_tip(word: &str, has_similar: bool) -> Option<&'static str> {
     match word {
-        "release" | "unlock" | "free" => Some(
-            "a lock is released when its command ends; to take it away from its holder, use \
-             `tenure break NAME --token N`",
+        "unlock" | "free" => Some(
+            "a lock is released when its command ends, or by `tenure release` with its ticket; to \
+             take it away from its holder, use `tenure break NAME --token N`",
         ),
         "ls" | "locks" => Some("`tenure list` shows the locks that are held"),
         _ if has_similar => None,

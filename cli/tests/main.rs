@@ -9,4 +9,5 @@ mod released;
 mod run;
 mod secrets;
 mod support;
+mod tickets;
 mod usage;

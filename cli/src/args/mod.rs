@@ -3,6 +3,7 @@
 mod period;
 mod run;
 mod store;
+mod ticket;
 
 use std::{ffi::OsString, os::fd::RawFd};
 
@@ -13,6 +14,7 @@ pub(crate) use self::{
     period::{Job, PeriodCommand},
     run::{Elect, Lease, MAX_LIMIT, Mode, Run, Schedule},
     store::{StoreArgs, StoreOperand},
+    ticket::{Acquire, Extend, WithTicket},
 };
 use crate::notes;
 
@@ -41,6 +43,26 @@ pub(crate) enum Command {
     #[command(after_long_help = notes::text(notes::RUN), override_usage = "\
         tenure run [OPTIONS] <NAME> [--] <CMD>...\n       tenure run [OPTIONS] <NAME> -c <STRING>")]
     Run(Box<Run>),
+    /// Take a lock for another process, and print its ticket
+    ///
+    /// Waits for the lock NAME, prints a ticket, and exits with the lock still taken. Nothing renews it:
+    /// it ends after --ttl, unless `tenure extend` or `tenure release` is run with the ticket, on any
+    /// machine. Prefer `tenure run` if one command can do the work.
+    #[command(after_long_help = notes::text(notes::TICKETS))]
+    Acquire(Acquire),
+    /// Keep the lock of a ticket for longer
+    ///
+    /// Reads the ticket from TENURE_TICKET, or from standard input if that is not set. Prints how many
+    /// whole seconds the lock can be relied on. It never shortens a lease, and never revives one that
+    /// has ended.
+    #[command(after_long_help = notes::text(notes::TICKETS))]
+    Extend(Extend),
+    /// Release the lock of a ticket
+    ///
+    /// Reads the ticket from TENURE_TICKET, or from standard input if that is not set. If its lease has
+    /// already ended, this exits 70 and leaves a later holder alone.
+    #[command(after_long_help = notes::text(notes::TICKETS))]
+    Release(WithTicket),
     /// Keep a command running on one machine of several
     ///
     /// Start it on every machine. The command runs only on the one that is elected. If the command

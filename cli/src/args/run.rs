@@ -46,6 +46,19 @@ pub(crate) struct Run {
     #[command(flatten)]
     pub(crate) lease: Lease,
 
+    #[command(flatten)]
+    pub(crate) waiting: Waiting,
+
+    #[command(flatten)]
+    pub(crate) mode: Mode,
+
+    #[command(flatten)]
+    pub(crate) schedule: Schedule,
+}
+
+/// What to do about a lock that is held.
+#[derive(Args)]
+pub(crate) struct Waiting {
     /// Wait at most this long for the lock, and for a store that is not up yet
     ///
     /// 0 means --no-wait. Without this option, tenure waits for the lock as long as necessary, but
@@ -53,23 +66,24 @@ pub(crate) struct Run {
     #[arg(short = 'w', long, visible_alias = "timeout", value_name = "DUR", help_heading = "Waiting",
           value_parser = duration::parse_or_zero, allow_hyphen_values = true,
           conflicts_with = "no_wait", overrides_with = "wait")]
-    pub(crate) wait: Option<Duration>,
+    wait: Option<Duration>,
 
     /// Fail at once if the lock is held
     #[arg(short = 'n', long, visible_aliases = ["nonblock", "nb"], alias = "nonblocking",
           overrides_with = "no_wait", help_heading = "Waiting")]
-    pub(crate) no_wait: bool,
+    no_wait: bool,
 
     /// The exit code if the lock is held and the wait is over
     #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY,
           overrides_with = "conflict_exit_code", help_heading = "Waiting")]
     pub(crate) conflict_exit_code: u8,
+}
 
-    #[command(flatten)]
-    pub(crate) mode: Mode,
-
-    #[command(flatten)]
-    pub(crate) schedule: Schedule,
+impl Waiting {
+    /// Returns how long to wait, or `None` for as long as necessary.
+    pub(crate) const fn limit(&self) -> Option<Duration> {
+        if self.no_wait { Some(Duration::ZERO) } else { self.wait }
+    }
 }
 
 /// Which locks are taken, and who may hold them at the same time.

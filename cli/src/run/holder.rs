@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use tenure::{
     Access, AcquireError, Clock as _, Due, ErrorKind, Instant, Lock, LockBuilder, LossReason,
-    ReadToken, Released, StoreError, SystemClock,
+    MultiGuard, ReadToken, Released, StoreError, SystemClock,
 };
 use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
@@ -72,10 +72,10 @@ pub(crate) enum Outcome<G> {
 
 impl<'a> Holder<'a> {
     /// Opens the store, calls `work`, and reports its failure. Returns the exit code.
-    pub(crate) async fn attend(
+    pub(crate) async fn attend<C>(
         request: Request,
-        command: Result<Invocation, Failure>,
-        work: impl AsyncFnOnce(&mut Holder<'_>, &Invocation) -> Result<u8, Failure>,
+        command: Result<C, Failure>,
+        work: impl AsyncFnOnce(&mut Holder<'_>, &C) -> Result<u8, Failure>,
     ) -> Result<u8, Failure> {
         let also: Vec<_> = request.locks.iter().skip(1).map(|(name, _)| &**name).collect();
         let report = |name, also| Report::new(name, also, request.lease.json, request.lease.quiet);
@@ -192,8 +192,31 @@ impl<'a> Holder<'a> {
         outcome
     }
 
+    /// Waits for `locks`, and announces the grant. Returns the exit code instead if a lock stays held,
+    /// which is `if_busy`, or if a signal comes first.
+    pub(super) async fn acquire(
+        &mut self,
+        locks: &tenure::Request,
+        if_busy: u8,
+    ) -> Result<Result<(MultiGuard, Option<Due>), u8>, Failure> {
+        match self.wait(async |wait| waiting::acquire(locks, wait).await).await {
+            Outcome::Granted(granted) => {
+                self.announce(&granted.0);
+                Ok(Ok(granted))
+            }
+            Outcome::Denied(AcquireError::Busy(_)) => {
+                self.report_busy().await;
+                Ok(Err(if_busy))
+            }
+            Outcome::Denied(error) => Err(error.into()),
+            Outcome::Failed(failure) => Err(failure),
+            Outcome::Hopeless => Ok(Err(if_busy)),
+            Outcome::Interrupted(code) => Ok(Err(code)),
+        }
+    }
+
     /// Reports who holds the lock that was refused.
-    pub(super) async fn report_busy(&self) {
+    async fn report_busy(&self) {
         let target = &self.targets[*self.contended.borrow()];
         let holders = target.holders().await;
         let behind_writer = target.access == Access::Shared && holders.has_readers();

@@ -1,5 +1,6 @@
 //! `tenure run`, and the supervision that it shares with `tenure elect`.
 
+pub(crate) mod acquire;
 mod ancestors;
 mod command;
 mod descendants;
@@ -25,10 +26,10 @@ pub(crate) use request::Request;
 pub(crate) use supervision::Ending;
 pub(crate) use wire::Leftovers;
 
-use std::{fs::OpenOptions, time::Duration};
+use std::fs::OpenOptions;
 
 use nix::unistd::{dup2_stdin, dup2_stdout};
-use tenure::{AcquireError, Due, MultiGuard};
+use tenure::{Due, MultiGuard};
 
 use self::{schedule::Schedule, supervision::Work};
 use crate::{args, exit::Failure, timestamp};
@@ -36,10 +37,9 @@ use crate::{args, exit::Failure, timestamp};
 /// Runs the command under the lock. Returns the exit code.
 pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let started = timestamp::now();
-    let args::Run { name, command, script, lease, mode, schedule, .. } = args;
+    let args::Run { name, command, script, lease, mode, schedule, waiting, .. } = args;
     let command = Invocation::of(&name, command, script);
-    let wait = if args.no_wait { Some(Duration::ZERO) } else { args.wait };
-    let request = Request::new(lease, name, mode, wait, args.at_most);
+    let request = Request::new(lease, name, mode, waiting.limit(), args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
     Holder::attend(request, command, async |holder, command| {
         let schedule = Schedule::of(schedule, started, holder.report())?;
@@ -47,19 +47,10 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
         if let Some(schedule) = &schedule {
             locks = schedule.add_to(locks)?;
         }
-        let (guard, due) =
-            match holder.wait(async |wait| waiting::acquire(&locks, wait).await).await {
-                Outcome::Granted(granted) => granted,
-                Outcome::Denied(AcquireError::Busy(_)) => {
-                    holder.report_busy().await;
-                    return Ok(args.conflict_exit_code);
-                }
-                Outcome::Denied(error) => return Err(error.into()),
-                Outcome::Failed(failure) => return Err(failure),
-                Outcome::Hopeless => return Ok(args.conflict_exit_code),
-                Outcome::Interrupted(code) => return Ok(code),
-            };
-        holder.announce(&guard);
+        let (guard, due) = match holder.acquire(&locks, waiting.conflict_exit_code).await? {
+            Ok(granted) => granted,
+            Err(code) => return Ok(code),
+        };
         let code = run_if_due(holder, &guard, command, leftovers, schedule.zip(due)).await;
         // The command's result matters more than a signal that only ended the release.
         holder.release(guard.remaining(), || guard.release()).await;

@@ -1,0 +1,62 @@
+//! The arguments of `tenure acquire`, `extend` and `release`.
+
+use std::{ffi::OsString, time::Duration};
+
+use clap::Args;
+
+use super::store::StoreArgs;
+use crate::duration;
+
+#[derive(Args)]
+pub(crate) struct Acquire {
+    /// The lock's name: any text, which is never treated as a path
+    #[arg(value_name = "NAME")]
+    pub(crate) name: OsString,
+
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
+
+    /// How long the lock stays taken, unless it is extended or released; nothing renews it
+    #[arg(long, value_name = "DUR", default_value = "30s", value_parser = duration::parse,
+          allow_hyphen_values = true)]
+    pub(crate) ttl: Duration,
+
+    /// A text that `tenure status` and `tenure list` show beside this holder
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) label: Option<String>,
+
+    /// Report events, with the fencing token, on standard error as one JSON object per line
+    #[arg(long)]
+    pub(crate) json: bool,
+
+    /// Report only failures
+    #[arg(short, long)]
+    pub(crate) quiet: bool,
+
+    #[command(flatten)]
+    pub(crate) waiting: super::run::Waiting,
+}
+
+#[derive(Args)]
+pub(crate) struct Extend {
+    /// Keep the lock for at least this long from now [default: the TTL that it was acquired with]
+    #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
+    pub(crate) ttl: Option<Duration>,
+
+    /// Print a JSON object with the name, the fencing token and the time left
+    #[arg(long)]
+    pub(crate) json: bool,
+
+    #[command(flatten)]
+    pub(crate) ticket: WithTicket,
+}
+
+#[derive(Args)]
+pub(crate) struct WithTicket {
+    #[command(flatten)]
+    pub(crate) store: StoreArgs,
+
+    /// Accepted only to be refused with advice
+    #[arg(hide = true)]
+    pub(crate) operands: Vec<OsString>,
+}

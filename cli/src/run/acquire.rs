@@ -1,0 +1,67 @@
+//! `tenure acquire`: waits like `tenure run`, and prints a ticket in place of running a command.
+
+use std::{
+    fs::File,
+    io::{self, Write as _, stdout},
+    os::fd::AsFd as _,
+    time::Duration,
+};
+
+use tenure::{Store, Ticket, ticket};
+
+use super::{holder::Holder, request::Request};
+use crate::{
+    args,
+    exit::{self, Failure},
+};
+
+/// The default of `tenure run --release-timeout`.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Acquires the lock and leaves it taken. Returns the exit code.
+pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
+    let args::Acquire { name, store, ttl, label, json, quiet, waiting } = args;
+    let lease = args::Lease {
+        store,
+        ttl,
+        grace: None,
+        release_timeout: RELEASE_TIMEOUT,
+        label,
+        json,
+        quiet,
+    };
+    let request = Request { wait: waiting.limit(), ..Request::exclusive(lease, name) };
+    Holder::attend(request, Ok(()), async |holder, ()| {
+        let store = holder.lock().store().clone();
+        if store.tickets().is_none() {
+            return Err(Failure::unsupported(
+                "this store does not support tickets: use `tenure run`, or give --store for Redis \
+                 (not RedLock), SQLite, or the lease table of PostgreSQL, MySQL or SQL Server",
+            ));
+        }
+        let guard = match holder.acquire(&holder.request()?, waiting.conflict_exit_code).await? {
+            Ok((guard, _)) => guard,
+            Err(code) => return Ok(code),
+        };
+        let ticket = match guard.detach_in_place().await {
+            Ok(ticket) => ticket,
+            Err(error) => {
+                holder.release(guard.remaining(), || guard.release()).await;
+                return Err(exit::of_ticket(&error));
+            }
+        };
+        let Err(error) = print(&ticket) else { return Ok(0) };
+        let outcome = match ticket::release(&store, &ticket).await {
+            Ok(_) => "the lock was released".to_owned(),
+            Err(error) => format!("the lock stays taken until its TTL ends: {error}"),
+        };
+        Err(Failure::system(format_args!("cannot print the ticket: {error}; {outcome}")))
+    })
+    .await
+}
+
+/// Writes through a descriptor of its own, because `Stdout` ignores one that is not open for writing.
+fn print(ticket: &Ticket) -> io::Result<()> {
+    let mut output = File::from(stdout().as_fd().try_clone_to_owned()?);
+    output.write_all(format!("{}\n", ticket.expose()).as_bytes())
+}

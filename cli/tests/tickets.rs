@@ -1,0 +1,80 @@
+//! `tenure acquire`, `extend` and `release`, on SQLite.
+#![cfg(feature = "sqlite")]
+
+use std::process::Output;
+
+use crate::support::{Home, objects, stderr, stdout};
+
+/// Runs a shell line whose store is a database in `home`.
+fn run(home: &Home, line: &str) -> Output {
+    home.shell(line).env("TENURE_STORE", "sqlite:locks.db").output().unwrap()
+}
+
+/// Checks the exit code, and that standard error has `text` and no part of the file `ticket`.
+#[track_caller]
+fn expect(home: &Home, line: &str, code: i32, text: &str) -> String {
+    let output = run(home, line);
+    let errors = stderr(&output);
+    assert_eq!(output.status.code(), Some(code), "{line}: {errors}");
+    assert!(errors.contains(text), "{line}: {errors}");
+    assert!(!errors.contains("Nonce"), "{line}: {errors}");
+    let ticket = std::fs::read_to_string(home.folder.path().join("ticket")).unwrap_or_default();
+    assert!(ticket.get(8..24).is_none_or(|secret| !errors.contains(secret)), "{line}: {errors}");
+    stdout(&output)
+}
+
+#[test]
+fn a_lock_outlasts_acquire_and_ends_with_release() {
+    let home = Home::new();
+    let ticket = expect(&home, "tenure -v acquire --ttl 1h --label step-1 job | tee ticket", 0, "");
+    assert!(ticket.starts_with("tenure1_") && ticket.lines().count() == 1, "{ticket}");
+    assert_eq!(expect(&home, "tenure acquire -n job", 75, "step-1"), "");
+    expect(&home, "tenure acquire -w 10ms -E 3 job", 3, "step-1");
+
+    let left = expect(&home, "tenure -v extend --ttl 2h < ticket", 0, "");
+    assert!((3_600..7_200).contains(&left.trim().parse().unwrap()), "{left}");
+    let json = expect(&home, "TENURE_TICKET=$(cat ticket) tenure extend --json --ttl 1s", 0, "");
+    let object = &objects(&json)[0];
+    assert_eq!((&object["name"], &object["token"]), (&"job".into(), &1.into()));
+    assert!(object["remaining_ms"].as_u64() > Some(3_600_000), "{json}");
+
+    assert_eq!(expect(&home, "tenure -v release < ticket", 0, ""), "");
+    expect(&home, "tenure acquire -n --ttl 1h job", 0, "");
+    expect(&home, "tenure extend < ticket", 70, "has ended");
+    expect(&home, "tenure release < ticket", 70, "had already ended");
+    expect(&home, "tenure status job", 75, "");
+}
+
+#[test]
+fn a_ticket_that_cannot_be_printed_gives_the_lock_back() {
+    let home = Home::new();
+    for redirect in [">/dev/full", "1</dev/null"] {
+        expect(&home, &format!("tenure acquire -n --ttl 1h job {redirect}"), 71, "was released");
+        expect(&home, "tenure status job", 0, "");
+    }
+}
+
+#[test]
+fn mistakes_are_named_and_never_show_the_ticket() {
+    let home = Home::new();
+    expect(&home, "tenure acquire --ttl 1h job > ticket", 0, "");
+    for (line, text) in [
+        ("tenure release $(cat ticket)", "TENURE_TICKET"),
+        ("tenure extend --ttl $(cat ticket)", "(hidden)"),
+        ("tenure release --store $(cat ticket) < ticket", ""),
+        ("tenure $(cat ticket)", "(hidden)"),
+        ("tenure acquire $(cat ticket)", "is a ticket"),
+        ("tenure status $(cat ticket)", "is a ticket"),
+        ("tenure release", "standard input has no ticket"),
+        ("TENURE_TICKET= tenure release < ticket", "TENURE_TICKET has no ticket"),
+        ("cut -c-50 ticket | tenure release", "truncated"),
+        ("cut -c2- ticket | tenure extend", "not a ticket"),
+        ("tenure extend --ttl 366d < ticket", "365 days"),
+        ("tenure release --store sqlite:other.db < ticket", "from another store"),
+        ("tenure release --store ./folder < ticket", "does not support tickets"),
+        ("tenure acquire --store ./folder job", "does not support tickets"),
+    ] {
+        assert_eq!(expect(&home, line, 64, text), "");
+    }
+    expect(&home, "ln -s locks.db link.db; tenure release --store sqlite:link.db < ticket", 0, "");
+}
