@@ -89,9 +89,10 @@ impl Lease {
         self.watch.check().err().map(describe)
     }
 
+    /// Whether the lease was released or detached.
     #[getter]
     fn released(&self) -> bool {
-        locked(&self.grant).is_none()
+        locked(&self.grant).is_none() || (!self.watch.is_held() && self.watch.check().is_ok())
     }
 
     fn should_stop(&self) -> bool {
@@ -149,6 +150,16 @@ impl Lease {
         })
     }
 
+    /// Completes with the ticket's text.
+    fn detach(&self) -> Result<Operation> {
+        let Grant::Locks(guard, _) = &*self.grant()? else {
+            let text = "a leadership cannot be detached: tickets are for plain exclusive locks";
+            return Err(Error::new(ErrorKind::Unsupported, text));
+        };
+        let detaching = guard.detach_in_place();
+        Ok(Operation::new(async move { Ok(detaching.await?.expose().to_owned()) }))
+    }
+
     fn proclaim(&self, value: &[u8]) -> Result<()> {
         if let Grant::Leader(leader) = &*self.grant()? {
             leader.proclaim(value);
@@ -175,7 +186,7 @@ impl Drop for Lease {
     /// The protected work may still run: in a daemon thread while the interpreter clears its
     /// objects, or after an `acquire()` whose result was discarded.
     fn drop(&mut self) {
-        if *self.kept.get_mut() && self.watch.check().is_ok() {
+        if *self.kept.get_mut() && self.watch.is_held() {
             mem::forget(locked(&self.grant).take());
         }
     }

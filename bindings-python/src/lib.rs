@@ -15,6 +15,7 @@ mod mailbox;
 mod operation;
 mod settings;
 mod store;
+mod ticket;
 
 use pyo3::prelude::*;
 
@@ -34,6 +35,7 @@ mod _native {
         operation::Operation,
         settings::{Period, Settings},
         store::{Store, connect, init, schema, slot_name},
+        ticket::Ticket,
     };
 
     #[pymodule_export]

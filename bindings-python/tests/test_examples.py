@@ -3,6 +3,7 @@
 import asyncio
 import io
 import runpy
+import sys
 from datetime import datetime, timezone
 from pathlib import Path
 
@@ -10,16 +11,17 @@ import httpx
 import pytest
 from django.core.management import CommandError, call_command
 
-from support import free_port
+import tenure
+from support import ENDS_WITH_PARENT, PASSWORD, TIMEOUT, eventually, free_port, is_free, program
 
 EXAMPLES = Path(__file__).parents[2] / "examples/python"
 
 
 @pytest.fixture
 def load(monkeypatch):
-    def load(program, address):
+    def load(example, address):
         monkeypatch.setenv("TENURE_STORE", address)
-        return runpy.run_path(str(EXAMPLES / program))
+        return runpy.run_path(str(EXAMPLES / example))
 
     return load
 
@@ -50,3 +52,24 @@ def test_the_django_command_runs_once_a_day_and_loads_without_a_server(load, red
     command = load("send_invoices.py", f"redis://127.0.0.1:{free_port()}")["Command"]
     with pytest.raises(CommandError):
         run(command)
+
+
+def test_a_celery_task_is_unique_from_enqueue_to_finish(
+    load, monkeypatch, redis_server, redis_url, redis_store
+):
+    monkeypatch.setenv("CELERY_BROKER_URL", f"redis://:{PASSWORD}@127.0.0.1:{redis_server.port}/2")
+    example = load("celery_export.py", redis_url)
+    with example["app"]:
+        example["enqueue"](7)
+        with pytest.raises(tenure.Busy):
+            example["enqueue"](7)
+    (holder,) = redis_store.status("export:7").holders
+
+    celery = [*ENDS_WITH_PARENT, sys.executable, "-B", "-m", "celery", "--workdir", EXAMPLES]
+    options = "--concurrency 1 --loglevel INFO --without-mingle --without-gossip"
+    with program(*celery, "-A", "celery_export", "worker", *options.split()) as worker:
+        eventually(lambda: worker.poll() is not None or is_free(redis_store, "export:7"))
+        worker.terminate()
+        log = "".join(worker.communicate(timeout=TIMEOUT))
+    assert log.count(f"account 7, page 2, fencing token {holder.token}") == 1, log
+    assert "tenure1_" not in log

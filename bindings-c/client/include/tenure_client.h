@@ -531,6 +531,36 @@ tenure_client_status tenure_client_get_period(tenure_client_lease lease,
 // release reveals; its message says so.
 tenure_client_status tenure_client_done(tenure_client_lease lease);
 
+// Stops holding and renewing the lease, leaves it in the store, and writes its ticket: a string with
+// which any process can extend or release it. Free the ticket with free(). It is a secret, so keep it
+// out of logs and command lines. Two processes with one ticket would be two holders with one token, so
+// fence every write.
+//
+// After TENURE_CLIENT_OK the handle is invalid, and the lease ends with its TTL unless it is extended.
+// Otherwise `*ticket` is NULL and the lease is unchanged, so release it or call this again:
+// TENURE_CLIENT_UNREACHABLE means that its last renewal failed or was not answered, and
+// TENURE_CLIENT_UNSUPPORTED that it is not a plain exclusive lock on a store with tickets.
+tenure_client_status tenure_client_detach(tenure_client_lease lease,
+                                          char **ticket);
+
+// Makes the ticket's lease last for at least `ttl_ms` from now, or with 0 for its own TTL. It never
+// shortens the lease. Unless `remaining_ms` is NULL, writes how long the caller can rely on it.
+//
+// Returns TENURE_CLIENT_LEASE_LOST if the lease has ended, and TENURE_CLIENT_INVALID_ARGUMENT if the
+// ticket is malformed or from another store. A request that fails is retried for 5 s.
+tenure_client_status tenure_client_extend_ticket(tenure_client_store store,
+                                                 const char *ticket,
+                                                 uint64_t ttl_ms,
+                                                 int64_t *remaining_ms);
+
+// Releases the ticket's lease, and never a later holder's. The statuses are those of
+// tenure_client_extend_ticket(): after TENURE_CLIENT_LEASE_LOST, the work may have overlapped with
+// another holder's.
+tenure_client_status tenure_client_release_ticket(tenure_client_store store, const char *ticket);
+
+// Writes the fencing token of the ticket's lease. Nothing is sent to the store.
+tenure_client_status tenure_client_ticket_token(const char *ticket, uint64_t *token);
+
 #ifdef __cplusplus
 }  // extern "C"
 #endif  // __cplusplus

@@ -36,6 +36,8 @@ mod election;
 
 mod period;
 
+mod ticket;
+
 pub use acquire::*;
 pub use boundary::TENURE_CLIENT_FOREVER;
 pub use canceller::*;
@@ -49,4 +51,5 @@ pub use options::*;
 pub use period::*;
 pub use status::*;
 pub use store::*;
+pub use ticket::*;
 pub use version::*;

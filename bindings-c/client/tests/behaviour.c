@@ -607,6 +607,44 @@ static void a_required_guarantee_is_enforced(void)
         EXPECT(UNSUPPORTED, tenure_client_acquire(store, BYTES("required"), &options, 0, &lease));
 }
 
+static void a_ticket_extends_and_releases_only_its_own_grant(void)
+{
+    tenure_client_lease lease = take(store, "ticket", OPTIONS(.at_most_ms = 600000));
+    char *ticket;
+    EXPECT(UNSUPPORTED, tenure_client_detach(lease, &ticket));
+    SAYS("at_most");
+    REQUIRE(ticket == NULL);
+    OK(tenure_client_release(lease));
+
+    lease = take(store, "ticket", OPTIONS(.ttl_ms = 600000));
+    uint64_t token = token_of(lease), carried;
+    if (strncmp(url, "redis:", 6) != 0 && strncmp(url, "postgres:", 9) != 0 && strncmp(url, "mysql:", 6) != 0) {
+        EXPECT(UNSUPPORTED, tenure_client_detach(lease, &ticket));
+        SAYS("does not support tickets");
+        OK(tenure_client_release(lease));
+        return;
+    }
+    OK(tenure_client_detach(lease, &ticket));
+    EXPECT(INVALID_HANDLE, tenure_client_release(lease));
+    OK(tenure_client_ticket_token(ticket, &carried));
+    REQUIRE(carried == token && is_busy(store, "ticket", NULL));
+    int64_t remaining;
+    OK(tenure_client_extend_ticket(store, ticket, 3600000, &remaining));
+    REQUIRE(remaining > 600000 && remaining < 3600000);
+    OK(tenure_client_extend_ticket(store, ticket, 0, NULL));
+    OK(tenure_client_release_ticket(store, ticket));
+
+    lease = take(store, "ticket", NULL);
+    EXPECT(LEASE_LOST, tenure_client_extend_ticket(store, ticket, 0, &remaining));
+    EXPECT(LEASE_LOST, tenure_client_release_ticket(store, ticket));
+    OK(tenure_client_release(lease));
+    ticket[40] = 0;
+    EXPECT(INVALID_ARGUMENT, tenure_client_release_ticket(store, ticket));
+    SAYS("truncated");
+    EXPECT(INVALID_ARGUMENT, tenure_client_release_ticket(store, NULL));
+    free(ticket);
+}
+
 static void (*cases[])(void) = {
     one_holds_and_the_next_has_a_higher_token,
     threads_exclude_each_other,
@@ -634,6 +672,7 @@ static void (*cases[])(void) = {
     a_semaphore_admits_its_limit,
     a_multi_lock_takes_all_or_nothing_in_any_order,
     a_required_guarantee_is_enforced,
+    a_ticket_extends_and_releases_only_its_own_grant,
 };
 
 static void *run(void *index)

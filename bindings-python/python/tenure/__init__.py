@@ -31,6 +31,7 @@ from ._lock import Lock, RwLock
 from ._native import VERSION
 from ._reports import Guarantees, Holder, LockStatus
 from ._store import Store, connect, connect_async, init, init_async, schema
+from ._ticket import Ticket
 
 __version__ = VERSION
 
@@ -63,6 +64,7 @@ __all__ = [
     "StaleToken",
     "Store",
     "TenureError",
+    "Ticket",
     "TlsError",
     "Unreachable",
     "UnsafeSettings",

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Optional
@@ -19,6 +20,7 @@ from ._frames import Place, current_task, iterated_generator
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
 from ._threads import start_thread
+from ._ticket import Ticket
 from ._time import utc
 from ._waiting import run, run_async, wait, wait_async, watch
 
@@ -75,7 +77,7 @@ class BaseLease(BlockManager):
         """Raise `LeaseLost` unless the lease is valid."""
         loss = self._native.loss()
         if self._released:
-            loss = self._loss or ("released", "the lease has been released")
+            loss = self._loss or ("released", "the lease has been released or detached")
         if loss is not None:
             raise self._error(loss)
 
@@ -134,6 +136,24 @@ class BaseLease(BlockManager):
         answered = release is not None and await wait_async(release, self._native.attempt_timeout)
         flush_events(0)
         return release is not None and answered and self._finish_release(release)
+
+    def detach(self) -> Ticket:
+        """Stop holding and renewing the lease, and leave it in the store for another process.
+
+        It lasts until one TTL after its grant or its last renewal, unless it is extended with the
+        ticket. Nothing here releases it afterwards, not even the end of its block.
+
+        After an error the lease is unchanged. `Unreachable` means that its last renewal failed or
+        was not answered, and `Unsupported` that it is not a plain exclusive lock on a store with
+        tickets.
+        """
+        with self._detaching() as operation:
+            return Ticket(run(operation))
+
+    async def detach_async(self) -> Ticket:
+        """Like `detach`, for asyncio."""
+        with self._detaching() as operation:
+            return Ticket(await run_async(operation))
 
     if TYPE_CHECKING:
 
@@ -200,6 +220,18 @@ class BaseLease(BlockManager):
         finally:
             self._native.release()
             forget(self._places)
+
+    @contextlib.contextmanager
+    def _detaching(self) -> Iterator[Operation[str]]:
+        self.check()
+        try:
+            yield self._native.detach()
+        except LeaseLost:
+            self.check()  # This error has the reason.
+            raise
+        finally:
+            if self._released:
+                self._native.release()  # It sends nothing, and lets go of the connection.
 
     def _report_loss(self, error: BaseException | None) -> None:
         """Raise the loss of a released lease, unless that would hide the block's own `error`."""

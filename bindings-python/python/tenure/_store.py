@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Optional, TypeVar, Union
 
 from . import _native
-from ._arguments import Duration, Name, Options, Settings, encode
+from ._arguments import Duration, Name, Options, Settings, encode, seconds
 from ._connection import Connection, Derived
 from ._election import Election
 from ._fence import Fence
@@ -19,6 +19,7 @@ from ._nesting import Claim
 from ._period import Time, native_period
 from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
+from ._ticket import AnyTicket, loss_is_gone, native_ticket
 
 if sys.version_info >= (3, 11):
     from typing import Unpack
@@ -218,6 +219,36 @@ class Store:
     def fence(self, name: Name) -> Fence:
         """Return the store's fence for the lock `name`."""
         return Fence(self._connection, encode("name", name))
+
+    def extend(self, ticket: AnyTicket, ttl: Optional[Duration] = None) -> float:
+        """Make a detached lease last for at least `ttl` from now, by default its own TTL.
+
+        Returns the seconds for which it can be relied on. It never shortens a lease. Raises
+        `LeaseLost` if the lease has ended, and `InvalidArgument` if the ticket is malformed or from
+        another store. A request that fails is retried for 5 s.
+        """
+        native, length = native_ticket(ticket), seconds("ttl", ttl)
+        with loss_is_gone():
+            return request(native.extend(self._connection.get(), length))
+
+    async def extend_async(self, ticket: AnyTicket, ttl: Optional[Duration] = None) -> float:
+        """Like `extend`, for asyncio."""
+        native, length = native_ticket(ticket), seconds("ttl", ttl)
+        with loss_is_gone():
+            return await request_async(native.extend(await self._connection.get_async(), length))
+
+    def release(self, ticket: AnyTicket) -> bool:
+        """Release a detached lease, and never a later holder's.
+
+        Returns `False` if it had already ended, so that another holder may have overlapped with
+        the work. Other errors are as for `extend`.
+        """
+        return request(native_ticket(ticket).release(self._connection.get()))
+
+    async def release_async(self, ticket: AnyTicket) -> bool:
+        """Like `release`, for asyncio."""
+        native = native_ticket(ticket)
+        return await request_async(native.release(await self._connection.get_async()))
 
     def status(self, name: Name) -> LockStatus:
         """Return who holds a lock. This is for monitoring; never base a decision to write on it."""

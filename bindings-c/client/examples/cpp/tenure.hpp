@@ -2,6 +2,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstdlib>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <stop_token>
@@ -35,6 +37,18 @@ public:
         if (handle_.id != 0)
             tenure_client_close(handle_);
     }
+
+    // Makes a detached lease last for at least `ttl`, and returns how long it can be relied on.
+    std::chrono::milliseconds extend(const std::string &ticket, std::chrono::milliseconds ttl = {}) const
+    {
+        int64_t remaining = 0;
+        require(tenure_client_extend_ticket(handle_, ticket.c_str(), static_cast<uint64_t>(ttl.count()), &remaining));
+        return std::chrono::milliseconds(remaining);
+    }
+
+    // Releases a detached lease, or throws an Error of the kind TENURE_CLIENT_LEASE_LOST if it had ended.
+    void release(const std::string &ticket) const { require(tenure_client_release_ticket(handle_, ticket.c_str())); }
+
     tenure_client_store handle() const { return handle_; }
 
 private:
@@ -57,7 +71,11 @@ public:
     }
     Lease(const Lease &) = delete;
     Lease &operator=(const Lease &) = delete;
-    ~Lease() { tenure_client_release(handle_); }
+    ~Lease()
+    {
+        if (handle_.id != 0)
+            tenure_client_release(handle_);
+    }
 
     // The fencing token. Send it with every write.
     uint64_t token() const
@@ -72,6 +90,15 @@ public:
 
     // Throws an Error that says why, if the work must stop.
     void check() const { require(tenure_client_wait_stopping(handle_, 0)); }
+
+    // Leaves the lease in the store for another process, and returns its ticket, which is a secret.
+    std::string detach()
+    {
+        char *ticket = nullptr;
+        require(tenure_client_detach(handle_, &ticket));
+        handle_ = {};
+        return std::unique_ptr<char, void (*)(void *)>(ticket, std::free).get();
+    }
 
     tenure_client_lease handle() const { return handle_; }
 

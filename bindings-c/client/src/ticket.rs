@@ -1,0 +1,117 @@
+use std::{ffi::c_char, time::Duration};
+
+use tenure::{Ticket, blocking};
+
+use crate::{
+    boundary::{Output, call, text},
+    error::{Error, Result, c_string},
+    handles,
+    lease::tenure_client_lease,
+    lease_state::{AnyGuard, Lease},
+    status::tenure_client_status::{
+        self, TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_OTHER, TENURE_CLIENT_UNSUPPORTED,
+    },
+    store::{OpenStore, tenure_client_store},
+};
+
+/// Stops holding and renewing the lease, leaves it in the store, and writes its ticket: a string with
+/// which any process can extend or release it. Free the ticket with free(). It is a secret, so keep it
+/// out of logs and command lines. Two processes with one ticket would be two holders with one token, so
+/// fence every write.
+///
+/// After TENURE_CLIENT_OK the handle is invalid, and the lease ends with its TTL unless it is extended.
+/// Otherwise `*ticket` is NULL and the lease is unchanged, so release it or call this again:
+/// TENURE_CLIENT_UNREACHABLE means that its last renewal failed or was not answered, and
+/// TENURE_CLIENT_UNSUPPORTED that it is not a plain exclusive lock on a store with tickets.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_detach(
+    lease: tenure_client_lease,
+    ticket: *mut *mut c_char,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let output = unsafe { Output::handle("ticket", ticket) }?;
+        let state = handles::get::<Lease>(lease.id)?;
+        let detaching = state.with(|any| match any {
+            AnyGuard::Locks(guard) => Ok(guard.as_async().detach_in_place()),
+            AnyGuard::Leader(_) => Err(Error::new(
+                TENURE_CLIENT_UNSUPPORTED,
+                "a leadership cannot be detached: tickets are for plain exclusive locks",
+            )),
+        })??;
+        let text = c_string(blocking::Pending::new(detaching).wait()?.expose());
+        // This only ends the handle and its callbacks, unless another thread has just done so.
+        drop(handles::remove::<Lease>(lease.id).and_then(|state| state.begin_release()));
+        // SAFETY: `text` ends with a NUL.
+        let copy = unsafe { libc::strdup(text.as_ptr()) };
+        output.write(copy);
+        let no_memory = || Error::new(TENURE_CLIENT_OTHER, "out of memory for the ticket");
+        (!copy.is_null()).then_some(()).ok_or_else(no_memory)
+    })
+}
+
+/// Makes the ticket's lease last for at least `ttl_ms` from now, or with 0 for its own TTL. It never
+/// shortens the lease. Unless `remaining_ms` is NULL, writes how long the caller can rely on it.
+///
+/// Returns TENURE_CLIENT_LEASE_LOST if the lease has ended, and TENURE_CLIENT_INVALID_ARGUMENT if the
+/// ticket is malformed or from another store. A request that fails is retried for 5 s.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_extend_ticket(
+    store: tenure_client_store,
+    ticket: *const c_char,
+    ttl_ms: u64,
+    remaining_ms: *mut i64,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let (ticket, output) = unsafe {
+            let output =
+                (!remaining_ms.is_null()).then(|| Output::new("remaining_ms", remaining_ms));
+            (parse(ticket)?, output.transpose()?)
+        };
+        let ttl = (ttl_ms != 0).then(|| Duration::from_millis(ttl_ms));
+        let store = handles::get::<OpenStore>(store.id)?;
+        let left = blocking::ticket::extend(&store.client, &ticket, ttl)?;
+        output.inspect(|output| output.write(left.as_millis().try_into().unwrap_or(i64::MAX)));
+        Ok(())
+    })
+}
+
+/// Releases the ticket's lease, and never a later holder's. The statuses are those of
+/// tenure_client_extend_ticket(): after TENURE_CLIENT_LEASE_LOST, the work may have overlapped with
+/// another holder's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_release_ticket(
+    store: tenure_client_store,
+    ticket: *const c_char,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let ticket = unsafe { parse(ticket) }?;
+        let store = handles::get::<OpenStore>(store.id)?;
+        let ended = || Error::new(TENURE_CLIENT_LEASE_LOST, "the ticket's lease had already ended");
+        blocking::ticket::release(&store.client, &ticket)?.then_some(()).ok_or_else(ended)
+    })
+}
+
+/// Writes the fencing token of the ticket's lease. Nothing is sent to the store.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_ticket_token(
+    ticket: *const c_char,
+    token: *mut u64,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let (ticket, output) = unsafe { (parse(ticket)?, Output::new("token", token)?) };
+        output.write(ticket.token().get());
+        Ok(())
+    })
+}
+
+/// # Safety
+///
+/// The same as for [`text`].
+unsafe fn parse(ticket: *const c_char) -> Result<Ticket> {
+    // SAFETY: guaranteed by the caller.
+    Ok(Ticket::parse(unsafe { text("ticket", ticket) }?)?)
+}

@@ -1,0 +1,43 @@
+//! The ticket of a detached lease.
+
+use pyo3::prelude::*;
+use tenure::ticket;
+
+use crate::{convert::duration, error::Result, operation::Operation, store::Store};
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct Ticket(tenure::Ticket);
+
+#[pymethods]
+impl Ticket {
+    #[new]
+    fn new(text: &[u8]) -> Result<Self> {
+        Ok(Self(tenure::Ticket::parse(text)?))
+    }
+
+    #[getter]
+    fn name(&self) -> &[u8] {
+        self.0.name().as_bytes()
+    }
+
+    #[getter]
+    fn token(&self) -> u64 {
+        self.0.token().get()
+    }
+
+    fn expose(&self) -> &str {
+        self.0.expose()
+    }
+
+    fn extend(&self, store: &Store, ttl: Option<f64>) -> Operation {
+        let (store, ticket) = (store.0.clone(), self.0.clone());
+        Operation::new(async move {
+            Ok(ticket::extend(&store, &ticket, ttl.map(duration)).await?.as_secs_f64())
+        })
+    }
+
+    fn release(&self, store: &Store) -> Operation {
+        let (store, ticket) = (store.0.clone(), self.0.clone());
+        Operation::new(async move { Ok(ticket::release(&store, &ticket).await?) })
+    }
+}
