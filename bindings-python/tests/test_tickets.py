@@ -117,3 +117,12 @@ def test_the_command_and_a_fair_waiter_hand_over_a_whole_ttl(
     assert redis_client.keys(record)
     assert store.release(ticket)
     assert not redis_client.keys(record)
+
+
+def test_closing_a_store_leaves_its_detached_lease(redis_url, redis_store, name):
+    with tenure.connect(redis_url) as store:
+        ticket = store.lock(name, ttl=HOUR).acquire().detach()
+    with pytest.raises(tenure.TenureError) as refusal:
+        store.release(ticket)
+    assert refusal.value.kind == "closed"
+    assert redis_store.release(ticket)
