@@ -4,9 +4,11 @@ use std::{
     fs::File,
     io::{self, Write as _, stdout},
     os::fd::AsFd as _,
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
+use nix::libc;
 use tenure::{Store, Ticket, ticket};
 
 use super::{holder::Holder, request::Request};
@@ -17,6 +19,21 @@ use crate::{
 
 /// The default of `tenure run --release-timeout`.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
+
+static STDOUT_WAS_CLOSED: AtomicBool = AtomicBool::new(false);
+
+/// Runs before Rust's runtime replaces a closed standard output with /dev/null.
+#[cfg(target_os = "linux")]
+#[used]
+#[unsafe(link_section = ".init_array")]
+static CHECK_STDOUT: extern "C" fn() = {
+    extern "C" fn check() {
+        // SAFETY: it only reads the flags of a descriptor, which need not be open.
+        let is_closed = unsafe { libc::fcntl(libc::STDOUT_FILENO, libc::F_GETFD) } < 0;
+        STDOUT_WAS_CLOSED.store(is_closed, Ordering::Relaxed);
+    }
+    check
+};
 
 /// Acquires the lock and leaves it taken. Returns the exit code.
 pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
@@ -62,6 +79,9 @@ pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
 
 /// Writes through a descriptor of its own, because `Stdout` ignores one that is not open for writing.
 fn print(ticket: &Ticket) -> io::Result<()> {
+    if STDOUT_WAS_CLOSED.load(Ordering::Relaxed) {
+        return Err(io::Error::from_raw_os_error(libc::EBADF));
+    }
     let mut output = File::from(stdout().as_fd().try_clone_to_owned()?);
     output.write_all(format!("{}\n", ticket.expose()).as_bytes())
 }
