@@ -27,6 +27,8 @@ export interface Queued {
   hint(): void;
   /** When the request's timer runs next, or `Infinity` before it has started. */
   readonly due: Instant;
+  /** Stops listing a request that the runtime seems to have cancelled. It must do no I/O. */
+  forget(): void;
 }
 
 export class LocalQueue<Request extends Queued> {
@@ -34,7 +36,8 @@ export class LocalQueue<Request extends Queued> {
   readonly #waiting = new Map<Request, Turn>();
   readonly #started = new Set<Request>();
   #head: Request | undefined;
-  #headSince = 0;
+  /** When the head must have started. */
+  #headDue = 0;
 
   get isEmpty(): boolean {
     return this.#started.size === 0 && this.#waiting.size === 0;
@@ -47,7 +50,8 @@ export class LocalQueue<Request extends Queued> {
   /** The request that holds back later ones. */
   get head(): Request | undefined {
     const head = this.#head;
-    if (IN_WORKER && head && clock.now() > (head.due === Infinity ? this.#headSince : head.due) + CANCELLED_AFTER) {
+    if (head && seemsCancelled(head.due === Infinity ? this.#headDue : head.due)) {
+      head.forget();
       this.remove(head);
     }
     return this.#head;
@@ -57,7 +61,7 @@ export class LocalQueue<Request extends Queued> {
     if (this.head && CAN_WAKE) {
       this.#waiting.set(request, this.#turn(request));
     } else {
-      this.#promote(request);
+      this.#promote(request, IN_WORKER ? clock.now() : 0);
       request.start();
     }
   }
@@ -74,7 +78,12 @@ export class LocalQueue<Request extends Queued> {
     this.#head = undefined;
     for (const [next, turn] of this.#waiting) {
       this.#waiting.delete(next);
-      this.#promote(next);
+      if (seemsCancelled(turn.due)) {
+        next.forget();
+        turn.isPassed = true;
+        continue;
+      }
+      this.#promote(next, turn.due);
       turn.cancelChecks();
       return turn.begin();
     }
@@ -92,10 +101,10 @@ export class LocalQueue<Request extends Queued> {
     if (!IN_WORKER) this.#started.values().next().value?.hint();
   }
 
-  #promote(request: Request): void {
+  #promote(request: Request, due: Instant): void {
     this.#head = request;
     this.#started.add(request);
-    if (IN_WORKER) this.#headSince = clock.now();
+    this.#headDue = due;
   }
 
   /** A promise's callback runs in the context that created it. It also keeps a long queue from growing the stack. */
@@ -104,18 +113,32 @@ export class LocalQueue<Request extends Queued> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     let checking = IN_WORKER;
     const check = () => {
-      if (checking && this.head) timer = setTimeout(check, CHECK_INTERVAL);
+      turn.due = clock.now() + CHECK_INTERVAL * 1_000;
+      if (turn.isPassed) begin();
+      else if (checking && this.head) timer = setTimeout(check, CHECK_INTERVAL);
     };
     void new Promise<void>((resolve) => (begin = resolve)).then(() => {
       clearTimeout(timer);
       request.start();
     });
-    if (checking) timer = setTimeout(check, CHECK_INTERVAL);
-    return { begin, cancelChecks: () => (checking = false) };
+    const turn = { begin, cancelChecks: () => (checking = false), due: 0, isPassed: false };
+    if (checking) {
+      turn.due = clock.now() + CHECK_INTERVAL * 1_000;
+      timer = setTimeout(check, CHECK_INTERVAL);
+    }
+    return turn;
   }
 }
 
 interface Turn {
   begin(): void;
   cancelChecks(): void;
+  /** In a Worker, when the waiter checks next. */
+  due: Instant;
+  /** Set if others have overtaken it. If it was only late, it starts at its next check. */
+  isPassed: boolean;
+}
+
+function seemsCancelled(due: Instant): boolean {
+  return IN_WORKER && clock.now() > due + CANCELLED_AFTER;
 }

@@ -114,6 +114,10 @@ export class LockRequest implements Listener, Queued {
     if (this.#state === "waiting") this.#driver.hint();
   }
 
+  forget(): void {
+    this.#shared.requests.delete(this);
+  }
+
   event(event: DriverEvent): void {
     switch (event.kind) {
       case "tokenWentBack":
@@ -145,6 +149,8 @@ export class LockRequest implements Listener, Queued {
   replied(reply: AnyReply): void {
     const { kind } = reply;
     this.#shared.errors.succeeded();
+    // It may have been forgotten although it was only late.
+    if (this.#state !== "over") this.#shared.requests.add(this);
     if (this.#state !== "waiting") return;
     workingStores.add(this.#store);
     // The store's own queue keeps the order from here on, also among other clients.

@@ -9,12 +9,13 @@ import { build } from "esbuild";
 
 /**
  * Bundles `entry` as Wrangler does, serves it until the test `t` ends, and resolves to its URL. `release` is the npm
- * package of workerd. `objects` maps the names of bindings to Durable Object classes.
+ * package of workerd. `objects` maps the names of bindings to Durable Object classes. `flags` are
+ * compatibility flags, and `plugins` are esbuild's.
  */
-export async function serve(t, entry, { date, release = "workerd", objects = {} }) {
+export async function serve(t, entry, { date, release = "workerd", objects = {}, flags = [], plugins = [] }) {
   const cwd = await mkdtemp(join(tmpdir(), "tenure-workerd-"));
   const bundling = { bundle: true, format: "esm", conditions: ["workerd"], loader: { ".wasm": "copy" } };
-  await build({ ...bundling, entryPoints: [entry], outfile: join(cwd, "0-main.js") });
+  await build({ ...bundling, plugins, external: ["node:*"], entryPoints: [entry], outfile: join(cwd, "0-main.js") });
   const modules = (await readdir(cwd))
     .toSorted()
     .map((name) => `(name = "${name}", ${name.endsWith(".wasm") ? "wasm" : "esModule"} = embed "${name}")`);
@@ -30,6 +31,7 @@ export async function serve(t, entry, { date, release = "workerd", objects = {} 
         (name = "main", worker = (
           modules = [${modules}],
           compatibilityDate = "${date}",
+          compatibilityFlags = ${JSON.stringify(flags)},
           durableObjectNamespaces = [${classes}],
           durableObjectStorage = (localDisk = "disk"),
           bindings = [${bindings}],

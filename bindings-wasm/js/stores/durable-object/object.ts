@@ -1,4 +1,5 @@
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
+import { Watchers } from "./watchers.js";
 
 /** The part of a Durable Object's `ctx.storage` that Tenure uses. Both storage backends have it. */
 export interface ObjectStorage {
@@ -38,6 +39,7 @@ const FENCE_KEY = "__tenure:1:fence";
  */
 export class LockObject {
   readonly #state: ObjectState;
+  readonly #watchers = new Watchers();
 
   constructor(state: ObjectState, _env?: unknown) {
     this.#state = state;
@@ -53,6 +55,7 @@ export class LockObject {
     }
     const message: unknown = request.url === OBJECT_URL && (await request.json().catch(() => undefined));
     if (!isRequest(message)) return new Response("not a request of Tenure's store", { status: 400, headers });
+    if (message.kind === "watch") return new Response(this.#watchers.add(), { headers });
     return Response.json(await this.#execute(message), { headers });
   }
 
@@ -63,7 +66,7 @@ export class LockObject {
     ignoringClosed(() => socket.close(1000));
   }
 
-  async #execute(request: ObjectRequest): Promise<ObjectReply> {
+  async #execute(request: Exclude<ObjectRequest, { kind: "watch" }>): Promise<ObjectReply> {
     const { storage } = this.#state;
     if (request.kind === "raise") {
       const [token, highest] = [BigInt(request.token), ((await storage.get(FENCE_KEY)) ?? 0n) as bigint];
@@ -95,6 +98,7 @@ export class LockObject {
     }
     if (request.kind === "release") {
       await storage.put(KEY, { token: lock.token, nonce: "", expires: 0 });
+      this.#watchers.wake();
       for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
       return { kind: "released" };
     }
@@ -107,7 +111,7 @@ const GONE = { kind: "gone" } as const;
 
 function isRequest(message: unknown): message is ObjectRequest {
   const { kind, nonce, ttl, edition, value, token } = Object(message) as Record<string, unknown>;
-  if (kind === "look") return true;
+  if (kind === "look" || kind === "watch") return true;
   if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";

@@ -6,6 +6,7 @@ export type ObjectRequest =
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "look" }
+  | { kind: "watch" }
   | { kind: "raise"; token: string };
 
 export type ObjectReply =
@@ -15,7 +16,10 @@ export type ObjectReply =
   | { kind: "stale"; highest: string }
   | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };
 
-/** A POST carries a request, and a WebSocket receives a message for each release. The host is never resolved. */
+/**
+ * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release; earlier
+ * clients open a WebSocket for that. The host is never resolved.
+ */
 export const OBJECT_URL = "https://tenure.invalid/v1";
 
 /** Marks the responses of a lock object. */

@@ -2,7 +2,7 @@ import { StoreError } from "../../errors.js";
 import type { Call, Store } from "../../store.js";
 import type { Reply } from "../../vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
-import { unlessAborted } from "../self-check.js";
+import { unlessAborted, warner } from "../self-check.js";
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
 
 /** The binding of a Durable Object namespace, such as `env.LOCKS`. */
@@ -11,8 +11,10 @@ export interface ObjectNamespace {
   get(id: any): { fetch(url: string, init?: any): Promise<any> };
 }
 
-/** How long after losing its WebSocket a waiter opens another, in ms. */
-const RECONNECT = 1_000;
+/** How long after the end of its watch a waiter opens another, in ms. */
+const RECONNECT = 100;
+
+const DEPLOY = "deploy LockObject from a current version of Tenure";
 
 /**
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
@@ -23,15 +25,16 @@ export function durableObject(namespace: ObjectNamespace): Store {
     throw new TypeError("durableObject() takes the binding of a Durable Object namespace, such as env.LOCKS");
   }
   // A stub that has thrown stays broken, so each request has its own.
-  const open = async (lock: string, init: object) => namespace.get(namespace.idFromName(lock)).fetch(OBJECT_URL, init);
+  const post = async (lock: string, request: ObjectRequest): Promise<Response> =>
+    namespace.get(namespace.idFromName(lock)).fetch(OBJECT_URL, { method: "POST", body: JSON.stringify(request) });
+  const warn = warner({});
 
   async function exchange(lock: string, request: ObjectRequest): Promise<ObjectReply> {
-    const response = (await open(lock, { method: "POST", body: JSON.stringify(request) }).catch(rethrow)) as Response;
+    const response = await post(lock, request).catch(rethrow);
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
     if (!response.ok) {
-      const advice =
-        request.kind === "raise" ? "; for periods, deploy LockObject from a current version of Tenure" : "";
+      const advice = request.kind === "raise" ? `; for periods, ${DEPLOY}` : "";
       throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
     }
     return JSON.parse(body) as ObjectReply;
@@ -42,17 +45,21 @@ export function durableObject(namespace: ObjectNamespace): Store {
 
   async function watch(call: Call): Promise<void> {
     const { signal } = call;
-    const { webSocket: socket } = await open(call.lock, { headers: { Upgrade: "websocket" } });
-    socket.accept();
-    const close = () => socket.close(1000);
-    if (signal.aborted) return close();
+    const response = await post(call.lock, { kind: "watch" });
+    const reader = response.body!.getReader();
+    const close = () => void reader.cancel().catch(() => {});
+    if (response.status === 400) warn(`waiters only poll: for wake-ups, ${DEPLOY}`);
+    if (signal.aborted || !response.ok || !response.headers.has(VERSION_HEADER)) return close();
     signal.addEventListener("abort", close);
-    socket.addEventListener("message", () => call.hint());
-    socket.addEventListener("close", () => {
+    const follow = async () => {
+      while (!(await reader.read()).done) call.hint();
+    };
+    // The object has ended the response, or was restarted. If it cannot be watched again, polls remain.
+    const ended = () => {
       signal.removeEventListener("abort", close);
-      // The object was restarted. If it cannot be watched again, polls remain.
       if (!signal.aborted) setTimeout(() => signal.aborted || watch(call).then(call.hint, () => {}), RECONNECT);
-    });
+    };
+    follow().then(ended, ended);
   }
 
   return {
