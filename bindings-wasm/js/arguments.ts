@@ -107,7 +107,7 @@ export function toMember(name: unknown, { mode, limit, slotsOnly }: ModeOptions,
   if (store.sharing || slotsOnly || (limit === undefined && mode !== "shared")) return member;
   const advice =
     limit === undefined
-      ? "use one Redis server or cluster, PostgreSQL or etcd"
+      ? "use one Redis server or cluster, PostgreSQL, etcd or Durable Objects"
       : "a permit would not exclude a plain lock of the same name. Set slotsOnly: true to accept that";
   throw new DOMException(`this store has no shared mode: ${advice}`, "NotSupportedError");
 }

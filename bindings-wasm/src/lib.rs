@@ -35,6 +35,8 @@ mod postgres;
 #[cfg(feature = "full")]
 mod quorum;
 #[cfg(feature = "full")]
+mod readers;
+#[cfg(feature = "full")]
 mod record;
 #[cfg(feature = "full")]
 mod redis;

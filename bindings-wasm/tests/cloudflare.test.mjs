@@ -11,7 +11,7 @@ import { build } from "esbuild";
 import workerd from "workerd";
 
 import { cases } from "./behaviour/cases.mjs";
-import { groupCases, periodCases } from "./behaviour/sharing.mjs";
+import { groupCases, periodCases, readerCases } from "./behaviour/sharing.mjs";
 import { folder, startRedis } from "./servers.mjs";
 
 const cwd = folder();
@@ -69,11 +69,12 @@ function inWorker(title, request) {
 
 describe("in workerd", { concurrency: true }, () => {
   for (const store of ["sqlite", "keyValue", "redis"]) {
-    for (const name of Object.keys({ ...cases, ...groupCases, ...periodCases }))
+    for (const name of Object.keys({ ...cases, ...groupCases, ...periodCases, ...readerCases }))
       inWorker(`${store}: ${name}`, { store, name });
   }
   inWorker("a fence in an object's storage rejects an older holder", { name: "fence" });
   inWorker("a lease, its token and its waiter survive a reset of the object", { name: "reset" });
   inWorker("the record of a period survives a reset of its object, and a subclass can change it", { name: "record" });
+  inWorker("each reader has its own TTL, and a full list makes the next one wait", { name: "readerList" });
   inWorker("a wrong binding or request is refused", { name: "misuse" });
 });

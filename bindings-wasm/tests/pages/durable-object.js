@@ -5,7 +5,7 @@ import { DurableObjectFence, LockManager, LockObject, durableObject, redis } fro
 
 import { cases } from "../behaviour/cases.mjs";
 import { quiet, sleep } from "../behaviour/helpers.mjs";
-import { groupCases, periodCases } from "../behaviour/sharing.mjs";
+import { groupCases, periodCases, readerCases } from "../behaviour/sharing.mjs";
 
 export { LockObject };
 
@@ -90,19 +90,43 @@ const others = {
     assert.equal(await run(), true);
   },
 
+  async readerList({ LOCKS: namespace }) {
+    const send = async (kind, number, ttl) => {
+      const init = { method: "POST", body: JSON.stringify({ kind, nonce: number.toString(16), ttl }) };
+      const response = await namespace.get(namespace.idFromName("list")).fetch("https://tenure.invalid/v1", init);
+      const reply = await response.json();
+      return reply.kind === "granted" ? Number(reply.token) : reply.kind;
+    };
+    const long = 600_000;
+    assert.deepEqual([await send("acquireShared", 1, long), await send("acquireShared", 2, 1)], [1, 2]);
+    await sleep(20);
+    assert.deepEqual([await send("renewShared", 2, long), await send("renewShared", 1, 1)], ["gone", "renewed"]);
+    await sleep(20);
+    // A reader's nonce has no power over the exclusive lock, and a repeated request gets the same token.
+    const exclusive = [await send("acquire", 1, long), await send("renew", 1, long), await send("release", 1)];
+    assert.deepEqual([...exclusive, await send("acquireShared", 1, long)], ["busy", "gone", "gone", 1]);
+    await Promise.all(Array.from({ length: 127 }, (_, index) => send("acquireShared", 3 + index, long)));
+    assert.equal(await send("acquireShared", 200, long), "busy");
+    assert.deepEqual([await send("releaseShared", 1), await send("acquireShared", 200, long)], ["released", 130]);
+  },
+
   async misuse(env) {
     assert.throws(() => durableObject(env.MISSING), /binding/);
     await assert.rejects(new LockManager(durableObject(env.ORDERS)).acquire("a"), /class LockObject/);
     const stub = env.LOCKS.get(env.LOCKS.idFromName("a"));
     const raises = ["0", "-1", "1e3", `${2n ** 63n}`, 5].map((token) => ({ kind: "raise", token }));
-    for (const message of [{ kind: "acquire", nonce: "1", ttl: "for ever" }, ...raises]) {
+    for (const message of [
+      { kind: "acquire", nonce: "1", ttl: "for ever" },
+      { kind: "acquireShared", nonce: "1" },
+      ...raises,
+    ]) {
       const body = JSON.stringify(message);
       assert.equal((await stub.fetch("https://tenure.invalid/v1", { method: "POST", body })).status, 400);
     }
   },
 };
 
-const everyStore = { ...cases, ...groupCases, ...periodCases };
+const everyStore = { ...cases, ...groupCases, ...periodCases, ...readerCases };
 
 export default {
   async fetch(request, env) {

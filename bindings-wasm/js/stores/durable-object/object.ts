@@ -1,4 +1,6 @@
+import { StoreError } from "../../errors.js";
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
+import { type StoredLock, busy, freed, share } from "./record.js";
 import { Watchers } from "./watchers.js";
 
 /** The part of a Durable Object's `ctx.storage` that Tenure uses. Both storage backends have it. */
@@ -12,15 +14,6 @@ export interface ObjectState {
   storage: ObjectStorage;
   acceptWebSocket(socket: any): void;
   getWebSockets(): { send(message: string): void }[];
-}
-
-/** It is never deleted, because it keeps the last token. */
-interface StoredLock {
-  token: bigint;
-  nonce: string;
-  /** In ms since 1970; 0 after a release. */
-  expires: number;
-  leader?: { edition: number; value: string };
 }
 
 declare const WebSocketPair: new () => [unknown, unknown];
@@ -56,7 +49,13 @@ export class LockObject {
     const message: unknown = request.url === OBJECT_URL && (await request.json().catch(() => undefined));
     if (!isRequest(message)) return new Response("not a request of Tenure's store", { status: 400, headers });
     if (message.kind === "watch") return new Response(this.#watchers.add(), { headers });
-    return Response.json(await this.#execute(message), { headers });
+    try {
+      return Response.json(await this.#execute(message), { headers });
+    } catch (error) {
+      // The reader list needs a module that `tenure/slim` may not have been given.
+      if (error instanceof StoreError) return new Response(error.message, { status: 501, headers });
+      throw error;
+    }
   }
 
   webSocketMessage(): void {}
@@ -81,10 +80,18 @@ export class LockObject {
     if (request.kind === "look") {
       return held && lock.leader ? { kind: "leader", nonce: lock.nonce, token, remaining, ...lock.leader } : GONE;
     }
+    if (request.kind === "inspect") return held ? busy(lock, remaining) : GONE;
+    if (request.kind === "acquireShared" || request.kind === "renewShared" || request.kind === "releaseShared") {
+      const [reply, next] = share(lock, request, now);
+      if (next) await storage.put(KEY, next);
+      // A writer waits for the last reader, and a reader for room in a full list.
+      if (reply.kind === "released") this.#wake();
+      return reply;
+    }
     const ours = held && lock.nonce === request.nonce;
     if (request.kind === "acquire") {
       // A repeated request gets the same grant, with the expiry of the first.
-      if (held) return ours ? { kind: "granted", token } : { kind: "busy", token, remaining };
+      if (held) return ours ? { kind: "granted", token } : busy(lock, remaining);
       const next = { token: lock.token + 1n, nonce: request.nonce, expires: now + request.ttl };
       await storage.put(KEY, next);
       return { kind: "granted", token: `${next.token}` };
@@ -97,13 +104,17 @@ export class LockObject {
       return { kind: "proclaimed" };
     }
     if (request.kind === "release") {
-      await storage.put(KEY, { token: lock.token, nonce: "", expires: 0 });
-      this.#watchers.wake();
-      for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
+      await storage.put(KEY, freed(lock));
+      this.#wake();
       return { kind: "released" };
     }
     await storage.put(KEY, { ...lock, expires: Math.max(lock.expires, now + request.ttl) });
     return { kind: "renewed" };
+  }
+
+  #wake(): void {
+    this.#watchers.wake();
+    for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
   }
 }
 
@@ -111,13 +122,13 @@ const GONE = { kind: "gone" } as const;
 
 function isRequest(message: unknown): message is ObjectRequest {
   const { kind, nonce, ttl, edition, value, token } = Object(message) as Record<string, unknown>;
-  if (kind === "look" || kind === "watch") return true;
+  if (kind === "look" || kind === "watch" || kind === "inspect") return true;
   if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
-  return (
-    kind === "release" || ((kind === "acquire" || kind === "renew") && Number.isSafeInteger(ttl) && Number(ttl) > 0)
-  );
+  if (kind === "release" || kind === "releaseShared") return true;
+  const hasTtl = ["acquire", "renew", "acquireShared", "renewShared"].includes(kind as string);
+  return hasTtl && Number.isSafeInteger(ttl) && Number(ttl) > 0;
 }
 
 /** A waiter's socket may be closing. */

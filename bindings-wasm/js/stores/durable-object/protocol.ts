@@ -7,11 +7,17 @@ export type ObjectRequest =
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "look" }
   | { kind: "watch" }
+  | { kind: "inspect" }
+  | ReaderRequest
   | { kind: "raise"; token: string };
+
+/** These have kinds of their own, which an earlier object refuses. It would ignore an extra field, and grant the lock. */
+export type ReaderRequest =
+  { kind: "acquireShared" | "renewShared"; nonce: string; ttl: number } | { kind: "releaseShared"; nonce: string };
 
 export type ObjectReply =
   | { kind: "granted"; token: string }
-  | { kind: "busy"; token: string; remaining: number }
+  | { kind: "busy"; token: string; remaining: number; shared?: boolean }
   | { kind: "leader"; nonce: string; token: string; remaining: number; edition: number; value: string }
   | { kind: "stale"; highest: string }
   | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };

@@ -34,7 +34,9 @@ export function durableObject(namespace: ObjectNamespace): Store {
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
     if (!response.ok) {
-      const advice = request.kind === "raise" ? `; for periods, ${DEPLOY}` : "";
+      const feature = request.kind === "raise" ? "periods" : "readers, and semaphores without slotsOnly";
+      const isUnknown = response.status === 400 && /^(raise|inspect)$|Shared$/.test(request.kind);
+      const advice = isUnknown ? `; for ${feature}, ${DEPLOY}` : "";
       throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
     }
     return JSON.parse(body) as ObjectReply;
@@ -62,14 +64,14 @@ export function durableObject(namespace: ObjectNamespace): Store {
     follow().then(ended, ended);
   }
 
-  return {
+  const locks = (mode: "" | "Shared"): Store => ({
     waiting: "pollAndWatch",
     async ask(call): Promise<Reply> {
       const { lock, request, signal } = call;
       const nonce = request.nonce.toString(16);
       if (request.kind === "watch") return watch(call).then(() => ({ kind: "watching" }), rethrow);
       if (request.kind === "release") {
-        const { kind } = await send(lock, { kind: "release", nonce }, signal);
+        const { kind } = await send(lock, { kind: `release${mode}`, nonce }, signal);
         return { kind: kind === "released" ? kind : "gone" };
       }
       if (request.kind !== "acquire" && request.kind !== "renew") {
@@ -77,13 +79,32 @@ export function durableObject(namespace: ObjectNamespace): Store {
       }
       const ttl = Math.floor(request.term / 1_000);
       const term = ttl * 1_000;
-      const reply = await send(lock, { kind: request.kind, nonce, ttl }, signal);
+      const reply = await send(lock, { kind: `${request.kind}${mode}`, nonce, ttl }, signal);
       if (reply.kind === "granted") {
         return { kind: "granted", nonce: request.nonce, token: BigInt(reply.token), promise: { kind: "term", term } };
       }
-      if (reply.kind === "busy")
-        return { kind: "busy", retryAfter: reply.remaining * 1_000, holder: BigInt(reply.token) };
+      if (reply.kind === "busy") {
+        const holder = reply.shared ? undefined : BigInt(reply.token);
+        return { kind: "busy", retryAfter: reply.remaining * 1_000, holder };
+      }
       return reply.kind === "renewed" ? { kind: "renewed", term } : { kind: "gone" };
+    },
+  });
+
+  async function inspect(lock: string, { signal }: Pick<Call, "signal">) {
+    const reply = await send(lock, { kind: "inspect" }, signal);
+    return reply.kind === "busy" ? reply : undefined;
+  }
+
+  return {
+    ...locks(""),
+    isTaken: async (lock, timeout) => Boolean(await inspect(lock, timeout)),
+    sharing: {
+      readers: locks("Shared"),
+      turnstile: {
+        hasReaders: async (lock, timeout) => Boolean((await inspect(lock, timeout))?.shared),
+        readersHaveNoHolder: true,
+      },
     },
     async raiseFence(resource, token, signal) {
       const reply = await send(resource, { kind: "raise", token: `${token}` }, signal);

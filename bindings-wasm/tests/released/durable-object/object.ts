@@ -1,0 +1,115 @@
+import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
+
+/** The part of a Durable Object's `ctx.storage` that Tenure uses. Both storage backends have it. */
+export interface ObjectStorage {
+  get(key: string): Promise<unknown>;
+  put(key: string, value: unknown): Promise<void>;
+}
+
+/** The part of a Durable Object's `ctx` that Tenure uses. */
+export interface ObjectState {
+  storage: ObjectStorage;
+  acceptWebSocket(socket: any): void;
+  getWebSockets(): { send(message: string): void }[];
+}
+
+/** It is never deleted, because it keeps the last token. */
+interface StoredLock {
+  token: bigint;
+  nonce: string;
+  /** In ms since 1970; 0 after a release. */
+  expires: number;
+  leader?: { edition: number; value: string };
+}
+
+declare const WebSocketPair: new () => [unknown, unknown];
+
+const KEY = "__tenure:1:lock";
+
+/**
+ * The Durable Object behind `durableObject()`. Each instance keeps one lock. Export it from your Worker, and bind it.
+ *
+ * The runtime delivers no other request while this one waits for storage, which makes each request atomic, and it
+ * holds a response back until the writes before it are durable.
+ */
+export class LockObject {
+  readonly #state: ObjectState;
+
+  constructor(state: ObjectState, _env?: unknown) {
+    this.#state = state;
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    const headers = { [VERSION_HEADER]: "1" };
+    if (request.url === OBJECT_URL && request.headers.get("Upgrade") === "websocket") {
+      const { 0: webSocket, 1: ours } = new WebSocketPair();
+      // The object can hibernate while this socket is open.
+      this.#state.acceptWebSocket(ours);
+      return new Response(null, { status: 101, webSocket } as ResponseInit);
+    }
+    const message: unknown = request.url === OBJECT_URL && (await request.json().catch(() => undefined));
+    if (!isRequest(message)) return new Response("not a request of Tenure's store", { status: 400, headers });
+    return Response.json(await this.#execute(message), { headers });
+  }
+
+  webSocketMessage(): void {}
+
+  /** Completes the closing handshake, which older compatibility dates leave to the object. */
+  webSocketClose(socket: { close(code: number): void }): void {
+    ignoringClosed(() => socket.close(1000));
+  }
+
+  async #execute(request: ObjectRequest): Promise<ObjectReply> {
+    const { storage } = this.#state;
+    const lock = ((await storage.get(KEY)) ?? { token: 0n, nonce: "", expires: 0 }) as StoredLock;
+    const now = Date.now();
+    const [remaining, token] = [lock.expires - now, `${lock.token}`];
+    const held = remaining > 0;
+    if (request.kind === "look") {
+      return held && lock.leader ? { kind: "leader", nonce: lock.nonce, token, remaining, ...lock.leader } : GONE;
+    }
+    const ours = held && lock.nonce === request.nonce;
+    if (request.kind === "acquire") {
+      // A repeated request gets the same grant, with the expiry of the first.
+      if (held) return ours ? { kind: "granted", token } : { kind: "busy", token, remaining };
+      const next = { token: lock.token + 1n, nonce: request.nonce, expires: now + request.ttl };
+      await storage.put(KEY, next);
+      return { kind: "granted", token: `${next.token}` };
+    }
+    if (!ours) return GONE;
+    if (request.kind === "proclaim") {
+      const { edition, value } = request;
+      if (edition < (lock.leader?.edition ?? 0)) return GONE;
+      await storage.put(KEY, { ...lock, leader: { edition, value } });
+      return { kind: "proclaimed" };
+    }
+    if (request.kind === "release") {
+      await storage.put(KEY, { token: lock.token, nonce: "", expires: 0 });
+      for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
+      return { kind: "released" };
+    }
+    await storage.put(KEY, { ...lock, expires: Math.max(lock.expires, now + request.ttl) });
+    return { kind: "renewed" };
+  }
+}
+
+const GONE = { kind: "gone" } as const;
+
+function isRequest(message: unknown): message is ObjectRequest {
+  const { kind, nonce, ttl, edition, value } = Object(message) as Record<string, unknown>;
+  if (kind === "look") return true;
+  if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
+  if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
+  return (
+    kind === "release" || ((kind === "acquire" || kind === "renew") && Number.isSafeInteger(ttl) && Number(ttl) > 0)
+  );
+}
+
+/** A waiter's socket may be closing. */
+function ignoringClosed(action: () => void): void {
+  try {
+    action();
+  } catch {
+    // The waiter also polls.
+  }
+}

@@ -1,0 +1,34 @@
+// A Durable Object's class is deployed apart from its clients, so versions meet.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { serve } from "./workerd.mjs";
+
+/** Gives the released store the installed package's errors and helpers. */
+const helpers = {
+  name: "helpers",
+  setup(build) {
+    const folder = join(import.meta.dirname, "node_modules/tenure/dist/stores/durable-object");
+    build.onResolve({ filter: /^\.\.\// }, ({ path, importer }) =>
+      importer.endsWith(".ts") ? { path: join(folder, path) } : undefined,
+    );
+  },
+};
+
+test("Durable Objects of two versions", { timeout: 120_000, concurrency: true }, async (t) => {
+  const origin = await serve(t, join(import.meta.dirname, "pages/versions.js"), {
+    date: "2026-01-01",
+    flags: ["nodejs_compat"],
+    plugins: [helpers],
+    objects: { LOCKS: "LockObject", OLD: "OldObject", DEPLOYED: "Deployed" },
+  });
+  const titles = {
+    rollback: "an old object and an old client see readers as a holder",
+    refusal: "an old object refuses a reader, grants nothing, and the error says what to deploy",
+    semaphores: "old and new clients share the limit of a semaphore",
+    wakeUps: "a new object wakes both kinds of waiter, and with an old one a new waiter polls",
+  };
+  const run = async (body) => assert.equal(await (await fetch(origin, { method: "POST", body })).text(), "ok");
+  await Promise.all(Object.entries(titles).map(([name, title]) => t.test(title, () => run(name))));
+});
