@@ -1,29 +1,50 @@
-// Builds dist/ from the folder in which `cargo xtask wasm` has put the modules and their glue: node build.mjs FOLDER
+// Builds dist/ from the folder in which `cargo xtask wasm` has put the modules and their glue:
+// node build.mjs FOLDER MODULE…
 import { execFile } from "node:child_process";
-import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { argv, execPath } from "node:process";
 import { promisify } from "node:util";
 
-import { assertServes, factory } from "./bindgen/glue.mjs";
+import { assertServes, bindingsType, factory } from "./bindgen/glue.mjs";
 import { declarations } from "./bindgen/types.mjs";
 
-const folder = resolve(argv[2]);
+const [folder, modules] = [resolve(argv[2]), argv.slice(3)];
 const read = (name) => readFile(join(folder, name), "utf8");
 process.chdir(import.meta.dirname);
 
-const glue = await read("tenure/tenure.js");
-assertServes(glue, await read("lease/tenure.js"));
-const { types, functions } = declarations(await read("tenure/tenure.d.ts"));
+/** The text of a file that provides the module `name` when it is imported. `load` evaluates to the compiled module. */
+const provider = (name, imports, load) => `import { createBindings } from "../glue/${name}.js";
+${imports}
+
+provide(createBindings, () => ${load}, ${name === "tenure"});
+`;
+
+/**
+ * Writes each byte as one printable character, with `$` or `%` before it from 86 on. Base64 would compress a quarter
+ * worse, because it spells the same bytes in three ways.
+ */
+function encode(bytes) {
+  return Array.from(
+    bytes,
+    (byte) => ["", "$", "%"][Math.floor(byte / 86)] + String.fromCharCode(40 + (byte % 86)),
+  ).join("");
+}
+
+// `init` takes either module.
+assertServes(await read("tenure/tenure.js"), await read("lease/tenure.js"));
+const { types, functions } = declarations(await Promise.all(modules.map((name) => read(`${name}/tenure.d.ts`))));
 
 for (const built of ["dist", "js/generated"]) await rm(built, { recursive: true, force: true });
-await mkdir("js/generated", { recursive: true });
+for (const part of ["glue", "modules"]) await mkdir(`js/generated/${part}`, { recursive: true });
 await writeFile("js/generated/types.ts", types);
-await writeFile("js/generated/glue.ts", factory(glue, functions));
-const [main, records] = await Promise.all(["tenure.wasm", "records.wasm"].map((name) => readFile(join(folder, name))));
-const embedded = (module) => `export const base64: string = "${module.toString("base64")}";\n`;
-await writeFile("js/generated/wasm.ts", embedded(main));
-await writeFile("js/generated/records-wasm.ts", embedded(records));
+await writeFile("js/generated/glue.ts", bindingsType(functions));
+for (const name of modules) {
+  const load = `compile(${JSON.stringify(encode(await readFile(join(folder, `${name}.wasm`))))})`;
+  const imports = 'import { compile, provide } from "../../module.js";';
+  await writeFile(`js/generated/modules/${name}.ts`, provider(name, imports, load));
+  await writeFile(`js/generated/glue/${name}.ts`, factory(await read(`${name}/tenure.js`)));
+}
 
 async function compile(project) {
   try {
@@ -34,7 +55,15 @@ async function compile(project) {
 }
 await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
-await writeFile("dist/tenure.wasm", main);
-await writeFile("dist/records.wasm", records);
-await copyFile(join(folder, "lease.wasm"), "dist/lease.wasm");
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);
+
+// Workers may not compile WebAssembly at run time, so each entry point has a variant whose bundler supplies the modules.
+for (const name of modules) {
+  const imports = `import { provide } from "../../module.js";\nimport compiled from "../../${name}.wasm";`;
+  await writeFile(`dist/generated/modules/${name}-workerd.js`, provider(name, imports, "compiled"));
+  await copyFile(join(folder, `${name}.wasm`), `dist/${name}.wasm`);
+}
+for (const entry of (await readdir("dist/entries")).filter((file) => file.endsWith(".js"))) {
+  const text = (await readFile(`dist/entries/${entry}`, "utf8")).replaceAll(/(modules\/\w+)\.js/g, "$1-workerd.js");
+  await writeFile(`dist/entries/${entry.replace(".js", "-workerd.js")}`, text);
+}

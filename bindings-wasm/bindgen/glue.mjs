@@ -1,8 +1,8 @@
-// Makes one TypeScript module of the glue that wasm-bindgen generated.
+// Makes TypeScript modules of the glue that wasm-bindgen generated.
 import assert from "node:assert/strict";
 
-/** Wraps the script `glue` in a function, so that each call has an instance of its own (see js/module.ts). */
-export function factory(glue, functions) {
+/** Declares the `functions` of all modules as one type. */
+export function bindingsType(functions) {
   return `// @ts-nocheck
 declare namespace generated {
 ${functions}
@@ -10,6 +10,13 @@ export function initSync(options: { module: WebAssembly.Module }): { memory: Web
 }
 
 export type Bindings = typeof generated;
+`;
+}
+
+/** Wraps the script `glue` in a function, so that each call has an instance of its own (see js/module.ts). */
+export function factory(glue) {
+  return `// @ts-nocheck
+import type { Bindings } from "../glue.js";
 
 export function createBindings(host: object): Bindings {
 // The glue would look for its own <script> element, to fetch the module from beside it.

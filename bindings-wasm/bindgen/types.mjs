@@ -12,10 +12,11 @@ const PRIMITIVES = {
   Bytes: "Uint8Array",
 };
 
-/** Returns the data `types` and the module's `functions` and classes from the text of a `.d.ts` file. */
-export function declarations(text) {
-  const [, body] = /^declare namespace wasm_bindgen \{\n(.*?)^\}/ms.exec(text);
-  const blocks = body.replaceAll(/^ {4}(\/\* [et]slint.*\n)?/gm, "").split("\n\n");
+/** Returns the data `types`, and the `functions` and classes, from the texts of several modules' `.d.ts` files. */
+export function declarations(texts) {
+  const bodies = texts.map((text) => /^declare namespace wasm_bindgen \{\n(.*?)^\}/ms.exec(text)[1]);
+  const all = bodies.flatMap((body) => body.replaceAll(/^ {4}(\/\* [et]slint.*\n)?/gm, "").split("\n\n"));
+  const blocks = [...new Set(all.map((block) => block.trim()))];
   const isFunction = (block) => /^export (function|class) /m.test(block);
   const types = blocks.filter((block) => !isFunction(block)).join("\n\n");
   return { types: types.split("\n").map(translateLine).join("\n"), functions: blocks.filter(isFunction).join("\n\n") };

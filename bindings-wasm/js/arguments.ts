@@ -10,13 +10,24 @@ import type {
   RequestOptions,
 } from "./options.js";
 import type { Store } from "./store.js";
-import { storeFromUrl } from "./stores/url.js";
+import type { StoreOptions } from "./stores/self-check.js";
 
 /** The longest name that every store takes, in bytes. */
 const MAX_NAME = 1_024;
 
 /** The end of the year 9999, in ms. A later time is probably in a smaller unit, and would block a job. */
 const LATEST = 253_402_300_799_999;
+
+let storeFromUrl: (address: string, options: StoreOptions) => Store = () => {
+  throw new TypeError(
+    'for a URL, import LockManager from "tenure"; with this entry point, pass a store like etcd(url)',
+  );
+};
+
+/** Lets a URL stand for a store. The entry point of a single store does not call this. */
+export function acceptUrls(open: typeof storeFromUrl): void {
+  storeFromUrl = open;
+}
 
 export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
   if (typeof store === "string" || store instanceof URL) return storeFromUrl(`${store}`, { onWarning });

@@ -10,9 +10,9 @@ export abstract class Machine<Input, Output> {
   readonly #instance: Instance;
   readonly #raw: RawMachine;
 
-  /** @internal */
-  protected constructor(create: (bindings: Bindings) => RawMachine) {
-    this.#instance = instance();
+  /** `create` gets a module that has the function `needs`. @internal */
+  protected constructor(create: (bindings: Bindings) => RawMachine, needs?: keyof Bindings) {
+    this.#instance = instance(needs);
     this.#raw = create(this.#instance.bindings);
     this.#instance.machines++;
   }

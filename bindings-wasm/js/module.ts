@@ -1,5 +1,6 @@
-// The WebAssembly module and its instances.
-import { type Bindings, createBindings } from "./generated/glue.js";
+// The WebAssembly modules and their instances. Each entry point provides the modules that it needs.
+import { StoreError } from "./errors.js";
+import type { Bindings } from "./generated/glue.js";
 import { createHost } from "./host.js";
 
 /**
@@ -11,66 +12,84 @@ const MAX_MACHINES = 1_024;
 
 export interface Instance {
   readonly bindings: Bindings;
+  readonly exports: object;
   /** The number of machines that were created and not freed explicitly. */
   machines: number;
 }
 
-let source: (() => WebAssembly.Module) | undefined;
-let compiled: WebAssembly.Module | undefined;
-let complete = false;
-let current: Instance | undefined;
-
-/** Says where the module comes from. The first source counts, unless a later one `isComplete` and it may not be. */
-export function provide(load: () => WebAssembly.Module, isComplete: boolean): void {
-  if (source && (complete || !isComplete)) return;
-  [source, complete, compiled, current] = [load, isComplete, undefined, undefined];
+interface Source {
+  readonly createBindings: (host: object) => Bindings;
+  readonly load: () => WebAssembly.Module;
+  compiled?: WebAssembly.Module;
+  current?: Instance | undefined;
 }
 
-/** Returns the instance for new machines and for calls that keep no state. */
-export function instance(): Instance {
-  if (current && current.machines < MAX_MACHINES) return current;
-  if (!source) {
+const sources: Source[] = [];
+
+/** The first source that has each function. */
+const owners = new Map<keyof Bindings, Source>();
+
+/** Adds a module, which is loaded on first use. One that `isComplete` makes the modules of single stores unnecessary. */
+export function provide(createBindings: Source["createBindings"], load: Source["load"], isComplete: boolean): void {
+  sources.splice(isComplete ? 0 : sources.length, 0, { createBindings, load });
+  owners.clear();
+}
+
+/** Returns an instance that has the function `name`, for new machines and for calls that keep no state. */
+export function instance(name: keyof Bindings = "new_lease"): Instance {
+  return instanceOf(owners.get(name) ?? findOwner(name));
+}
+
+/** Compiles an embedded module: see `encode` in build.mjs. */
+export function compile(text: string): WebAssembly.Module {
+  const bytes = new Uint8Array(text.length);
+  let length = 0;
+  for (let index = 0; index < text.length; index++) {
+    const code = text.charCodeAt(index);
+    bytes[length++] = code >= 40 ? code - 40 : (code - 35) * 86 + text.charCodeAt(++index) - 40;
+  }
+  return new WebAssembly.Module(bytes.subarray(0, length));
+}
+
+const functions = new Proxy({} as Bindings, { get: (_, name: keyof Bindings) => instance(name).bindings[name] });
+
+/** Returns the functions of all modules. */
+export function wasm(): Bindings {
+  return functions;
+}
+
+/** Call this with an error from `failed`. A trap leaks part of the stack, so later work goes to a new instance. */
+export function retireIfTrapped(failed: Instance, error: unknown): void {
+  const source = sources.find(({ current }) => current === failed);
+  if (source && error instanceof WebAssembly.RuntimeError) source.current = undefined;
+}
+
+function findOwner(name: keyof Bindings): Source {
+  if (sources.length === 0) {
     throw new Error(
       'Tenure has no WebAssembly module yet: call init() first, or import "tenure" instead of "tenure/slim"',
     );
   }
+  const owner = sources.find((source) => name in instanceOf(source).exports);
+  if (!owner) {
+    const message = "lease.wasm has no stores and no readers: pass tenure/tenure.wasm to init()";
+    throw new StoreError({ kind: "refused", permanent: true }, message);
+  }
+  owners.set(name, owner);
+  return owner;
+}
+
+function instanceOf(source: Source): Instance {
+  const { current } = source;
+  if (current && current.machines < MAX_MACHINES) return current;
   try {
-    return (current = instantiate((compiled ??= source())));
+    const bindings = source.createBindings(createHost(() => exports.memory));
+    const exports = bindings.initSync({ module: (source.compiled ??= source.load()) });
+    return (source.current = { bindings, exports, machines: 0 });
   } catch (error) {
     // Browsers limit the number of instances, so a full one may have to take more.
     if (!current || !(error instanceof RangeError)) throw error;
     current.machines -= MAX_MACHINES;
     return current;
   }
-}
-
-/** Compiles an embedded module. */
-export function compile(base64: string): WebAssembly.Module {
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length);
-  for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
-  return new WebAssembly.Module(bytes);
-}
-
-export function instantiate(module: WebAssembly.Module): Instance {
-  const bindings = createBindings(createHost(() => exports.memory));
-  const exports = bindings.initSync({ module });
-  complete ||= "new_quorum" in exports;
-  return { bindings, machines: 0 };
-}
-
-/** Returns the module's functions. */
-export function wasm(): Bindings {
-  return instance().bindings;
-}
-
-/** Whether there is a module with stores, quorums and elections. `lease.wasm` has none of them. */
-export function isComplete(): boolean {
-  instance();
-  return complete;
-}
-
-/** Call this with an error from `failed`. A trap leaks part of the stack, so later work goes to a new instance. */
-export function retireIfTrapped(failed: Instance, error: unknown): void {
-  if (failed === current && error instanceof WebAssembly.RuntimeError) current = undefined;
 }

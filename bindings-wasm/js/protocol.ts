@@ -32,7 +32,10 @@ export interface Protocol {
 /** A `Lease`, or a `Quorum` if there are `nodes`. */
 class LockMachine extends Machine<AnyInput, AnyOutput> {
   constructor(nodes: number | undefined, config: Config, instance: number) {
-    super((wasm: Bindings) => (nodes ? wasm.new_quorum(nodes, config, instance) : wasm.new_lease(config, instance)));
+    super(
+      (wasm: Bindings) => (nodes ? wasm.new_quorum(nodes, config, instance) : wasm.new_lease(config, instance)),
+      nodes ? "new_quorum" : "new_lease",
+    );
   }
 }
 

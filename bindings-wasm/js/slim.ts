@@ -1,30 +1,14 @@
 // Everything, without the WebAssembly module: `init` says where that is.
+import { acceptUrls } from "./arguments.js";
+import { createBindings } from "./generated/glue/tenure.js";
+import { LockManager as Manager } from "./lock-manager.js";
 import { provide } from "./module.js";
+import { storeFromUrl } from "./stores/url.js";
 
-export { LeaseDeniedError, LeaseLostError, StoreError, TimeLimitError } from "./errors.js";
-export type { EndReason, StoreErrorKind } from "./errors.js";
-export { Fence, FenceMap, OutOfOrderError, SharedFence, StaleTokenError } from "./fence.js";
-export type { ReadNote, ReadToken } from "./fence.js";
-export type { HeldLease, TokenWentBack } from "./held-lease.js";
-export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease-group.js";
+export * from "./common.js";
 export { Lease } from "./lease.js";
-export { LockManager } from "./lock-manager.js";
-export type { Granted, Guarantees, LockInfo, LockManagerSnapshot } from "./lock-manager.js";
-export type {
-  ErrorContext,
-  LeaseOptions,
-  LockMember,
-  LockOptions,
-  ManagerOptions,
-  ModeOptions,
-  MultiOptions,
-  PeriodBounds,
-  PeriodOptions,
-  RequestOptions,
-} from "./options.js";
-export type { Turn } from "./period.js";
 export { fromFunction } from "./store.js";
-export type { Call, Store } from "./store.js";
+export type { Call } from "./store.js";
 export { azureBlob } from "./stores/azure-blob.js";
 export { DurableObjectFence } from "./stores/durable-object/fence.js";
 export { LockObject } from "./stores/durable-object/object.js";
@@ -43,11 +27,20 @@ export type { RedisClient, RedisOptions, TlsOptions } from "./stores/redis/optio
 export { redlock } from "./stores/redis/redlock.js";
 export type { RedlockOptions } from "./stores/redis/redlock.js";
 export { redis } from "./stores/redis/store.js";
-export type { StoreOptions } from "./stores/self-check.js";
 export type * from "./vocabulary.js";
+
+/** Acquires distributed locks, with an interface modelled on the Web Locks API. */
+export const LockManager = /* @__PURE__ */ withUrls();
+export type LockManager = Manager;
+
+/** URLs need every store. A bundler drops this call, and so the stores, if `LockManager` is not imported. */
+function withUrls(): typeof Manager {
+  acceptUrls(storeFromUrl);
+  return Manager;
+}
 
 /** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */
 export function init(compiled: WebAssembly.Module): void {
   if (!(compiled instanceof WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
-  provide(() => compiled, false);
+  provide(createBindings, () => compiled, false);
 }

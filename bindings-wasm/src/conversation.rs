@@ -119,9 +119,6 @@ fn select_response(next: &mut u32) -> Result<(), Stop> {
 }
 
 /// Runs `replay` with `step` open, and sets the step's `kind`.
-///
-/// A function pointer would put `replay` into the module's table, and so keep it in the modules that
-/// do not export it.
 pub(crate) fn advance(step: &JsValue, replay: impl FnOnce() -> Result<(), Stop>) -> Converted<()> {
     open_step(step);
     close_step(replay())
@@ -159,9 +156,11 @@ pub(crate) fn text(bytes: &Bytes) -> &str {
 macro_rules! dialect {
     ($(
         $(#[doc = $doc:literal])*
+        $(#[cfg($cfg:meta)])?
         fn $name:ident($question:tt: $Question:ty, $exchange:ident: Exchange<$Send:ty, $Answer:ty>)
             -> Result<$Result:ty, Stop> $body:block
     )*) => {$(
+        $(#[cfg($cfg)])?
         #[wasm_bindgen::prelude::wasm_bindgen]
         pub fn $name(step: &wasm_bindgen::JsValue) -> Result<(), wasm_bindgen::JsValue> {
             fn replay(
@@ -177,6 +176,7 @@ macro_rules! dialect {
             })
         }
 
+        $(#[cfg($cfg)])?
         $crate::js::declare::typescript!(
             "export interface Dialects {\n", $crate::js::declare::jsdoc!($($doc)*), stringify!($name), ": { question: ", stringify!($Question),
             "; send: ", stringify!($Send), "; answer: ", stringify!($Answer),

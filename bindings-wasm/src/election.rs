@@ -1,14 +1,13 @@
 //! The state machines of elections, and their inputs and outputs as JavaScript sees them.
 
 use tenure_core::{
-    Election, ElectionInput, ElectionOutput, Input, Instant, Leader as Leading, Nonce, OpId,
-    Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput, QuorumOutput,
-    Token,
+    Election, ElectionInput, ElectionOutput, Input, Instant, Leader as Leading, OpId, Output,
+    QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput, QuorumOutput,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    js::declare::{js_enum, js_struct},
+    js::declare::js_enum,
     machine::{RawMachine, driven},
     vocabulary::Micros,
 };
@@ -27,11 +26,6 @@ pub fn new_election(
         3 => RawMachine::new(QuorumElection::<3>::new, config, instance),
         _ => RawMachine::new(QuorumElection::<5>::new, config, instance),
     }
-}
-
-js_struct! {
-    /// The attempt that leads, its token, and the version of its value.
-    Leading: FromJs, ToJs { nonce: Nonce, token: Token, edition: u32 }
 }
 
 js_enum! {

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use tenure_core::{Failure, Leader as Leading};
+use tenure_core::{Failure, Leader as Leading, Nonce, Token};
 use tenure_dialects::{
     azure_blob::{self, BlobName, Operation, leader as azure},
     etcd::{self, LeaseId},
@@ -13,6 +13,11 @@ use crate::{
     js::{convert::Bytes, declare::js_struct},
     vocabulary::Micros,
 };
+
+js_struct! {
+    /// The attempt that leads, its token, and the version of its value.
+    Leading: FromJs, ToJs { nonce: Nonce, token: Token, edition: u32 }
+}
 
 js_struct! {
     /// A value to publish for the leader of a lock.
@@ -29,6 +34,7 @@ js_struct! {
     struct HttpResponse: FromJs { head: Bytes, body: Bytes }
 }
 
+#[cfg(feature = "full")]
 dialect! {
     fn etcd_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
         let Proclamation { lock, leader, value } = question;

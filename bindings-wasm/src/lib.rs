@@ -4,12 +4,12 @@
 //! types come from one declaration each (see `js`).
 #![cfg_attr(target_family = "wasm", no_std)]
 #![cfg_attr(
-    not(target_family = "wasm"),
+    not(all(target_family = "wasm", feature = "full")),
     allow(
         dead_code,
         unused_imports,
         unused_macros,
-        reason = "nothing is exported on other targets"
+        reason = "a smaller module exports only some functions, and other targets export none"
     )
 )]
 #![deny(unsafe_code)]
@@ -17,32 +17,31 @@
 
 extern crate alloc;
 
+#[cfg(feature = "lease")]
 mod access;
-#[cfg(feature = "full")]
 mod conversation;
 #[cfg(feature = "full")]
 mod election;
-#[cfg(feature = "full")]
 mod etcd;
+#[cfg(feature = "lease")]
 mod fence;
 mod js;
-#[cfg(feature = "full")]
 mod leaders;
+#[cfg(feature = "lease")]
 mod machine;
+#[cfg(feature = "lease")]
 mod period;
-#[cfg(feature = "full")]
+#[cfg(feature = "postgres")]
 mod postgres;
-#[cfg(feature = "full")]
+#[cfg(feature = "redlock")]
 mod quorum;
-#[cfg(feature = "full")]
+#[cfg(feature = "readers")]
 mod readers;
-#[cfg(feature = "full")]
+#[cfg(feature = "records")]
 mod record;
-#[cfg(feature = "full")]
+#[cfg(feature = "redis")]
 mod redis;
-#[cfg(feature = "full")]
 mod settings;
-#[cfg(feature = "full")]
 mod stores;
 mod vocabulary;
 

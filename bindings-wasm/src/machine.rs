@@ -56,7 +56,6 @@ macro_rules! driven {
         }
     )*};
 }
-#[cfg(feature = "full")]
 pub(crate) use driven;
 
 driven!(Lease);

@@ -92,6 +92,7 @@ dialect! {
     }
 
     /// Publishes `value` for `leader`, or else reads the leader.
+    #[cfg(feature = "full")]
     fn postgres_leader(question: PostgresLeader, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<LeaderRecord>, Stop> {
         let (lock, value) = (question.lock.as_bytes(), question.value.as_bytes());
         let Some(leader) = question.leader else {

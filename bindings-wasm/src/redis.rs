@@ -49,6 +49,7 @@ js_struct! {
     struct RedisLock: FromJs { keyspace: RedisKeyspace, name: String, request: Request }
 }
 
+#[cfg(feature = "redlock")]
 js_struct! {
     struct RedisNode: FromJs {
         keyspace: RedisKeyspace, name: String, node: Nonce, request: NodeRequest
@@ -138,12 +139,14 @@ dialect! {
         Ok(verdict.err().map(|stale| stale.highest))
     }
 
+    #[cfg(feature = "redlock")]
     fn redis_node(question: RedisNode, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<NodeReply, Stop> {
         let RedisNode { keyspace, name, node, request } = question;
         run(&keyspace, quorum::start(node, name.as_bytes(), request), exchange)
     }
 
     /// Marks the server or gives it its vote, if there is a `change`, and reads its membership.
+    #[cfg(feature = "redlock")]
     fn redis_member(question: RedisCensus, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisMember, Stop> {
         let RedisCensus { keyspace, change } = question;
         if let Some(RedisMember { node: Some(node), quorum, size }) = change {
@@ -163,6 +166,7 @@ dialect! {
 
     /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
     /// is the last argument.
+    #[cfg(feature = "full")]
     fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
         let RedisLeader { keyspace, name, leader } = question;
         let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
@@ -222,6 +226,7 @@ pub fn redis_prefix_fault(prefix: &str) -> JsValue {
 }
 
 /// Returns the ID of the quorum that an array of nodes forms.
+#[cfg(feature = "redlock")]
 #[wasm_bindgen]
 pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
     Ok(quorum::quorum_of(Vec::<Nonce>::from_js(nodes)?).to_js())

@@ -20,6 +20,7 @@ pub(crate) const REPLICA: char = 'r';
 
 dialect! {
     /// The JSON gateway of etcd.
+    #[cfg(feature = "etcd")]
     fn etcd_settings((): (), exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
         let mut settings = etcd::Settings::default();
         for query in etcd::Query::ALL {
@@ -34,6 +35,7 @@ dialect! {
     }
 
     /// Azure Blob Storage. Only a container can be probed.
+    #[cfg(feature = "azure")]
     fn azure_settings(is_container: bool, exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
         let mut settings = azure::Settings::default();
         for operation in azure::PROBE_REQUESTS.into_iter().filter(|_| is_container) {

@@ -31,6 +31,7 @@ js_struct! {
 
 dialect! {
     /// The JSON gateway of etcd.
+    #[cfg(feature = "etcd")]
     fn etcd_gateway(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
         let LockRequest { lock, request } = question;
         let seat = etcd::Seat::own(request.nonce());
@@ -39,6 +40,7 @@ dialect! {
             .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
     }
 
+    #[cfg(feature = "etcd")]
     fn etcd_reader(question: LockRequest, exchange: Exchange<Message, EtcdQueue>) -> Result<Reply, Stop> {
         let LockRequest { lock, request } = question;
         let seat = etcd::Seat::own(request.nonce());
@@ -48,12 +50,14 @@ dialect! {
     }
 
     /// Returns whether a lock is held.
+    #[cfg(feature = "etcd")]
     fn etcd_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
         let (mut look, step) = etcd::inspect(lock.as_bytes());
         Ok(crate::etcd::run(step, exchange, |answer| look.next(answer))? != etcd::Sight::Free)
     }
 
     /// Returns the highest token if this one is stale.
+    #[cfg(feature = "etcd")]
     fn etcd_fence(question: FenceOffer, exchange: Exchange<Message, Bytes>) -> Result<Option<Token>, Stop> {
         let (offer, step) = etcd::fence::install(question.resource.as_bytes(), question.token);
         Ok(crate::etcd::run(step, exchange, |answer| offer.next(answer))?.err().map(|stale| stale.highest))
@@ -61,6 +65,7 @@ dialect! {
 
     /// Azure Blob Storage. A message is the head of a request to the blob `path`, and an answer is
     /// the head of the response.
+    #[cfg(feature = "azure")]
     fn azure_blob(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
         let blob = BlobName::of(question.lock.as_bytes());
         let (mut conversation, mut step) = azure_blob::start(question.request);
@@ -81,6 +86,7 @@ dialect! {
     }
 
     /// Returns whether a lock is held.
+    #[cfg(feature = "azure")]
     fn azure_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
         let head = exchange.send(|| Message::new(&BlobName::of(lock.as_bytes()), &azure_blob::inspect()))?;
         let sight = azure_blob::Sight::read(azure_blob::Answer::read(text(&head)));
@@ -88,6 +94,7 @@ dialect! {
     }
 
     /// The fence of a page blob. The result is the rejection, if there is one.
+    #[cfg(feature = "azure")]
     fn azure_fence(offer: PageOffer, exchange: Exchange<Message, Bytes>) -> Result<Option<StaleToken>, Stop> {
         let (mut conversation, mut step) = match offer.range {
             Some(PageRange { first, last }) => azure_blob::fence::write(offer.token, (first, last)),

@@ -1,26 +1,26 @@
 // The README's first examples run as printed, in an empty folder with only the tarball installed.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { once } from "node:events";
+import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { createServer, request as forward } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 
+import { build } from "esbuild";
+
+import { until } from "./behaviour/helpers.mjs";
+import { launch } from "./chromium.mjs";
+import { examples } from "./downloads.mjs";
 import { serve } from "./workerd.mjs";
 
 const run = promisify(execFile);
 const cwd = await mkdtemp(join(tmpdir(), "tenure-readme-"));
 after(() => rm(cwd, { recursive: true, force: true }));
 await run("npm", ["install", "--prefix", cwd, "--offline", "--no-audit", "--no-fund", env.TENURE_TARBALL], { cwd });
-const readme = await readFile(join(cwd, "node_modules/tenure/README.md"), "utf8");
-
-/** Returns the code blocks of a section. */
-function examples(heading) {
-  const section = readme.split("\n## ").find((text) => text.startsWith(heading));
-  return Array.from(section.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code);
-}
 
 test("the README's example for Node with ioredis", { timeout: 60_000 }, async () => {
   await symlink(join(import.meta.dirname, "../node_modules/ioredis"), join(cwd, "node_modules/ioredis"));
@@ -32,14 +32,43 @@ test("the README's example for Node with ioredis", { timeout: 60_000 }, async ()
 
 test("the README's example for a Worker with a Durable Object", { timeout: 60_000 }, async (t) => {
   const [worker, configuration] = examples("A Worker with a Durable Object");
-  const { main, compatibility_date: date, durable_objects, migrations } = JSON.parse(configuration);
+  const {
+    main,
+    compatibility_date: date,
+    compatibility_flags: flags,
+    durable_objects,
+    migrations,
+  } = JSON.parse(configuration);
   const objects = Object.fromEntries(durable_objects.bindings.map(({ name, class_name }) => [name, class_name]));
   assert.deepEqual(migrations[0].new_sqlite_classes, Object.values(objects));
   await writeFile(join(cwd, main), worker);
-  const url = await serve(t, join(cwd, main), { date, objects, release: "workerd-20260426" });
+  const url = await serve(t, join(cwd, main), { date, flags, objects, release: "workerd-20260426" });
   const texts = await Promise.all([1, 2, 3].map(async () => (await fetch(url)).text()));
   assert.deepEqual(
     texts.toSorted(),
     [1, 2, 3].map((token) => `holding the lock with token ${token}`),
   );
+});
+
+test("the README's example for a page with etcd", { timeout: 120_000 }, async (t) => {
+  const stdin = { contents: examples("A page with etcd")[0], resolveDir: cwd };
+  const { outputFiles } = await build({ stdin, bundle: true, format: "esm", minify: true, write: false });
+  const server = createServer((request, response) => {
+    const { url, method } = request;
+    if (url.startsWith("/etcd/")) {
+      const etcd = forward(`http://127.0.0.1:${env.TENURE_ETCD}${url.slice("/etcd".length)}`, { method });
+      etcd.on("response", (answer) => answer.pipe(response.writeHead(answer.statusCode)));
+      return request.pipe(etcd.on("error", () => response.destroy()));
+    }
+    response.setHeader("Content-Type", url === "/" ? "text/html" : "text/javascript");
+    response.end(url === "/" ? '<!doctype html><script type="module" src="/app.js"></script>' : outputFiles[0].text);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  server.unref();
+  const browser = await launch();
+  t.after(() => browser.close());
+  const page = await browser.open(`http://127.0.0.1:${server.address().port}`);
+  const text = () => page.call("(() => document.body.textContent)");
+  await until(text);
+  assert.match(await text(), /^holding the lock with token [1-9]\d*$/);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 
-import { Fence, Lease, LockManager, etcd, init } from "tenure/slim";
+import { Fence, Lease, LockManager, LockObject, durableObject, etcd, init } from "tenure/slim";
 
 import { fencedMemory, memory } from "./portable/memory-store.mjs";
 
@@ -21,6 +21,12 @@ test("the slim package says what it lacks, until it has it", async () => {
   assert.equal(await locks.request("exports", { limit: 1, slotsOnly: true }, (permit) => permit.slot), 0);
   const store = etcd("http://127.0.0.1", { fetch: () => assert.fail("it sent a request") });
   await assert.rejects(new LockManager(store).acquire("nightly"), /lease.wasm has no stores/);
+  const object = new LockObject({ storage: { get: async () => {}, put: () => assert.fail("it stored something") } });
+  const namespace = {
+    idFromName() {},
+    get: () => ({ fetch: (url, request) => object.fetch(new Request(url, request)) }),
+  };
+  await assert.rejects(new LockManager(durableObject(namespace)).acquire("a", { mode: "shared" }), /no readers/);
 
   // This entry point brings the complete module along.
   const { Quorum } = await import("tenure/quorum");

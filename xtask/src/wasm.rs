@@ -17,8 +17,9 @@ use crate::{
     shell::{self, command, root, run, target},
 };
 
-/// The modules and their features: everything, and the core without quorums and elections.
-const MODULES: [(&str, &str); 2] = [("tenure", "full"), ("lease", "")];
+/// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
+const MODULES: [&str; 9] =
+    ["tenure", "lease", "azure", "etcd", "postgres", "readers", "records", "redis", "redlock"];
 
 /// What the compiler uses of WebAssembly beyond its first version.
 const FEATURES: [&str; 6] = [
@@ -42,7 +43,7 @@ const RUSTFLAGS: [&str; 3] = [
 const SHRINK: &str =
     "--one-caller-inline-max-function-size 0 --low-memory-unused --flatten --rereloop -Oz -Oz";
 
-/// wasm-bindgen needs the names of functions, so that both modules export the same ones.
+/// wasm-bindgen needs the names of functions, so that `tenure` and `lease` can share their glue.
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
 /// Where `npm pack` leaves it, in the target folder.
@@ -123,9 +124,8 @@ pub(crate) fn package() -> Result<()> {
     setup::npm(&folder())?;
     compile()?;
     let built = target().join("wasm");
-    MODULES.iter().try_for_each(|(name, _)| bind(name))?;
-    shrink("tenure/records_bg.wasm", "records")?;
-    run(command("node").arg(folder().join("build.mjs")).arg(&built))?;
+    MODULES.iter().try_for_each(|name| bind(name))?;
+    run(command("node").arg(folder().join("build.mjs")).arg(&built).args(MODULES))?;
     run(command("npm").current_dir(folder()).arg("pack").arg("--pack-destination").arg(&built))?;
     let mut install = command("npm");
     install.current_dir(folder().join("tests"));
@@ -140,13 +140,13 @@ fn page() -> Result<()> {
     run(command("node").arg(folder().join("site/build.mjs")).arg(target().join(PAGE)))
 }
 
-/// Compiles both modules, and the tool that generates their glue.
+/// Compiles the modules, and the tool that generates their glue.
 fn compile() -> Result<()> {
     fs::create_dir_all(target().join("wasm"))?;
     // Link-time optimisation uses one core, so the tool is compiled meanwhile.
     thread::scope(|scope| {
         let tool = scope.spawn(compile_bindgen);
-        MODULES.iter().try_for_each(|(name, features)| compile_module(name, features))?;
+        MODULES.iter().try_for_each(|name| compile_module(name))?;
         tool.join().map_err(|_| anyhow!("the build of tenure-bindgen panicked"))?
     })
 }
@@ -158,7 +158,8 @@ fn compile_bindgen() -> Result<()> {
     run(cargo.env("CARGO_TARGET_DIR", target().join("bindgen")))
 }
 
-fn compile_module(name: &str, features: &str) -> Result<()> {
+fn compile_module(name: &str) -> Result<()> {
+    let features = if name == "tenure" { "full" } else { name };
     let mut cargo = Compiler::find().cargo();
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
@@ -178,13 +179,8 @@ fn bind(name: &str) -> Result<()> {
     let glue = target().join("wasm").join(name);
     let mut bindgen = command(target().join("bindgen/debug/tenure-bindgen"));
     run(bindgen.arg(target().join(format!("wasm/{name}-unbound.wasm"))).arg(&glue))?;
-    shrink(&format!("{name}/tenure_bg.wasm"), name)
-}
-
-/// Shrinks the module `wasm/BOUND` to `wasm/NAME.wasm`.
-fn shrink(bound: &str, name: &str) -> Result<()> {
     let mut shrink = command("wasm-opt");
-    shrink.args(SHRINK.split(' ')).args(FEATURES).arg(target().join("wasm").join(bound));
+    shrink.args(SHRINK.split(' ')).args(FEATURES).arg(glue.join("tenure_bg.wasm"));
     run(shrink.arg("--output").arg(target().join(format!("wasm/{name}.wasm"))))
 }
 

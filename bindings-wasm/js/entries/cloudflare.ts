@@ -1,9 +1,4 @@
-import "./embedded.js";
-
-import { base64 } from "../generated/records-wasm.js";
-import { compile } from "../module.js";
-import { provideRecords } from "../stores/record/module.js";
-
-provideRecords(() => compile(base64));
+import "../generated/modules/tenure.js";
+import "../generated/modules/records.js";
 
 export * from "../cloudflare.js";

@@ -1,3 +1,3 @@
-import "./embedded.js";
+import "../generated/modules/tenure.js";
 
 export * from "../slim.js";

@@ -1,3 +1,3 @@
-import "./embedded.js";
+import "../generated/modules/tenure.js";
 
 export { Quorum } from "../quorum.js";

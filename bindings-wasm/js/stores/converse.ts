@@ -1,7 +1,7 @@
 // Runs one operation on a store. The dialect in the module decides what to send and what the responses mean.
 import { StoreError } from "../errors.js";
 import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
-import { instance, isComplete, retireIfTrapped } from "../module.js";
+import { instance, retireIfTrapped } from "../module.js";
 import type { Call, Sight } from "../store.js";
 import type { Failure, Reply } from "../vocabulary.js";
 
@@ -57,28 +57,17 @@ export function bounded(answer: Uint8Array): Uint8Array {
 }
 
 /** Runs any operation. `send` sends one message and returns the response. `first` answers one that was sent before. */
-export function run<Name extends keyof Dialects>(
+export async function run<Name extends keyof Dialects>(
   dialect: Name,
   question: Dialects[Name]["question"],
   send: (message: Dialects[Name]["send"]) => Promise<Dialects[Name]["answer"]>,
   first?: Dialects[Name]["answer"],
 ): Promise<Dialects[Name]["result"]> {
-  return runWith((history) => replay(dialect, history), question, send, first);
-}
-
-/** Like `run`, for an operation of any module. */
-export async function runWith<Send, Answer, Result>(
-  advance: (history: History) => void,
-  question: unknown,
-  send: (message: Send) => Promise<Answer>,
-  first?: Answer,
-): Promise<Result> {
   const history: History = { question, responses: 0, answers: [], failures: [] };
   if (first !== undefined) history.answers[history.responses++] = first;
   let cause: unknown;
   for (;;) {
-    advance(history);
-    const step = history as History & Step<Send, Result>;
+    const step = replay(dialect, history);
     if (step.kind === "done") return step.value;
     if (step.kind === "failed") throw failed(step.value, step.message, cause);
     const at = history.responses++;
@@ -109,11 +98,7 @@ function replay<Name extends keyof Dialects>(
   dialect: Name,
   history: History,
 ): Step<Dialects[Name]["send"], Dialects[Name]["result"]> {
-  if (!isComplete()) {
-    const message = "lease.wasm has no stores: pass tenure/tenure.wasm to init()";
-    throw new StoreError({ kind: "refused", permanent: true }, message);
-  }
-  const current = instance();
+  const current = instance(dialect);
   try {
     current.bindings[dialect](history);
     return history as History & Step<Dialects[Name]["send"], Dialects[Name]["result"]>;

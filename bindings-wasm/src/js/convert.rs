@@ -36,7 +36,6 @@ pub(crate) trait ToJs {
 }
 
 /// A `Uint8Array`.
-#[cfg_attr(not(feature = "full"), allow(dead_code, reason = "only dialects use it"))]
 pub(crate) struct Bytes(pub(crate) Vec<u8>);
 
 /// A `bigint` of 128 bits. The first byte is the highest, so that it prints in hexadecimal as a

@@ -1,7 +1,7 @@
 // The Worker of versions.test.mjs. `released/durable-object` has the object and the store of release 026fe1e.
 import assert from "node:assert/strict";
 
-import { LockManager, LockObject, durableObject } from "tenure";
+import { LockManager, LockObject, durableObject } from "tenure/durable-object";
 
 import { intercepted, until } from "../behaviour/helpers.mjs";
 import { LockObject as OldObject } from "../released/durable-object/object.ts";

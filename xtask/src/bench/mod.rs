@@ -26,6 +26,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("overload", |figures| as_text(figures, |text| on_server("postgres", "overload", text))),
     ("released", released::compare),
     ("javascript", in_node),
+    ("downloads", downloads),
     ("python", in_python),
     ("contended", contended),
     ("sharing", sharing),
@@ -92,6 +93,12 @@ fn in_node(printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_redis, url) = servers::start("redis")?;
     record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
+}
+
+/// What a bundler emits for the npm package's examples and entry points.
+fn downloads(printed: &mut String) -> Result<()> {
+    wasm::package()?;
+    record(command("node").arg(root().join("bindings-wasm/tests/downloads.mjs")), printed)
 }
 
 /// The wheel and two other libraries, on one Redis.

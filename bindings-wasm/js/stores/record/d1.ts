@@ -1,9 +1,9 @@
 // Cloudflare D1. The table is that of Tenure's SQLite store.
 import { StaleTokenError } from "../../fence.js";
 import type { Store } from "../../store.js";
+import { wasm } from "../../module.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
-import { withRecords } from "./module.js";
 import { recordStore } from "./store.js";
 
 /** The binding of a D1 database, such as `env.DB`. */
@@ -25,7 +25,7 @@ let statements: Record<"schema" | "read" | "create" | "replace" | "admit", strin
 
 function sql(): NonNullable<typeof statements> {
   if (statements) return statements;
-  const [schema, read, create, replace, admit] = withRecords((bindings) => bindings.sqlite_statements());
+  const [schema, read, create, replace, admit] = wasm().sqlite_statements();
   return (statements = { schema, read, create, replace, admit });
 }
 
@@ -56,7 +56,7 @@ export class D1Fence<Statement extends D1Statement = D1Statement, Result = unkno
     checkBinding(database);
     checkResource(resource);
     this.#database = database;
-    this.#id = withRecords((bindings) => bindings.record_fence_id(resource));
+    this.#id = wasm().record_fence_id(resource);
   }
 
   /** Raises the fence to a new holder's token. Call it before the first read. Throws `StaleTokenError`. */

@@ -2,10 +2,9 @@
 import { StoreError } from "../../errors.js";
 import type { Dialects, RecordMessage, StoredRecord } from "../../generated/types.js";
 import type { Store } from "../../store.js";
-import { runWith, toSight } from "../converse.js";
+import { run, toSight } from "../converse.js";
 import { serverText, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
-import { withRecords } from "./module.js";
 
 /** How far the clocks that stamp and judge a record may differ, in ms. */
 const CLOCK_SLACK = 60_000;
@@ -70,7 +69,7 @@ export function recordStore(records: Records): Store {
       // Only the key of a lock's own record differs from its ID.
       return known && toStored(message.key === message.id ? known : remember(lock, known));
     };
-    return runWith((history) => withRecords((bindings) => bindings[operation](history)), question, send);
+    return run(operation, question, send);
   }
 
   return {

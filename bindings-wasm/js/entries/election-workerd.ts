@@ -1,4 +1,0 @@
-import "./imported-workerd.js";
-
-export { Election } from "../election.js";
-export type { CampaignOptions, Leader, Leadership } from "../election.js";

@@ -1,3 +1,0 @@
-import "./imported-workerd.js";
-
-export { Quorum } from "../quorum.js";

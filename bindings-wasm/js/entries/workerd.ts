@@ -1,3 +1,0 @@
-import "./imported-workerd.js";
-
-export * from "../slim.js";
