@@ -19,6 +19,8 @@ extern crate alloc;
 
 #[cfg(feature = "lease")]
 mod access;
+#[cfg(feature = "admin")]
+mod admin;
 mod conversation;
 #[cfg(feature = "full")]
 mod election;
@@ -31,7 +33,7 @@ mod leaders;
 mod machine;
 #[cfg(feature = "lease")]
 mod period;
-#[cfg(feature = "postgres")]
+#[cfg(any(feature = "postgres", feature = "admin"))]
 mod postgres;
 #[cfg(feature = "redlock")]
 mod quorum;
@@ -39,7 +41,7 @@ mod quorum;
 mod readers;
 #[cfg(feature = "records")]
 mod record;
-#[cfg(feature = "redis")]
+#[cfg(any(feature = "redis", feature = "admin"))]
 mod redis;
 mod settings;
 mod stores;

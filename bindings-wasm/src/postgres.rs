@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// How long the server waits for a row that another session has locked.
-const ROW_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const ROW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A statement's parameter. A `bigint` is passed as text, which every client takes.
 pub(crate) enum SqlValue {
@@ -61,6 +61,7 @@ js_struct! {
 
 type Postgres = Exchange<SqlStatement, SqlResponse>;
 
+#[cfg(feature = "postgres")]
 dialect! {
     fn postgres_lock(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
         run(lease::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
@@ -160,7 +161,7 @@ pub fn postgres_payload(lock: &str) -> JsValue {
     Key::of(lock.as_bytes()).to_string().to_js()
 }
 
-fn run<'a, C: Conversation<'a>>(
+pub(crate) fn run<'a, C: Conversation<'a>>(
     (mut conversation, mut step): (C, Step<'a, C::Reply>),
     exchange: &mut Postgres,
 ) -> Result<C::Reply, Stop> {
@@ -180,7 +181,10 @@ fn run<'a, C: Conversation<'a>>(
 }
 
 #[inline(never)]
-fn send(statement: &Statement<'_>, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
+pub(crate) fn send(
+    statement: &Statement<'_>,
+    exchange: &mut Postgres,
+) -> Result<SqlResponse, Stop> {
     let value = |value| match value {
         Value::Integer(number) => SqlValue::Text(number.to_string()),
         Value::Bytes(bytes) => SqlValue::Bytes(Bytes(bytes.into())),

@@ -91,6 +91,7 @@ js_struct! {
 
 type Redis = Exchange<Vec<String>, RedisAnswer>;
 
+#[cfg(feature = "redis")]
 dialect! {
     /// For `watch`, the first command names the channel to subscribe to.
     fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
@@ -232,7 +233,7 @@ pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
     Ok(quorum::quorum_of(Vec::<Nonce>::from_js(nodes)?).to_js())
 }
 
-fn run<'a, A: Ask>(
+pub(crate) fn run<'a, A: Ask>(
     keyspace: &RedisKeyspace,
     (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
     exchange: &mut Redis,
@@ -275,14 +276,14 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Returns the key of a queue, fence or leader that belongs to `name`.
-fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
+pub(crate) fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
     let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
     key.extend_from_slice(name.as_bytes());
     key
 }
 
 impl RedisKeyspace {
-    const fn layout(&self) -> Layout {
+    pub(crate) const fn layout(&self) -> Layout {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
     }
 }

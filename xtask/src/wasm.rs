@@ -18,8 +18,10 @@ use crate::{
 };
 
 /// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
-const MODULES: [&str; 9] =
-    ["tenure", "lease", "azure", "etcd", "postgres", "readers", "records", "redis", "redlock"];
+const MODULES: [&str; 10] = [
+    "tenure", "lease", "admin", "azure", "etcd", "postgres", "readers", "records", "redis",
+    "redlock",
+];
 
 /// What the compiler uses of WebAssembly beyond its first version.
 const FEATURES: [&str; 6] = [

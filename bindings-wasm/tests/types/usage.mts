@@ -1,4 +1,6 @@
 // Compiled, never run: what a user of TypeScript may write, and what must be an error.
+import { type LockStatus, breakLock, identify, list, status } from "tenure/admin";
+import * as single from "tenure/postgres";
 import {
   type HeldLease,
   type Output,
@@ -85,3 +87,13 @@ export const all = [
   etcd("http://localhost:2379"),
   redis("https://localhost", { token: "secret" }),
 ];
+
+export async function administer(client: single.PostgresClient): Promise<LockStatus[]> {
+  const store = identify(single.postgres(client), { label: "backup" });
+  await store.init();
+  const manager: LockManager = new single.LockManager(store);
+  await manager.request("a", (lease: single.HeldLease) => breakLock(store, "a", lease.token));
+  const locks = [await status(store, "a")];
+  for await (const lock of list(store)) locks.push(lock);
+  return locks;
+}

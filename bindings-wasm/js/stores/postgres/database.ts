@@ -160,8 +160,8 @@ export class Database {
   }
 }
 
-/** The application may have its own parsers for `bigint`. */
-function toCell(value: unknown): Uint8Array | undefined {
+/** The application may have its own parsers for `bigint`. @internal */
+export function toCell(value: unknown): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined;
   if (value instanceof Uint8Array) return value;
   if (typeof value === "number" && !Number.isSafeInteger(value)) {

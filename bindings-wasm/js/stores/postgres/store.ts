@@ -51,6 +51,7 @@ export function postgres(client: PostgresClient, options: StoreOptions = {}): Po
   return {
     ...locks("postgres_lock"),
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
+    backend: { postgres: database },
     isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
     sharing: {
       readers: locks("postgres_reader"),

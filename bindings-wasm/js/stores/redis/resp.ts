@@ -78,12 +78,14 @@ export class Resp {
       return this.#at > bytes.length ? undefined : { text: bytes.toString("utf8", end + 1, this.#at - 2) };
     }
     const items: string[] = [];
+    let nested: string[] | undefined;
     while (items.length < length) {
       const item = this.#value(depth - 1);
       if (!item) return undefined;
+      if (items.length === 1) nested = item.items;
       items.push(item.text ?? "");
     }
-    return { items };
+    return nested ? { items, nested } : { items };
   }
 }
 

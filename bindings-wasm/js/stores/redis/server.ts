@@ -12,6 +12,7 @@ import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
 
 type Operation =
+  | `redis_admin_${"status" | "record" | "break"}`
   | "redis_lock"
   | "redis_reader"
   | "redis_taken"
@@ -112,6 +113,15 @@ export class RedisServer {
     }
   }
 
+  /** Returns a connection to each server that may have keys. */
+  async nodes(timeout: Timeout): Promise<Connection[]> {
+    const connection = await this.#transport.connect("", timeout);
+    if (!connection.refusal) await this.#ensure(connection, "list", timeout);
+    if (connection.nodes) return connection.nodes();
+    if (!this.keyspace.cluster) return [await this.#transport.connect("", timeout)];
+    throw permanent("other", "to list the locks of a cluster, pass a cluster client of ioredis or node-redis");
+  }
+
   /** Returns the key of a lock, which is also the payload of its wake-ups. */
   lockKey(name: string): string {
     if (!this.keyspace.prefix) return name;
@@ -207,6 +217,11 @@ export class RedisServer {
         : `wa node of the cluster could not be checked: ${(result.reason as Error).message}`,
     );
     return { concerns: lines.join("\n") };
+  }
+
+  /** Adds the server's error, if `answer` is one. */
+  explain(error: StoreError, answer: Answer): unknown {
+    return this.#explained(error, answer);
   }
 
   #explained(error: unknown, answer: Answer | undefined): unknown {

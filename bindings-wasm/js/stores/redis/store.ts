@@ -6,8 +6,6 @@ import { fairQueue } from "./queue.js";
 import type { RedisServer } from "./server.js";
 import type { Timeout } from "./transport.js";
 
-const servers = new WeakMap<object, RedisServer>();
-
 /**
  * Returns a store on one Redis server or cluster. `target` is one of:
  *
@@ -23,18 +21,18 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
   const store: Store = {
     waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
     ask: isFair ? fairQueue(server) : race(server),
+    backend: { redis: server },
     leaders: server.leaders(),
     isTaken: (name, timeout) => server.run("redis_taken", { name }, timeout, { checked: true }),
     sharing: sharing(server, isFair),
     raiseFence: (name, token, signal) => server.run("redis_fence", { name, token }, { signal }, { checked: true }),
   };
-  servers.set(store, server);
   return store;
 }
 
 /** Returns the server of a store from `redis()`, or opens a URL or a client. @internal */
 export function serverOf(target: Store | RedisClient | string): RedisServer {
-  return servers.get(target as Store) ?? openRedis(target as RedisClient, {}, false);
+  return ((target as Store)?.backend?.redis as RedisServer | undefined) ?? openRedis(target as RedisClient, {}, false);
 }
 
 /** Without a queue, waiters race for a lock when it is released. */

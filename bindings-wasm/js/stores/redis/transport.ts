@@ -9,6 +9,8 @@ export type Command = (string | Uint8Array)[];
 export interface Answer {
   text?: string;
   items?: string[];
+  /** The elements of an array that is the second of `items`, as in the reply to `SCAN`. */
+  nested?: string[];
   error?: string;
   /** The status of an HTTP response that failed temporarily. */
   failedWith?: number;
@@ -55,7 +57,7 @@ export function toAnswer(value: unknown): Answer {
   }
   if (value === null) return {};
   const items = Array.isArray(value) ? value : (value instanceof Map ? [...value] : Object.entries(value)).flat();
-  return { items: items.map(toText) };
+  return { items: items.map(toText), ...(Array.isArray(items[1]) && { nested: items[1].map(toText) }) };
 }
 
 function toText(value: unknown): string {

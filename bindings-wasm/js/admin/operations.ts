@@ -1,0 +1,72 @@
+// Who holds a lock, which locks are held, and freeing one. This is for people and monitoring.
+import { derivedName } from "../access.js";
+import { toName } from "../arguments.js";
+import { isPermanent } from "../errors.js";
+import type { Store } from "../store.js";
+import type { Database } from "../stores/postgres/database.js";
+import type { RedisServer } from "../stores/redis/server.js";
+import { type StoreOptions, warner } from "../stores/self-check.js";
+import type { Token } from "../vocabulary.js";
+import type { Backend } from "./backend.js";
+import type { LockStatus } from "./holder.js";
+import { recording } from "./identify.js";
+import { postgresBackend } from "./postgres.js";
+import { redisBackend } from "./redis.js";
+
+/** Each request to the store also has a timeout of its own, and is not retried. */
+export interface AdminOptions {
+  signal?: AbortSignal | undefined;
+}
+
+/** `onWarning` hears of records that could not be written. */
+export interface IdentifyOptions extends StoreOptions {
+  /** A text for operators. Its first 255 bytes are kept. */
+  label?: string | undefined;
+}
+
+/** Returns a copy of `store` whose holders record their host, process ID, start time and `label` for `status`. */
+export function identify<Given extends Store>(store: Given, options: IdentifyOptions = {}): Given {
+  const { label } = options;
+  if (label !== undefined && typeof label !== "string") throw new TypeError("label must be a string");
+  const [backend, warn, sharing] = [backendOf(store, undefined), warner(options), store.sharing!];
+  const readers = { ...sharing.readers, ask: recording(sharing.readers, backend, label, warn) };
+  return { ...store, ask: recording(store, backend, label, warn), sharing: { ...sharing, readers } };
+}
+
+/** Returns who holds a lock. Never base a decision to write on it. */
+export async function status(store: Store, name: string, options?: AdminOptions): Promise<LockStatus> {
+  const backend = backendOf(store, options?.signal);
+  const found = await backend.status(toName(name));
+  if (found.held && !found.shared) return found;
+  const turnstile = await backend.status(derivedName(found.name, { kind: "turnstile" })).catch((error: unknown) => {
+    // The store accepts no such name, or the caller may read only the lock itself.
+    if (!isPermanent(error)) throw error;
+  });
+  const writer = turnstile?.holders[0];
+  if (!writer) return found;
+  delete writer.token;
+  return { ...found, waitingWriter: writer };
+}
+
+/** Yields the held locks whose names start with `prefix`, in no particular order. A lock may appear twice. */
+export function list(store: Store, prefix = "", options?: AdminOptions): AsyncIterable<LockStatus> {
+  return backendOf(store, options?.signal).list(toName(prefix));
+}
+
+/**
+ * Frees the grant with this token, and resolves to whether there was one. Its holder relies on the lease until its next
+ * renewal fails, so two holders can overlap. Take the token from `status` of the same name: a permit is the lock
+ * `NAME~slot~K`.
+ */
+export async function breakLock(store: Store, name: string, token: Token, options?: AdminOptions): Promise<boolean> {
+  if (typeof token !== "bigint") throw new TypeError("the token must be a bigint, as status() gives it");
+  if (token < 1n || token >= 2n ** 63n) throw new RangeError("a token is from 1 to 2^63 - 1");
+  return backendOf(store, options?.signal).breakLock(toName(name), token);
+}
+
+function backendOf(store: Store, signal: AbortSignal | undefined): Backend {
+  const { redis, postgres } = store?.backend ?? {};
+  if (redis) return redisBackend(redis as RedisServer, signal);
+  if (postgres) return postgresBackend(postgres as Database, signal);
+  throw new TypeError("tenure/admin takes a store from redis() or postgres(); for others, use the command `tenure`");
+}

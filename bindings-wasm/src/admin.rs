@@ -1,0 +1,182 @@
+//! Operators' requests on Redis and PostgreSQL: who holds a lock, holders' records, and breaking a lock.
+
+use alloc::{string::String, vec::Vec};
+
+use tenure_core::{Instant, Nonce, RequestKind, Token};
+use tenure_dialects::{
+    postgres::{admin::LEASES, lease, shared},
+    readers::ReaderList,
+    redis::{Answer, Ask, Namespace, Word, admin, is_reserved, queue},
+    sql::{AdminStatements, Key, Statement},
+};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    conversation::{Exchange, Stop, certain, dialect},
+    js::{
+        convert::{Bytes, FromJs as _, ToJs as _},
+        declare::{js_enum, js_struct},
+    },
+    postgres::{self, ROW_TIMEOUT, SqlResponse, SqlStatement},
+    redis::{self, RedisAnswer, RedisKeyspace, RedisName, RedisOffer},
+    vocabulary::Micros,
+};
+
+js_struct! {
+    /// One grant of a lock, and the text that its holder recorded.
+    struct FoundGrant: ToJs { token: Option<Token>, remaining: Option<Micros>, record: Option<Bytes> }
+}
+
+js_struct! {
+    /// `waiting` says that a fair queue holds off readers. `foreign_key` is the lock's key if Tenure
+    /// did not write it.
+    struct RedisStatus: ToJs {
+        shared: bool, waiting: bool, foreign_key: Option<Bytes>, grants: Vec<FoundGrant>
+    }
+}
+
+js_struct! {
+    struct RedisRecord: FromJs { keyspace: RedisKeyspace, name: String, nonce: Nonce, record: Option<String> }
+}
+
+js_struct! {
+    /// For a shared lock, the token is the last that a reader drew.
+    struct PostgresSight: ToJs { token: Token, remaining: Micros, shared: bool }
+}
+
+js_enum! {
+    /// One of the dialect's `AdminStatements`. Keys are hexadecimal.
+    enum AdminStatement: FromJs {
+        Locks { from: String },
+        Readers { from: String, to: String },
+        Holders { from: String, to: String },
+        RecordHolder { key: String, token: Token, record: String },
+        DeleteHolders { key: String, first: Token, last: Token },
+        Break { key: String, token: Token, shared: bool },
+    }
+}
+
+dialect! {
+    fn redis_admin_status(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisStatus, Stop> {
+        let (keyspace, lock) = (&question.keyspace, question.name.as_bytes());
+        let key = certain(Namespace::new(keyspace.prefix.as_bytes()).ok()).key_of(lock);
+        let key = key.each_ref().map(Word::as_bytes).concat();
+        redis::run(keyspace, admin::status(lock, ReadStatus(&key)), exchange)
+    }
+
+    /// Stores the record of a holder, or else deletes it.
+    fn redis_admin_record(question: RedisRecord, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+        let RedisRecord { keyspace, name, nonce, record } = question;
+        let started = match &record {
+            Some(record) => admin::record(name.as_bytes(), nonce, record.as_bytes()),
+            None => admin::forget(name.as_bytes(), nonce),
+        };
+        redis::run(&keyspace, started, exchange)
+    }
+
+    /// Returns whether a grant had the token.
+    fn redis_admin_break(question: RedisOffer, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+        let RedisOffer { keyspace, name, token, .. } = question;
+        let lock = name.as_bytes();
+        if redis::run(&keyspace, admin::break_lock(lock, token), exchange)?.is_none() {
+            return Ok(false);
+        }
+        // Any claim hands a free lock to the first in its fair queue. If that fails, the waiter polls.
+        let (key, nobody) = (redis::beside(queue::key_prefix, &name), queue::Client::from_bytes([0; 8]));
+        let claim = RequestKind::Claim { nonce: Nonce::from_bytes([0; 16]), term: queue::HANDED };
+        let handed = redis::run(&keyspace, queue::start(keyspace.layout(), lock, &key, nobody, claim), exchange);
+        if handed.err() == Some(Stop::Send) { Err(Stop::Send) } else { Ok(true) }
+    }
+
+    fn postgres_admin_inspect(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<PostgresSight>, Stop> {
+        let sight = postgres::run(lease::inspect(lock.as_bytes()), exchange)?;
+        let lease::Sight::Held { token, remaining, shared, .. } = sight else { return Ok(None) };
+        Ok(Some(PostgresSight { token, remaining, shared }))
+    }
+
+    /// Sends a statement, and classifies its error. JavaScript reads the rows.
+    fn postgres_admin(question: AdminStatement, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+        postgres::send(&certain(question.statement()), exchange).map(drop)
+    }
+}
+
+/// Returns the name of the lock that a Redis key would belong to. JavaScript has checked the prefix.
+#[wasm_bindgen]
+pub fn redis_admin_name(prefix: &str, key: &str) -> JsValue {
+    let name = certain(Namespace::new(prefix.as_bytes()).ok()).lock_name(key.as_bytes());
+    let name = name.filter(|name| !name.is_empty() && !is_reserved(name));
+    name.and_then(|name| str::from_utf8(name).ok()).map(String::from).to_js()
+}
+
+/// Returns whether a Redis value that starts with `head` has the form of a lock.
+#[wasm_bindgen]
+pub fn redis_admin_is_lock(head: &str) -> bool {
+    admin::is_lock(head.as_bytes())
+}
+
+/// Returns the number of rows in a full page of locks.
+#[wasm_bindgen]
+#[expect(clippy::missing_const_for_fn, reason = "`wasm-bindgen` exports no `const fn`")]
+pub fn postgres_admin_page() -> usize {
+    AdminStatements::PAGE
+}
+
+/// Returns a `FoundGrant` for each reader in a stored list, or `undefined` if that is malformed.
+#[wasm_bindgen]
+pub fn admin_readers(stored: &str, now: &JsValue) -> Result<JsValue, JsValue> {
+    let list = ReaderList::decode(stored.as_bytes(), Instant::from_js(now)?.as_micros()).ok();
+    let grants = list.as_ref().map(|list| {
+        let grants = list.readers().map(|reader| FoundGrant {
+            token: Some(reader.token),
+            remaining: Some(list.remaining(reader)),
+            record: None,
+        });
+        grants.collect::<Vec<_>>()
+    });
+    Ok(grants.to_js())
+}
+
+impl AdminStatement {
+    /// JavaScript passes only valid keys, and the lease table has every statement.
+    fn statement(&self) -> Option<Statement<'_>> {
+        let of = |hex: &String| Key::from_hex(hex.as_bytes());
+        match self {
+            Self::Locks { from } => LEASES.locks(of(from)?).ok(),
+            Self::Readers { from, to } => LEASES.readers(of(from)?, of(to)?),
+            Self::Holders { from, to } => Some(LEASES.holders(of(from)?, of(to)?)),
+            Self::RecordHolder { key, token, record } => {
+                Some(LEASES.record_holder(of(key)?, *token, record.as_bytes()))
+            }
+            Self::DeleteHolders { key, first, last } => {
+                Some(LEASES.delete_holders(of(key)?, *first, *last))
+            }
+            Self::Break { key, token, shared: true } => {
+                Some(shared::break_reader(of(key)?, *token, ROW_TIMEOUT))
+            }
+            Self::Break { key, token, shared: false } => LEASES.break_lock(of(key)?, *token).ok(),
+        }
+    }
+}
+
+/// Copies the grants of the lock with this key, which the dialect only borrows.
+struct ReadStatus<'a>(&'a [u8]);
+
+impl Ask for ReadStatus<'_> {
+    type Reply = RedisStatus;
+
+    fn read(&self, answer: Answer<'_>) -> Option<RedisStatus> {
+        let status = admin::Status::read(answer)?;
+        let is_foreign = status.grants().any(|grant| grant.nonce.is_none());
+        let grants = status.grants().map(|grant| FoundGrant {
+            token: grant.token,
+            remaining: grant.remaining,
+            record: Some(Bytes(grant.info.into())),
+        });
+        Some(RedisStatus {
+            shared: status.is_shared(),
+            waiting: status.has_waiting_writer(),
+            foreign_key: is_foreign.then(|| Bytes(self.0.into())),
+            grants: grants.collect(),
+        })
+    }
+}
