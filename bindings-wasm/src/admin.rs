@@ -12,7 +12,7 @@ use tenure_dialects::{
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    conversation::{Exchange, Stop, certain, dialect},
+    conversation::{Stop, certain, dialect},
     js::{
         convert::{Bytes, FromJs as _, ToJs as _},
         declare::{js_enum, js_struct},
