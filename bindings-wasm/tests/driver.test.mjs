@@ -26,17 +26,17 @@ test("nobody waits for a release that the store does not answer, nor does the pr
 });
 
 test("a trap ends its own lease and no other", limit, async (t) => {
-  const { wasm } = await inner("module");
+  const { instance } = await inner("module");
   const locks = new LockManager(memory());
   const [struck, other] = [await locks.acquire("struck"), await locks.acquire("other")];
-  const before = wasm();
+  const before = instance();
   const trap = () => {
     throw new WebAssembly.RuntimeError("unreachable");
   };
-  t.mock.method(before.RawMachine.prototype, "handle", trap, { times: 1 });
+  t.mock.method(before.bindings.RawMachine.prototype, "handle", trap, { times: 1 });
   assert.equal(await struck.release(), false);
   await assert.rejects(struck.lost(), { reason: "broken" });
-  assert.notEqual(wasm(), before, "new machines go to a new instance");
+  assert.notEqual(instance(), before, "new machines go to a new instance");
   assert.equal(await other.release(), true);
   assert.equal(await locks.request("next", () => "held"), "held");
 });
