@@ -49,6 +49,7 @@ js_struct! {
     struct RedisLock: FromJs { keyspace: RedisKeyspace, name: String, request: Request }
 }
 
+#[cfg(feature = "redlock")]
 js_struct! {
     struct RedisNode: FromJs {
         keyspace: RedisKeyspace, name: String, node: Nonce, request: NodeRequest
@@ -90,6 +91,7 @@ js_struct! {
 
 type Redis = Exchange<Vec<String>, RedisAnswer>;
 
+#[cfg(feature = "redis")]
 dialect! {
     /// For `watch`, the first command names the channel to subscribe to.
     fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
@@ -138,12 +140,14 @@ dialect! {
         Ok(verdict.err().map(|stale| stale.highest))
     }
 
+    #[cfg(feature = "redlock")]
     fn redis_node(question: RedisNode, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<NodeReply, Stop> {
         let RedisNode { keyspace, name, node, request } = question;
         run(&keyspace, quorum::start(node, name.as_bytes(), request), exchange)
     }
 
     /// Marks the server or gives it its vote, if there is a `change`, and reads its membership.
+    #[cfg(feature = "redlock")]
     fn redis_member(question: RedisCensus, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisMember, Stop> {
         let RedisCensus { keyspace, change } = question;
         if let Some(RedisMember { node: Some(node), quorum, size }) = change {
@@ -163,6 +167,7 @@ dialect! {
 
     /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
     /// is the last argument.
+    #[cfg(feature = "full")]
     fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
         let RedisLeader { keyspace, name, leader } = question;
         let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
@@ -222,12 +227,13 @@ pub fn redis_prefix_fault(prefix: &str) -> JsValue {
 }
 
 /// Returns the ID of the quorum that an array of nodes forms.
+#[cfg(feature = "redlock")]
 #[wasm_bindgen]
 pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
     Ok(quorum::quorum_of(Vec::<Nonce>::from_js(nodes)?).to_js())
 }
 
-fn run<'a, A: Ask>(
+pub(crate) fn run<'a, A: Ask>(
     keyspace: &RedisKeyspace,
     (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
     exchange: &mut Redis,
@@ -270,14 +276,14 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Returns the key of a queue, fence or leader that belongs to `name`.
-fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
+pub(crate) fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
     let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
     key.extend_from_slice(name.as_bytes());
     key
 }
 
 impl RedisKeyspace {
-    const fn layout(&self) -> Layout {
+    pub(crate) const fn layout(&self) -> Layout {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
     }
 }

@@ -6,16 +6,26 @@ export type ObjectRequest =
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "look" }
+  | { kind: "watch" }
+  | { kind: "inspect" }
+  | ReaderRequest
   | { kind: "raise"; token: string };
+
+/** These have kinds of their own, which an earlier object refuses. It would ignore an extra field, and grant the lock. */
+export type ReaderRequest =
+  { kind: "acquireShared" | "renewShared"; nonce: string; ttl: number } | { kind: "releaseShared"; nonce: string };
 
 export type ObjectReply =
   | { kind: "granted"; token: string }
-  | { kind: "busy"; token: string; remaining: number }
+  | { kind: "busy"; token: string; remaining: number; shared?: boolean }
   | { kind: "leader"; nonce: string; token: string; remaining: number; edition: number; value: string }
   | { kind: "stale"; highest: string }
   | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };
 
-/** A POST carries a request, and a WebSocket receives a message for each release. The host is never resolved. */
+/**
+ * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release; earlier
+ * clients open a WebSocket for that. The host is never resolved.
+ */
 export const OBJECT_URL = "https://tenure.invalid/v1";
 
 /** Marks the responses of a lock object. */
