@@ -1,10 +1,11 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
 import { planAccess } from "./access.js";
+import type { PartOptions } from "./acquisition.js";
 import { ErrorReporter } from "./error-reporter.js";
 import type { Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LockRequest, type Role, type Shared } from "./lock-request.js";
-import type { LockOptions, ManagerOptions } from "./options.js";
+import type { ManagerOptions } from "./options.js";
 import { type Protocol, locking } from "./protocol.js";
 import type { Store } from "./store.js";
 import { outlastingFailover } from "./stores/self-check.js";
@@ -31,7 +32,7 @@ export class Acquirer {
   }
 
   /** Acquires a lock that has no readers. */
-  plain(name: string, options: LockOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
+  plain(name: string, options: PartOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
     return new Promise((resolve, reject) => {
       if (options.signal?.aborted) throw options.signal.reason;
       const asking = options.signal && !options.ifAvailable ? waitingForPrimary(protocol) : protocol;
@@ -40,21 +41,21 @@ export class Acquirer {
   }
 
   /** Acquires a lock that may have readers. */
-  exclusive(name: string, options: LockOptions): Promise<HeldLease | null> {
+  exclusive(name: string, options: PartOptions): Promise<HeldLease | null> {
     return this.hold(name, (this.#exclusiveHold ??= planAccess(this.store, { kind: "exclusive" }).hold!), options);
   }
 
   /** Acquires the name itself. For a shared `hold`, the store must have that mode. */
-  hold(name: string, hold: Hold, options: LockOptions): Promise<HeldLease | null> {
+  hold(name: string, hold: Hold, options: PartOptions): Promise<HeldLease | null> {
     if (hold.kind === "shared") {
       this.#readers ??= locking(hold.behindTurnstile ? behindTurnstile(this.store) : this.store.sharing!.readers);
       return this.plain(name, options, this.#readers, { shared: true });
     }
     if (!hold.turnstile || options.ifAvailable) return this.plain(name, options);
-    const { ttl, grace } = options;
+    const { ttl, grace, acquisition } = options;
     // The writer's own requests report a store that fails.
     const take = (turnstile: string, signal: AbortSignal) =>
-      this.plain(turnstile, { ttl, grace, signal, onError() {} }, this.#exclusive, { hidden: true });
+      this.plain(turnstile, { ttl, grace, signal, acquisition, onError() {} }, this.#exclusive, { hidden: true });
     return this.plain(name, options, this.#exclusive, new WaitingWriter(this.store, name, hold.turnstile, take));
   }
 }

@@ -34,6 +34,8 @@ export interface Listener {
   replied(reply: AnyReply): void;
   /** A request failed. If `malformed`, the store returned something that is not a reply. */
   failed(error: unknown, request: AnyRequest, malformed: boolean): void;
+  /** The driver sends nothing any more. */
+  stopped?(): void;
 }
 
 export interface Timing {
@@ -129,12 +131,19 @@ export class Driver implements Caller {
     this.#machine.free();
   }
 
+  /** Discards the machine whatever it owes, and aborts its calls. */
+  abandon(): void {
+    this.stop();
+    for (const { call } of this.#flights) call.abort(ABANDONED);
+  }
+
   #halt(): void {
     this.#stopped = true;
     this.#alarm.clear();
     pageDrivers.delete(this);
     this.#unwatch();
     this.#finished?.abort();
+    this.#listener.stopped?.();
   }
 
   /** Passes an input to the machine, and returns whether that still runs. Throws if the input is malformed. */
@@ -260,4 +269,5 @@ export class Driver implements Caller {
   }
 }
 
+const ABANDONED = new DOMException("the manager or store was closed", "AbortError");
 const UNWATCHED = new DOMException("hints are not needed any more", "AbortError");

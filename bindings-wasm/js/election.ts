@@ -1,9 +1,11 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 import { toLeaseOptions, toName, toStore, toTiming } from "./arguments.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
-import { LeaseDeniedError, abortReason, isPermanent } from "./errors.js";
+import { LeaseDeniedError, abortReason, closedError, isPermanent } from "./errors.js";
 import type { HeldLease } from "./held-lease.js";
+import type { Closable } from "./lifetime.js";
 import { LockManager, refuseGenerator, runUnder } from "./lock-manager.js";
 import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
@@ -39,17 +41,19 @@ export interface CampaignOptions extends LeaseOptions {
 type Callback<T> = (leadership: Leadership) => T | PromiseLike<T>;
 
 /** A leader election. The holder of the lock `name` is the leader and publishes a value, such as its address. */
-export class Election {
+export class Election implements AsyncDisposable {
   readonly name: string;
   readonly #store: Store;
   readonly #leaders: Leaders;
   readonly #options: LeaseOptions;
   readonly #locks: LockManager;
+  readonly #ownsStore: boolean;
 
   /** Takes a store or its URL. Throws a `TypeError` if the store cannot hold elections. */
   constructor(store: Store | string | URL, name: string, options?: ManagerOptions) {
     this.#options = toLeaseOptions(options);
     this.#store = toStore(store, this.#options);
+    this.#ownsStore = this.#store !== store;
     this.#leaders = leadersOf(this.#store);
     this.name = toName(name);
     this.#locks = new LockManager(this.#store, this.#options);
@@ -78,15 +82,18 @@ export class Election {
 
   /** Reads the current leader once. Resolves to `null` if there is none. */
   async leader(): Promise<Leader | null> {
+    if (this.#locks.lifetime.isClosed) throw closedError(this.name);
     const sight = await this.#leaders.look(this.name, AbortSignal.timeout(LOOK_TIMEOUT));
     return sight ? { token: sight.leader.token, value: sight.value } : null;
   }
 
   /**
    * Yields each new leader and each new value, and `null` when a leader is gone. It ends only by throwing: the reason
-   * of `signal`, or a `StoreError` if the store refuses permanently.
+   * of `signal`, a `StoreError` if the store refuses permanently, or `LeaseDeniedError` after `close`.
    */
   async *leaders({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
+    const { lifetime } = this.#locks;
+    if (lifetime.isClosed) throw closedError(this.name);
     const changes: (Leader | null)[] = [];
     let wake = () => {};
     let value = "";
@@ -111,11 +118,14 @@ export class Election {
       },
     });
     const stop = () => wake();
+    const member = { close: () => (driver.abandon(), wake()) };
     try {
+      lifetime.add(member);
       signal?.addEventListener("abort", stop);
       driver.handle({ kind: "observe" });
       for (;;) {
         if (signal?.aborted) throw abortReason(signal, driver.lastError);
+        if (lifetime.isClosed) throw closedError(this.name);
         if (broken) throw failure;
         const next = changes.shift();
         if (next !== undefined) yield next;
@@ -123,8 +133,19 @@ export class Election {
       }
     } finally {
       driver.stop();
+      lifetime.delete(member);
       signal?.removeEventListener("abort", stop);
     }
+  }
+
+  /** Ends this election's campaigns and observers, as `LockManager.close` does. A leader does not resign. */
+  async close(): Promise<void> {
+    await this.#locks.close();
+    if (this.#ownsStore) await (this.#store as Store & Closable).close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }
 

@@ -93,6 +93,22 @@ export class StoreError extends Error {
   }
 }
 
+const CLOSED = "its manager or store was closed";
+
+/** Returns the error of a request that `close` has ended or that comes after it. @internal */
+export function closedError(lock: string): LeaseDeniedError {
+  const error = new LeaseDeniedError(lock, "cancelled");
+  error.message = `no lease of "${printable(lock)}": ${CLOSED}`;
+  return error;
+}
+
+/** Returns the error of a lease that `close` has ended. @internal */
+export function abandonedError(lock: string): LeaseLostError {
+  const error = new LeaseLostError(lock, "sessionLost");
+  error.message = `the lease of "${printable(lock)}" is over: ${CLOSED}`;
+  return error;
+}
+
 /** Returns whether `error` says that a retry cannot succeed. @internal */
 export function isPermanent(error: unknown): error is StoreError {
   return error instanceof StoreError && error.failure?.kind === "refused" && error.failure.permanent;

@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Alarm } from "./alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
-import { LeaseLostError, TimeLimitError } from "./errors.js";
+import { LeaseLostError, TimeLimitError, abandonedError } from "./errors.js";
 import type { Event, Token } from "./vocabulary.js";
 
 /** The store granted a token that is not higher than an earlier one, so it has lost data. */
@@ -127,6 +127,12 @@ export class HeldLease implements AsyncDisposable {
   /** Tells the rest of the work to stop, because a part of it has failed. @internal */
   stopWork(cause: unknown): void {
     this.#abort(new LeaseLostError(this.name, "released", { cause }));
+  }
+
+  /** Ends the lease without a release, because its work may still be running. @internal */
+  abandon(): void {
+    this.#lose(abandonedError(this.name));
+    this.#released.resolve(false);
   }
 
   /** @internal */

@@ -1,8 +1,11 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 import { Acquirer } from "./acquirer.js";
+import { Acquisition, type PartOptions } from "./acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
 import { entropy } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
+import { type Closable, Lifetime } from "./lifetime.js";
 import { acquireMembers } from "./members.js";
 import type {
   LockMember,
@@ -63,7 +66,9 @@ export interface Guarantees {
 }
 
 /** Acquires distributed locks, with an interface modelled on the Web Locks API. */
-export class LockManager {
+export class LockManager implements AsyncDisposable {
+  /** @internal */
+  readonly lifetime: Lifetime;
   readonly #acquirer: Acquirer;
   #clientId: string | undefined;
 
@@ -71,6 +76,8 @@ export class LockManager {
   constructor(store: Store | string | URL, options?: ManagerOptions) {
     const defaults = toLeaseOptions(options);
     this.#acquirer = new Acquirer(toStore(store, defaults), defaults);
+    const opened = this.#acquirer.store;
+    this.lifetime = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
   }
 
   get guarantees(): Guarantees {
@@ -143,9 +150,12 @@ export class LockManager {
     const options = toLockOptions(given);
     const members = toMembers(names, options, this.#acquirer.store);
     const period = this.#periodOf(members[0]!, options);
-    const held = await this.#acquireMembers(members, options);
-    const leases = held && new MultiLease(held);
-    return leases && period ? period.begin(leases) : leases;
+    const acquisition = new Acquisition(this.lifetime, members[0]!.name, options.signal);
+    return acquisition.run(async () => {
+      const held = await this.#acquireMembers(members, options, acquisition);
+      const leases = held && new MultiLease(held);
+      return leases && period ? period.begin(leases, acquisition.signal) : leases;
+    });
   }
 
   /**
@@ -163,11 +173,25 @@ export class LockManager {
     return snapshot;
   }
 
+  /**
+   * Ends this manager's waits, and signals the loss of its held leases. Those are not released, because their work may
+   * still be running: they expire at the store. Later requests reject with `LeaseDeniedError`. A store that the manager
+   * opened from a URL is closed too. It resolves when the waits are cleaned up at the store, or after 1 s.
+   */
+  close(): Promise<void> {
+    return this.lifetime.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /** @internal */
   async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
     const options = toLockOptions(given);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
-    return this.#acquirer.plain(toName(name), plainOptions(options), protocol);
+    const acquisition = new Acquisition(this.lifetime, name, options.signal);
+    return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
   }
 
   #acquire(name: string, given: RequestOptions | undefined): Promise<HeldLease | LeaseGroup | null> {
@@ -175,13 +199,14 @@ export class LockManager {
     const member = toMember(name, options, this.#acquirer.store);
     const isExclusive = member.limit === undefined && member.mode !== "shared";
     const period = this.#periodOf(member, options);
+    const acquisition = new Acquisition(this.lifetime, member.name, options.signal);
     if (isExclusive && !period && options.atMost === undefined) {
-      return this.#acquirer.exclusive(member.name, options as LockOptions);
+      return acquisition.run(() => this.#acquirer.exclusive(member.name, partOptions(options, acquisition)));
     }
-    return this.#acquireMembers([member], options).then<HeldLease | LeaseGroup | null>((held) => {
-      const parts = held?.[0];
+    return acquisition.run<HeldLease | LeaseGroup | null>(async () => {
+      const parts = (await this.#acquireMembers([member], options, acquisition))?.[0];
       if (!parts) return null;
-      if (isExclusive) return period?.begin(parts.exclusive!) ?? parts.exclusive!;
+      if (isExclusive) return period?.begin(parts.exclusive!, acquisition.signal) ?? parts.exclusive!;
       return member.limit === undefined ? new ReadLease(parts) : new Permit(parts);
     });
   }
@@ -195,8 +220,13 @@ export class LockManager {
     return new Period(this.#acquirer.store, this.#acquirer.shared, name, options);
   }
 
-  async #acquireMembers(members: LockMember[], options: RequestOptions): Promise<Parts[] | null> {
-    const held = await acquireMembers(this.#acquirer, members, plainOptions(options));
+  async #acquireMembers(
+    members: LockMember[],
+    options: RequestOptions,
+    acquisition: Acquisition,
+  ): Promise<Parts[] | null> {
+    const { signal } = acquisition;
+    const held = await acquireMembers(this.#acquirer, members, { ...partOptions(options, acquisition), signal });
     if (held && options.atMost !== undefined) {
       const grace = options.grace ?? this.#acquirer.shared.defaults.grace ?? null;
       for (const lease of leasesOf(held)) lease.limit(Number(options.atMost), grace !== null);
@@ -205,8 +235,11 @@ export class LockManager {
   }
 }
 
-function plainOptions({ ttl, grace, onError, signal, ifAvailable }: RequestOptions): LockOptions {
-  return { ttl, grace, onError, signal, ifAvailable };
+function partOptions(
+  { ttl, grace, onError, signal, ifAvailable }: RequestOptions,
+  acquisition: Acquisition,
+): PartOptions {
+  return { ttl, grace, onError, signal, ifAvailable, acquisition };
 }
 
 function checkCallback(callback: unknown): void {

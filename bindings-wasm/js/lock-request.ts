@@ -1,4 +1,5 @@
-// One call of `LockManager.acquire`, from the wait to the end of its lease.
+// One request for one lock, from the wait to the end of its lease.
+import type { Acquisition, Part, PartOptions } from "./acquisition.js";
 import { toTiming } from "./arguments.js";
 import { Driver, type DriverEvent, type Listener } from "./driver.js";
 import { entropy } from "./entropy.js";
@@ -40,12 +41,13 @@ export interface Role {
   waited?(): void;
 }
 
-export class LockRequest implements Listener, Queued {
+export class LockRequest implements Listener, Part, Queued {
   readonly name: string;
   readonly role: Role;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
+  readonly #acquisition: Acquisition;
   readonly #driver: Driver;
   readonly #resolve: (lease: HeldLease | null) => void;
   readonly #reject: (error: unknown) => void;
@@ -61,7 +63,7 @@ export class LockRequest implements Listener, Queued {
     shared: Shared,
     protocol: Protocol,
     name: string,
-    options: LockOptions,
+    options: PartOptions,
     role: Role,
     resolve: (lease: HeldLease | null) => void,
     reject: (error: unknown) => void,
@@ -72,6 +74,7 @@ export class LockRequest implements Listener, Queued {
     this.#shared = shared;
     this.#store = protocol.store;
     this.#options = { signal, ifAvailable, onError };
+    this.#acquisition = options.acquisition;
     this.#resolve = resolve;
     this.#reject = reject;
     this.#driver = new Driver(protocol, name, toTiming(options, shared.defaults), this);
@@ -90,6 +93,7 @@ export class LockRequest implements Listener, Queued {
     const queue = queues.get(this.name) ?? new LocalQueue();
     queues.set(this.name, queue);
     requests.add(this);
+    this.#acquisition.add(this);
     this.#options.signal?.addEventListener("abort", this.#abort);
     if (this.role.mustWait && queue.head) this.role.mustWait();
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
@@ -112,6 +116,28 @@ export class LockRequest implements Listener, Queued {
 
   hint(): void {
     if (this.#state === "waiting") this.#driver.hint();
+  }
+
+  cancel(reason: unknown): void {
+    if (this.#state !== "queued" && this.#state !== "waiting") return;
+    this.#reject(reason);
+    this.#withdraw();
+  }
+
+  abandon(): HeldLease | undefined {
+    if (!this.isHeld || this.#lease!.releasing) return undefined;
+    this.#end();
+    this.#driver.abandon();
+    return this.#lease;
+  }
+
+  stop(): void {
+    this.#driver.abandon();
+    if (this.isHeld) this.event({ kind: "released", confirmed: false });
+  }
+
+  stopped(): void {
+    this.#acquisition.delete(this);
   }
 
   event(event: DriverEvent): void {
@@ -193,8 +219,7 @@ export class LockRequest implements Listener, Queued {
   readonly #abort = () => {
     // A request that has not started is kept waiting by whatever keeps the first one waiting.
     const first = this.#state === "queued" ? (this.#queue?.head ?? this) : this;
-    this.#reject(abortReason(this.#options.signal!, first.#driver.lastError));
-    this.#withdraw();
+    this.cancel(abortReason(this.#options.signal!, first.#driver.lastError));
   };
 
   /** Gives up before the grant. */

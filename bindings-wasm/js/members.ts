@@ -1,11 +1,12 @@
 // Composes permits and multi-locks from single leases.
 import { planAccess } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
+import type { PartOptions } from "./acquisition.js";
 import { LeaseDeniedError } from "./errors.js";
 import type { Access } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Parts, forwardAbort, leasesOf } from "./lease-group.js";
-import type { LockMember, LockOptions } from "./options.js";
+import type { LockMember } from "./options.js";
 import { SlotSearch } from "./slots.js";
 
 /** The longest pause before a multi-lock starts again, in ms. */
@@ -18,7 +19,7 @@ const RESTART_PAUSE = 200;
 export async function acquireMembers(
   acquirer: Acquirer,
   members: readonly LockMember[],
-  options: LockOptions,
+  options: PartOptions,
 ): Promise<Parts[] | null> {
   for (;;) {
     const held: Parts[] = members.map(({ name }) => ({ name }));
@@ -46,7 +47,7 @@ async function fill(
   acquirer: Acquirer,
   members: readonly LockMember[],
   held: Parts[],
-  given: LockOptions,
+  given: PartOptions,
   stop: AbortController,
 ): Promise<boolean> {
   const options = { ...given, signal: stop.signal };

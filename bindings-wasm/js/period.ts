@@ -41,6 +41,8 @@ export class Period {
   readonly #shared: Shared;
   readonly #name: string;
   readonly #options: RequestOptions;
+  /** Set by `begin`. */
+  #signal!: AbortSignal;
   /** Set while the success is being recorded, and once it is. */
   #recording: Promise<unknown> | undefined;
   #hasSucceeded = false;
@@ -74,18 +76,21 @@ export class Period {
     this.#options = options;
   }
 
-  /** Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. */
-  async begin<Lease extends Releasable>(lease: Lease): Promise<Turn<Lease> | null> {
-    const { signal } = this.#options;
+  /**
+   * Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. `signal` ends the requests
+   * for the record, also those after the job.
+   */
+  async begin<Lease extends Releasable>(lease: Lease, signal: AbortSignal): Promise<Turn<Lease> | null> {
+    this.#signal = signal;
     let turn: Turn<Lease> | null = null;
     try {
-      if (!this.#isDue(await this.#drive(signal))) return null;
+      if (!this.#isDue(await this.#drive())) return null;
       lease.check();
       return (turn = Object.assign(lease, { period: this.#bounds, done: () => this.#done(lease) }));
     } finally {
       const released = turn ? undefined : lease.release();
       // The store may be silent, and the caller has stopped waiting for it.
-      if (!signal?.aborted) await released;
+      if (!signal.aborted) await released;
     }
   }
 
@@ -117,7 +122,7 @@ export class Period {
     this.#hasSucceeded = true;
     try {
       if (!this.#recording) this.#check.succeeded();
-      await (this.#recording ??= this.#drive(undefined));
+      await (this.#recording ??= this.#drive());
     } catch (error) {
       this.#recording = undefined;
       throw error;
@@ -127,18 +132,18 @@ export class Period {
     return lease.release();
   }
 
-  /** Sends the check's requests until it has decided, or `signal` aborts. */
-  async #drive(signal: AbortSignal | undefined): Promise<PeriodStep> {
+  /** Sends the check's requests until it has decided, or the signal aborts. */
+  async #drive(): Promise<PeriodStep> {
     for (;;) {
       const step: PeriodStep = this.#check.poll();
       if (step.kind !== "raise") return step;
-      const higher = await this.#raise(step.seconds, signal);
+      const higher = await this.#raise(step.seconds, this.#signal);
       this.#check.handle(Date.now(), higher);
     }
   }
 
   /** Raises the record, or returns it if it is higher. */
-  async #raise(seconds: bigint, signal: AbortSignal | undefined): Promise<bigint | undefined> {
+  async #raise(seconds: bigint, signal: AbortSignal): Promise<bigint | undefined> {
     const { defaults, errors } = this.#shared;
     const { ttl = defaults.ttl, onError = defaults.onError } = this.#options;
     const record = derivedName(this.#name, { kind: "done" });
@@ -148,15 +153,16 @@ export class Period {
       try {
         return await askDirectly((timeout) => this.#raiseFence(record, seconds, timeout), signal);
       } catch (error) {
-        if (signal?.aborted) throw abortReason(signal, lastError);
+        if (signal.aborted) throw abortReason(signal, lastError);
         lastError = error;
       }
       const failed: FailedRaise = { failure: classify(lastError), elapsed: (clock.now() - started) / 1_000, ttl };
       const pause: number | undefined = this.#check.retry(failed);
       errors.failed(lastError, { lock: this.#name, request: "record" }, onError, pause !== undefined);
       if (pause === undefined) throw lastError;
-      const paused = new Promise((resolve) => setTimeout(resolve, pause / 1_000));
-      await (signal ? unlessAborted(signal, () => abortReason(signal, lastError), paused) : paused);
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      const paused = new Promise((resolve) => (timer = setTimeout(resolve, pause / 1_000)));
+      await unlessAborted(signal, () => abortReason(signal, lastError), paused).finally(() => clearTimeout(timer));
     }
   }
 

@@ -8,6 +8,7 @@ export type { ReadNote, ReadToken } from "./fence.js";
 export type { HeldLease, TokenWentBack } from "./held-lease.js";
 export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease-group.js";
 export { Lease } from "./lease.js";
+export type { Closable } from "./lifetime.js";
 export { LockManager } from "./lock-manager.js";
 export type { Granted, Guarantees, LockInfo, LockManagerSnapshot } from "./lock-manager.js";
 export type {

@@ -1,6 +1,7 @@
 // Finds a free slot of a semaphore, as the core's plan says.
 import { derivedName } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
+import type { PartOptions } from "./acquisition.js";
 import { askDirectly } from "./direct-request.js";
 import type { SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
@@ -20,11 +21,11 @@ export class SlotSearch {
   readonly #acquirer: Acquirer;
   readonly #name: string;
   readonly #plan: SlotPlan;
-  readonly #options: LockOptions;
+  readonly #options: PartOptions;
   /** The slots in the order in which they are asked for. */
   readonly #numbers: number[];
 
-  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: LockOptions) {
+  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: PartOptions) {
     this.#acquirer = acquirer;
     this.#name = name;
     this.#plan = plan;

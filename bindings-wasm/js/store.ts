@@ -1,4 +1,5 @@
 import type { Leading } from "./generated/types.js";
+import { type Closable, closable } from "./lifetime.js";
 import type { Micros, NodeReply, NodeRequest, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
@@ -79,9 +80,9 @@ export interface QuorumNodes {
 }
 
 /** Creates a custom store from an implementation of `Store.ask`. Waiters poll it. */
-export function fromFunction(ask: Store["ask"]): Store {
+export function fromFunction(ask: Store["ask"]): Store & Closable {
   if (typeof ask !== "function") throw new TypeError("fromFunction() takes a function that executes one request");
-  return { ask };
+  return closable({ ask });
 }
 
 /**

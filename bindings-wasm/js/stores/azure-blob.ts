@@ -1,4 +1,5 @@
 import type { HttpResponse, Message } from "../generated/types.js";
+import { type Closable, closable } from "../lifetime.js";
 import type { Store } from "../store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
@@ -10,7 +11,7 @@ import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
  * access signature in the URL that allows read, write and create, or with an `Authorization` header. The TTL must be
  * from 15 to 60 s. The account is checked before the first lock, which creates the empty blob `~probe`.
  */
-export function azureBlob(container: string, options: HttpOptions = {}): Store {
+export function azureBlob(container: string, options: HttpOptions = {}): Store & Closable {
   httpAddress(container, options);
   const check = new SelfCheck(warner(options));
   const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
@@ -22,7 +23,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store {
       await ensure(signal, http);
       return request(container, message, http, signal, value);
     };
-  return {
+  return closable<Store>({
     quantum: 1e6,
     leaders: {
       proclaim: (lock, leader, value, signal) =>
@@ -41,7 +42,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store {
         if (acquires(call)) await ensure(call.signal, http);
         return converse("azure_blob", call, keepingMetadata(overHttp(container, http, call.signal)));
       }),
-  };
+  });
 }
 
 /** Writing the counter replaces all of a blob's metadata, so this adds the other items of the previous response. */

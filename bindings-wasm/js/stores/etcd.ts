@@ -1,5 +1,6 @@
 import { entropy } from "../entropy.js";
 import type { EtcdKey, EtcdQueue } from "../generated/types.js";
+import { type Closable, closable } from "../lifetime.js";
 import type { Call, Store } from "../store.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
@@ -15,7 +16,7 @@ const PAUSE = 1_000;
  * Returns a store on the JSON gateway of etcd 3.4 or later: `etcd("http://127.0.0.1:2379")`. Its locks exclude those of
  * `etcdctl lock` and of Tenure's other clients. The member is checked before the first lock, and refused if unsafe.
  */
-export function etcd(url: string, options: HttpOptions = {}): Store {
+export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const { origin, pathname, searchParams } = httpAddress(url, options);
   const [option] = searchParams;
   if (option) throw unsupported(...option, "an etcd URL takes no options");
@@ -46,7 +47,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
         ),
       ),
   };
-  return {
+  return closable<Store>({
     leaders: {
       proclaim: (lock, leader, value, signal) =>
         perform(`${lock}/`, (http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
@@ -59,7 +60,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store {
     sharing: { readers },
     raiseFence: (resource, token, signal) =>
       perform(`${resource}:fence:1`, (http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
-  };
+  });
 }
 
 type Range = { kvs?: Record<string, string | undefined>[] };

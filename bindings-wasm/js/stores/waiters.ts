@@ -85,6 +85,13 @@ export class Waiters {
     );
   }
 
+  /** Ends the subscription permanently. */
+  close(): void {
+    this.#nextAttempt = Infinity;
+    clearTimeout(this.#idleTimer);
+    this.#subscription?.abort();
+  }
+
   /** Wakes every reader, and one writer, in turn: only one of those can get the lock. */
   #wake(payload: string): void {
     const waiting = this.#byPayload.get(payload);

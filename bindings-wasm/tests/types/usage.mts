@@ -55,6 +55,12 @@ await locks.request("nightly", { steal: true }, () => {});
   });
 }
 
+{
+  await using store = redis("redis://localhost");
+  await using manager = new LockManager(store);
+  await Promise.all([manager.close(), store.close()]);
+}
+
 const election = new Election(redis("https://localhost"), "scheduler");
 const port: number = await election.campaign("10.0.0.7:8080", async ({ token, signal, proclaim }) => {
   proclaim(`${token}`);

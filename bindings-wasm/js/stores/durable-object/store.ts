@@ -1,4 +1,5 @@
 import { StoreError } from "../../errors.js";
+import { type Closable, closable } from "../../lifetime.js";
 import type { Call, Store } from "../../store.js";
 import type { Reply } from "../../vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
@@ -18,7 +19,7 @@ const RECONNECT = 1_000;
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
  * no connection, so requests can share it.
  */
-export function durableObject(namespace: ObjectNamespace): Store {
+export function durableObject(namespace: ObjectNamespace): Store & Closable {
   if (typeof namespace?.idFromName !== "function") {
     throw new TypeError("durableObject() takes the binding of a Durable Object namespace, such as env.LOCKS");
   }
@@ -55,7 +56,7 @@ export function durableObject(namespace: ObjectNamespace): Store {
     });
   }
 
-  return {
+  return closable<Store>({
     waiting: "pollAndWatch",
     async ask(call): Promise<Reply> {
       const { lock, request, signal } = call;
@@ -94,7 +95,7 @@ export function durableObject(namespace: ObjectNamespace): Store {
         return { leader, remaining: reply.remaining * 1_000, value: reply.value };
       },
     },
-  };
+  });
 }
 
 function wrongClass(): StoreError {

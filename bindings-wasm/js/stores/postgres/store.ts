@@ -1,3 +1,4 @@
+import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
@@ -19,7 +20,7 @@ export interface PostgresStore extends Store {
  * Returns a store that keeps leases in a PostgreSQL table, through your `pg` Pool or anything with its `query`. The
  * tables must exist: see `init`. The server's settings are checked before the first lock, and a standby is refused.
  */
-export function postgres(client: PostgresClient, options: StoreOptions = {}): PostgresStore {
+export function postgres(client: PostgresClient, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
   const warn = warner(options);
   const check = new SelfCheck(warn);
@@ -48,7 +49,7 @@ export function postgres(client: PostgresClient, options: StoreOptions = {}): Po
     },
   });
 
-  return {
+  const store: PostgresStore = {
     ...locks("postgres_lock"),
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
     isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
@@ -71,4 +72,5 @@ export function postgres(client: PostgresClient, options: StoreOptions = {}): Po
       },
     },
   };
+  return closable(store, () => waiters?.close());
 }

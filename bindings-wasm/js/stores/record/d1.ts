@@ -1,5 +1,6 @@
 // Cloudflare D1. The table is that of Tenure's SQLite store.
 import { StaleTokenError } from "../../fence.js";
+import type { Closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
@@ -30,7 +31,7 @@ function sql(): NonNullable<typeof statements> {
 }
 
 /** Returns a store in a D1 database. It creates the table `tenure_records` when it first needs it. */
-export function d1(database: D1Binding): Store {
+export function d1(database: D1Binding): Store & Closable {
   checkBinding(database);
   return recordStore({
     service: "D1",

@@ -1,5 +1,6 @@
 // Cloudflare R2. The objects are those of Tenure's S3 store.
 import { Fence } from "../../fence.js";
+import type { Closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
@@ -31,7 +32,7 @@ const RETRIES = 3;
 const WRITE_INTERVAL = 1_000;
 
 /** Returns a store in an R2 bucket. */
-export function r2(bucket: R2Binding, { prefix = "" }: R2Options = {}): Store {
+export function r2(bucket: R2Binding, { prefix = "" }: R2Options = {}): Store & Closable {
   checkBinding(bucket);
   if (typeof prefix !== "string") throw new TypeError("the prefix must be a string");
   const folder = prefix.replaceAll(/^\/+|\/+$/g, "").replace(/.$/s, "$&/");

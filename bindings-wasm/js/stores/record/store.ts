@@ -1,6 +1,7 @@
 // A store on any service that can replace a record on condition of its version.
 import { StoreError } from "../../errors.js";
 import type { Dialects, RecordMessage, StoredRecord } from "../../generated/types.js";
+import { type Closable, closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import { runWith, toSight } from "../converse.js";
 import { serverText, timedOut } from "../failures.js";
@@ -32,7 +33,7 @@ interface Known {
 type Operation = "record_lock" | "record_taken" | "record_fence" | "record_proclaim" | "record_look";
 
 /** @internal */
-export function recordStore(records: Records): Store {
+export function recordStore(records: Records): Store & Closable {
   /** The last state of each lock's record. A waiter takes over once one version has lasted for its whole TTL. */
   const locks = new Map<string, Known>();
 
@@ -73,7 +74,7 @@ export function recordStore(records: Records): Store {
     return runWith((history) => withRecords((bindings) => bindings[operation](history)), question, send);
   }
 
-  return {
+  return closable<Store>({
     ask({ lock, request, signal }) {
       const known = locks.get(lock);
       return perform("record_lock", { lock, request, known: known && toStored(known) }, lock, signal);
@@ -84,7 +85,7 @@ export function recordStore(records: Records): Store {
       proclaim: (lock, leader, value, signal) => perform("record_proclaim", { lock, leader, value }, lock, signal),
       look: async (lock, signal) => toSight(await perform("record_look", lock, lock, signal)),
     },
-  };
+  });
 }
 
 function toStored({ version, document, written }: Known): StoredRecord {

@@ -1,4 +1,5 @@
 import { StoreError } from "../../errors.js";
+import { type Closable, closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import type { Nonce } from "../../vocabulary.js";
 import { permanent, timedOut } from "../failures.js";
@@ -16,7 +17,10 @@ export type RedlockOptions = Omit<RedisOptions, "queue" | "tokens">;
  * a URL or a client, as for `redis()`. The first lock forms the quorum and needs every server; later, a majority is
  * enough. Every client must name the same servers.
  */
-export function redlock(nodes: readonly (string | URL | RedisClient)[], options: RedlockOptions = {}): Store {
+export function redlock(
+  nodes: readonly (string | URL | RedisClient)[],
+  options: RedlockOptions = {},
+): Store & Closable {
   if (!Array.isArray(nodes)) throw new TypeError("redlock() takes an array of Redis URLs or clients");
   const size = nodes.length;
   if (size !== 3 && size !== 5) throw new RangeError(`a RedLock has 3 or 5 servers, not ${size}`);
@@ -49,7 +53,7 @@ export function redlock(nodes: readonly (string | URL | RedisClient)[], options:
     return (ids[index] = found.node!);
   }
 
-  return {
+  const store: Store = {
     ask: () => Promise.reject(new TypeError("a RedLock is asked server by server: use it with a LockManager")),
     isTaken(name, timeout) {
       const answers = servers.map((server) => server.run("redis_taken", { name }, timeout, { checked: true }));
@@ -77,6 +81,7 @@ export function redlock(nodes: readonly (string | URL | RedisClient)[], options:
       leaders: (index) => servers[index]!.leaders(),
     },
   };
+  return closable(store, () => servers.forEach((server) => server.close()));
 }
 
 /** Resolves as soon as a majority agrees, so that a silent server delays nothing. */

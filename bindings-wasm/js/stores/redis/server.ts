@@ -55,6 +55,7 @@ export class RedisServer {
   readonly #check: SelfCheck;
   readonly #queries: OptionalQueries;
   readonly #lastCommands = new LastCommands();
+  #isClosed = false;
 
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
@@ -78,7 +79,7 @@ export class RedisServer {
     const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
     const transport = this.#transport;
     for (let redirections = 0; ; redirections++) {
-      const connecting = transport.connect(name, timeout);
+      const connecting = this.#connect(name, timeout);
       const connection = connecting instanceof Promise ? await connecting : connecting;
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
         await this.#ensure(connection, name, timeout);
@@ -132,6 +133,17 @@ export class RedisServer {
     };
   }
 
+  close(): void {
+    this.#isClosed = true;
+    this.waiters?.close();
+    this.#transport.close?.();
+  }
+
+  #connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
+    if (this.#isClosed) throw permanent("other", "the store was closed");
+    return this.#transport.connect(name, timeout);
+  }
+
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
     return firstMessage(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"]);
   }
@@ -168,7 +180,7 @@ export class RedisServer {
   /** Returns `undefined` if a gateway does not support the query. */
   #query(connection: Connection, name: string, query: string[], signal: AbortSignal): Promise<Answer | undefined> {
     const send = async (signal: AbortSignal) =>
-      sendQuery(connection.retired ? await this.#transport.connect(name, { signal }) : connection, query, signal);
+      sendQuery(connection.retired ? await this.#connect(name, { signal }) : connection, query, signal);
     const probe = (signal: AbortSignal) =>
       this.run("redis_lock", { name, request: { kind: "release", nonce: entropy() } }, { signal }, { checked: false });
     return this.#queries.ask(query[0]!, signal, send, probe);

@@ -1,3 +1,4 @@
+import { type Closable, closable } from "../../lifetime.js";
 import type { Sharing, Store } from "../../store.js";
 import { Courtesy } from "./courtesy.js";
 import { openRedis } from "./open.js";
@@ -17,7 +18,7 @@ const servers = new WeakMap<object, RedisServer>();
  *
  * The server's settings are checked before the first lock, and an unsafe server is refused.
  */
-export function redis(target: string | URL | RedisClient, options: RedisOptions = {}): Store {
+export function redis(target: string | URL | RedisClient, options: RedisOptions = {}): Store & Closable {
   const server = openRedis(target, options, false);
   const isFair = server.keyspace.client !== undefined;
   const store: Store = {
@@ -29,7 +30,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
     raiseFence: (name, token, signal) => server.run("redis_fence", { name, token }, { signal }, { checked: true }),
   };
   servers.set(store, server);
-  return store;
+  return closable(store, () => server.close());
 }
 
 /** Returns the server of a store from `redis()`, or opens a URL or a client. @internal */

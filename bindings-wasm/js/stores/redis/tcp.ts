@@ -49,6 +49,10 @@ export class TcpTransport implements Transport {
     return (await socket.opened).send(["SUBSCRIBE", channel]);
   }
 
+  close(): void {
+    for (const { socket } of this.#nodes) socket?.destroy();
+  }
+
   /** A node that lost its connection may have been replaced, so others are asked about its slots. */
   #demote(node: Node): void {
     this.#nodes.push(...this.#nodes.splice(this.#nodes.indexOf(node), 1));

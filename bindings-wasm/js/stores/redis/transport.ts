@@ -46,6 +46,8 @@ export interface Transport {
   moved?(name: string, error: string): void;
   /** Subscribes to a channel, and returns the server's reply. */
   subscribe?(channel: string, listener: Listener): Promise<Answer>;
+  /** Closes the connections that it opened itself. */
+  close?(): void;
 }
 
 /** Converts a decoded reply, in any of the forms that clients and REST gateways use. */

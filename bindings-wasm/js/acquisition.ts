@@ -1,0 +1,104 @@
+// One call of `LockManager.acquire`, which may need several requests: for its names, slots and turnstiles.
+import { Alarm } from "./alarm.js";
+import { clock } from "./clock.js";
+import { closedError } from "./errors.js";
+import type { HeldLease } from "./held-lease.js";
+import { forwardAbort } from "./lease-group.js";
+import type { Lifetime, Member } from "./lifetime.js";
+import type { LockOptions } from "./options.js";
+
+/** How long the store has for the clean-up of a wait that is given up, in µs. */
+const CLEAN_UP = 1_000_000;
+
+/** The options of one request, and the call that it belongs to. */
+export type PartOptions = LockOptions & { readonly acquisition: Acquisition };
+
+/** A request, from its start until it sends nothing any more. */
+export interface Part {
+  /** Ends it if it is waiting. */
+  cancel(reason: unknown): void;
+  /** Sends nothing more for its lease, and returns that if it was held. */
+  abandon(): HeldLease | undefined;
+  /** Gives up its clean-up. */
+  stop(): void;
+}
+
+export class Acquisition implements Member {
+  readonly #lifetime: Lifetime;
+  readonly #name: string;
+  readonly #caller: AbortSignal | undefined;
+  readonly #parts = new Set<Part>();
+  #state: "waiting" | "granted" | "failed" = "waiting";
+  #controller: AbortController | undefined;
+  #unlink: (() => void) | undefined;
+  #cleanUp: Promise<void> | undefined;
+  #cleanedUp: (() => void) | undefined;
+
+  constructor(lifetime: Lifetime, name: string, caller: AbortSignal | undefined) {
+    this.#lifetime = lifetime;
+    this.#name = name;
+    this.#caller = caller;
+  }
+
+  /** Aborts at `close`, and until the grant also with the caller's signal. A single request does not need it. */
+  get signal(): AbortSignal {
+    if (!this.#controller) this.#unlink = forwardAbort(this.#caller, (this.#controller = new AbortController()));
+    return this.#controller.signal;
+  }
+
+  /** Hands the result of `acquire` to the caller. */
+  async run<Lease extends { release(): unknown } | null>(acquire: () => Promise<Lease>): Promise<Lease> {
+    if (this.#lifetime.isClosed) throw closedError(this.#name);
+    this.#lifetime.add(this);
+    let lease: Lease | undefined;
+    try {
+      lease = await acquire();
+      if (this.#lifetime.isClosed) throw closedError(this.#name);
+      this.#controller?.signal.throwIfAborted();
+      this.#state = "granted";
+      return lease;
+    } catch (error) {
+      this.#state = "failed";
+      lease?.release();
+      throw error;
+    } finally {
+      this.#unlink?.();
+      this.#leaveIfOver();
+    }
+  }
+
+  add(part: Part): void {
+    this.#parts.add(part);
+  }
+
+  delete(part: Part): void {
+    this.#parts.delete(part);
+    if (this.#parts.size === 0) this.#cleanedUp?.();
+    this.#leaveIfOver();
+  }
+
+  /** Leases that the caller has not got yet protect no work, so the end of the wait releases them. */
+  async close(): Promise<void> {
+    const reason = closedError(this.#name);
+    this.#controller?.abort(reason);
+    for (const part of this.#parts) part.cancel(reason);
+    // All are stopped first, because a listener of one's signal may release the whole group.
+    const held = this.#state === "granted" ? Array.from(this.#parts, (part) => part.abandon()) : [];
+    for (const lease of held) lease?.abandon();
+    await this.#awaitCleanUp();
+    for (const part of this.#parts) part.stop();
+  }
+
+  #leaveIfOver(): void {
+    if (this.#state !== "waiting" && this.#parts.size === 0) this.#lifetime.delete(this);
+  }
+
+  #awaitCleanUp(): Promise<void> {
+    return (this.#cleanUp ??= new Promise((resolve) => {
+      if (this.#parts.size === 0) return resolve();
+      const alarm = new Alarm(resolve);
+      alarm.set(clock.now() + CLEAN_UP);
+      this.#cleanedUp = () => (alarm.clear(), resolve());
+    }));
+  }
+}

@@ -1,0 +1,69 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+// What `close` ends: the waits, leases and observers of a manager or a store.
+
+/** What every built-in store has besides the members of `Store`. */
+export interface Closable extends AsyncDisposable {
+  /**
+   * Does what `LockManager.close` does, for every manager and election on this store, and then closes the connections
+   * that the store opened. A client that you passed in stays open.
+   */
+  close(): Promise<void>;
+}
+
+/** @internal */
+export interface Member {
+  /** Ends it at once. Resolves when it sends nothing any more. */
+  close(): Promise<void> | void;
+}
+
+/** It is registered, so that a manager finds it in a store from another build of the package. */
+const LIFETIME = Symbol.for("tenure.lifetime");
+
+/** A Worker's runtime cancels members without notice, so there only this many of the latest are kept. */
+const CAPACITY = "Cloudflare" in globalThis ? 1_024 : Infinity;
+
+/** @internal */
+export class Lifetime {
+  readonly #members = new Set<Member>();
+  readonly #parent: Lifetime | undefined;
+  readonly #dispose: (() => unknown) | undefined;
+  #isClosed = false;
+  #closing: Promise<void> | undefined;
+
+  /** It also ends with that of `store`. `dispose` runs when its members have ended. */
+  constructor(store: object | undefined, dispose: (() => unknown) | undefined) {
+    this.#parent = (store as { [LIFETIME]?: Lifetime } | undefined)?.[LIFETIME];
+    this.#dispose = dispose;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed || Boolean(this.#parent?.isClosed);
+  }
+
+  add(member: Member): void {
+    if (this.#members.add(member).size > CAPACITY) this.#members.delete(this.#members.values().next().value!);
+    this.#parent?.add(member);
+  }
+
+  delete(member: Member): void {
+    this.#members.delete(member);
+    this.#parent?.delete(member);
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return (this.#closing ??= this.#end());
+  }
+
+  async #end(): Promise<void> {
+    await Promise.all(Array.from(this.#members, (member) => member.close()));
+    await this.#dispose?.();
+  }
+}
+
+/** Adds `close` to a store. `disconnect` closes the connections that it has opened. @internal */
+export function closable<Plain extends object>(store: Plain, disconnect?: () => void): Plain & Closable {
+  const lifetime = new Lifetime(undefined, disconnect);
+  const close = () => lifetime.close();
+  return Object.assign(store, { [LIFETIME]: lifetime, close, [Symbol.asyncDispose]: close }) as Plain & Closable;
+}
