@@ -10,6 +10,12 @@ import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
 /** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
 const ABORT_LEAD = 2_000;
 
+/**
+ * For how many turns of the event loop the timeout of a renewal is postponed. Timers run before I/O, so after a pause
+ * its reply may be waiting to be read, and a request can need several round trips.
+ */
+const EXTRA_TURNS = 4;
+
 /** The drivers of a page. Elsewhere none are listed, since a Worker's runtime can cancel one without notice. */
 const pageDrivers = new Set<Driver>();
 let listening = false;
@@ -47,6 +53,9 @@ interface Flight {
   readonly call: PendingCall<AnyRequest>;
   readonly op: OpId;
   readonly node: number | undefined;
+  /** For the renewal of a held lease, the deadline that it is to extend. */
+  readonly deadline: Instant | undefined;
+  extraTurns: number;
 }
 
 export class Driver implements Caller {
@@ -61,6 +70,9 @@ export class Driver implements Caller {
   #errors: Map<number | undefined, unknown> | undefined;
   #watch: Flight | undefined;
   #finished: AbortController | undefined;
+  /** The time of the machine's last input. It is behind the clock while `#lags` is set. */
+  #now: Instant = 0;
+  #lags = false;
   #closed = false;
   #stopped = false;
 
@@ -150,11 +162,37 @@ export class Driver implements Caller {
   #accept(input: AnyInput): boolean {
     if (this.#stopped) return false;
     try {
-      this.#machine.handle(clock.now(), input);
+      const now = clock.now();
+      // The machine ignores a reply after its timeout, so the reply is dated before that. A lease is counted from the
+      // sending of its renewal, and gains no time by this.
+      const isOutcome = input.kind === "reply" || input.kind === "failed";
+      this.#now = Math.min(now, isOutcome ? this.#postponedTimeout(now) - 1 : now);
+      this.#lags = this.#now < now;
+      this.#machine.handle(this.#now, input);
     } catch (error) {
       this.#trapped(error);
     }
     return !this.#stopped;
+  }
+
+  /** Returns the first timeout that has passed and is postponed, or `Infinity`. */
+  #postponedTimeout(now: Instant): Instant {
+    let first = Infinity;
+    for (const flight of this.#flights) {
+      if (now >= flight.call.respondBy && this.#mayBeLate(flight, now)) first = Math.min(first, flight.call.respondBy);
+    }
+    return first;
+  }
+
+  /** Returns whether a flight is a renewal that the lease still needs. Its grace period is never postponed. */
+  #mayBeLate({ call, deadline }: Flight, now: Instant): boolean {
+    if (deadline === undefined || call.reason || this.#now >= call.respondBy) return false;
+    return deadline === this.#deadline(now) && now < deadline - this.#machine.grace();
+  }
+
+  #deadline(now: Instant): Instant | undefined {
+    const basis = this.#machine.held(now)?.basis;
+    return basis?.kind === "term" ? basis.until : undefined;
   }
 
   /** After a trap the machine cannot be trusted. The lease expires at the store. */
@@ -185,6 +223,7 @@ export class Driver implements Caller {
   }
 
   #sleep(until: Instant): void {
+    if (this.#lags && this.#postponedTimeout(clock.now()) === Infinity) return this.handle({ kind: "tick" });
     for (const { call } of this.#flights) until = Math.min(until, call.respondBy - (call.reason ? 0 : ABORT_LEAD));
     if (this.#closed && until === Infinity) this.stop();
     else this.#alarm.set(until);
@@ -193,6 +232,8 @@ export class Driver implements Caller {
   #ring(): void {
     const now = clock.now();
     const overdue = [...this.#flights].filter(({ call }) => now >= call.respondBy - ABORT_LEAD);
+    const postponed = overdue.filter((flight) => this.#mayBeLate(flight, now) && flight.extraTurns-- > 0);
+    if (postponed.length > 0) return this.#alarm.set(now);
     for (const flight of overdue) {
       const { call, node } = flight;
       if (call.reason) {
@@ -211,7 +252,8 @@ export class Driver implements Caller {
   #send({ op, node, request, respondBy }: Extract<AnyOutput, { kind: "request" }>): void {
     if (request.kind === "watch" || request.kind === "unwatch") this.#unwatch();
     if (request.kind === "unwatch") return;
-    const flight = { call: new PendingCall(this, request, respondBy), op, node };
+    const deadline = request.kind === "renew" ? this.#deadline(this.#now) : undefined;
+    const flight = { call: new PendingCall(this, request, respondBy), op, node, deadline, extraTurns: EXTRA_TURNS };
     if (request.kind === "watch") this.#watch = flight;
     this.#flights.add(flight);
     let asked: Promise<AnyReply>;

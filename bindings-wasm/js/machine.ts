@@ -55,6 +55,11 @@ export abstract class Machine<Input, Output> {
     this.#raw.remember(seen);
   }
 
+  /** @internal */
+  grace(): Micros {
+    return this.#raw.grace();
+  }
+
   /** Counts a time limit from `now`. @internal */
   startLimit(now: Instant, limit: Micros, hasOwnGrace: boolean): void {
     this.#raw.start_limit(now, limit, hasOwnGrace);

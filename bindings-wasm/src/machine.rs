@@ -102,6 +102,11 @@ impl RawMachine {
         self.machine.release_found_gone()
     }
 
+    /// Returns the grace period.
+    pub fn grace(&self) -> JsValue {
+        self.config.grace().to_js()
+    }
+
     /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and it
     /// does not fit, it is shortened like the default.
     pub fn start_limit(&mut self, now: f64, micros: f64, has_own_grace: bool) {
