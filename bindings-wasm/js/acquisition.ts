@@ -46,7 +46,7 @@ export class Acquisition implements Member {
     return this.#controller.signal;
   }
 
-  /** Hands the result of `acquire` to the caller. */
+  /** Hands the result of `acquire` to the caller. After an abort, it rejects when the store is cleaned up. */
   async run<Lease extends { release(): unknown } | null>(acquire: () => Promise<Lease>): Promise<Lease> {
     if (this.#lifetime.isClosed) throw closedError(this.#name);
     this.#lifetime.add(this);
@@ -60,6 +60,8 @@ export class Acquisition implements Member {
     } catch (error) {
       this.#state = "failed";
       lease?.release();
+      // The caller may close its client next.
+      if (this.#caller?.aborted || this.#lifetime.isClosed) await this.#awaitCleanUp();
       throw error;
     } finally {
       this.#unlink?.();

@@ -31,7 +31,9 @@ export async function acquireMembers(
       await release();
       return null;
     } catch (error) {
-      await release();
+      const released = release();
+      // After an abort, the acquisition waits for it, within a bound.
+      if (!options.signal?.aborted) await released;
       const wasLost = stop.signal.aborted && !options.signal?.aborted;
       if (!wasLost) throw error;
       if (options.ifAvailable) throw new LeaseDeniedError(members[0]!.name, "tooLate", { cause: error });

@@ -37,7 +37,10 @@ export interface ManagerOptions extends LeaseOptions {
 
 /** Options for one lock request. */
 export interface LockOptions extends LeaseOptions {
-  /** Cancels the wait, and the check whether a scheduled job is due. It has no effect once the lease is granted. */
+  /**
+   * Cancels the wait, and the check whether a scheduled job is due. The request rejects when it has cleaned up at the
+   * store, or after 1 s. It has no effect once the lease is granted.
+   */
   signal?: AbortSignal | undefined;
   /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;

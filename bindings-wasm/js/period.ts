@@ -89,7 +89,7 @@ export class Period {
       return (turn = Object.assign(lease, { period: this.#bounds, done: () => this.#done(lease) }));
     } finally {
       const released = turn ? undefined : lease.release();
-      // The store may be silent, and the caller has stopped waiting for it.
+      // After an abort, the acquisition waits for it, within a bound.
       if (!signal.aborted) await released;
     }
   }

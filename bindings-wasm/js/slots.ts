@@ -48,7 +48,9 @@ export class SlotSearch {
       const tried = joinsFirst || this.#plan.triesBeforeWaiting ? await this.#tryQuietly() : null;
       return tried ?? (await this.#waitForAny(false));
     } finally {
-      await turn.release();
+      const released = turn.release();
+      // After an abort, the acquisition waits for it, within a bound.
+      if (!this.#options.signal?.aborted) await released;
     }
   }
 
@@ -98,7 +100,8 @@ export class SlotSearch {
       signal?.removeEventListener("abort", cancel);
       cancel();
       const releaseSpare = (one: Slot | null) => one !== slot && one?.lease.release();
-      await Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
+      const released = Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
+      if (!signal?.aborted) await released;
     }
   }
 
