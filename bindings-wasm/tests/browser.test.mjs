@@ -2,16 +2,19 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, request as httpRequest } from "node:http";
 import { env, execPath } from "node:process";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { build } from "esbuild";
-import { LockManager, redis } from "tenure";
+import { LockManager, azureBlob, etcd, redis } from "tenure";
 
+import { azurite } from "./azurite.mjs";
+import { quiet, sleep } from "./behaviour/helpers.mjs";
 import { launch } from "./chromium.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
+import { startRedis } from "./servers.mjs";
 
 const patience = { timeout: 120_000 };
 const store = { url: await bridge(Number(env.TENURE_REDIS)), token: TOKEN };
@@ -93,4 +96,50 @@ test("a tab that was frozen sees its loss before it can write", patience, async 
   assert.deepEqual(await page.call("woken"), [true]);
   await lease.release();
   await Promise.all([page.close(), other.close()]);
+});
+
+/** Passes requests on to `address` after a delay, so that a page is gone before it gets a response. */
+async function distant(t, address) {
+  const target = new URL(address);
+  const allowed = ["Origin", "Methods", "Headers"].map((what) => [`Access-Control-Allow-${what}`, "*"]);
+  const cors = Object.fromEntries([...allowed, ["Access-Control-Expose-Headers", "*"], ["Access-Control-Max-Age", 0]]);
+  const proxy = createServer(async (request, response) => {
+    await sleep(100);
+    const { method, headers, url: path } = request;
+    if (method === "OPTIONS") return response.writeHead(204, cors).end();
+    const answered = (answer) => {
+      for (const [name, value] of [...Object.entries(answer.headers), ...Object.entries(cors)]) {
+        response.setHeader(name, value);
+      }
+      answer.pipe(response.writeHead(answer.statusCode));
+    };
+    const passed = httpRequest({ host: target.hostname, port: target.port, method, path, headers }, answered);
+    request.pipe(passed.on("error", () => response.destroy()));
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  t.after(() => proxy.close().closeAllConnections());
+  return address.replace(target.host, `127.0.0.1:${proxy.address().port}`);
+}
+
+test("a page's own release arrives although the page is reloaded", patience, async (t) => {
+  const [server, azure] = await Promise.all([startRedis(), azurite()]);
+  t.after(azure.stop);
+  const addresses = [
+    [redis, await bridge(server.port), { token: TOKEN }],
+    [etcd, `http://127.0.0.1:${env.TENURE_ETCD}`],
+    [azureBlob, azure.container],
+  ];
+  const check = async ([open, address, options], when) => {
+    const page = await browser.open(origin);
+    const seen = { url: await distant(t, address), ...options };
+    const names = await page.call("releaseAndReload", open.name, seen, `reload ${when}`, when);
+    const locks = new LockManager(open(address, { ...options, ...quiet }), { ttl: 60_000 });
+    // Without the release, they would be free after 60 s.
+    await locks.requestAll(names, { signal: AbortSignal.timeout(40_000) }, () => {});
+    await page.close();
+  };
+  for (const when of ["pagehide", "beforeunload"]) {
+    await server.cli("script", "flush");
+    await Promise.all(addresses.map((address) => check(address, when)));
+  }
 });

@@ -3,6 +3,7 @@ import { type Closable, closable } from "../lifetime.js";
 import type { Store } from "../store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
+import { outlivingPage } from "./keepalive.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
 
@@ -40,7 +41,11 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
     ask: (call) =>
       perform(async (http) => {
         if (acquires(call)) await ensure(call.signal, http);
-        return converse("azure_blob", call, keepingMetadata(overHttp(container, http, call.signal)));
+        return converse(
+          "azure_blob",
+          call,
+          keepingMetadata(overHttp(container, outlivingPage(call, http), call.signal)),
+        );
       }),
   });
 }

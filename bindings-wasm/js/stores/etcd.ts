@@ -2,15 +2,20 @@ import { entropy } from "../entropy.js";
 import type { EtcdKey, EtcdQueue } from "../generated/types.js";
 import { type Closable, closable } from "../lifetime.js";
 import type { Call, Store } from "../store.js";
+import type { Reply } from "../vocabulary.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, isDenied, kindOf, naming } from "./failures.js";
+import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, warner } from "./self-check.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
+
+/** The response to a read that finds nothing. */
+const NO_KEY = '{"header":{"revision":"1"}}';
 
 /**
  * Returns a store on the JSON gateway of etcd 3.4 or later: `etcd("http://127.0.0.1:2379")`. Its locks exclude those of
@@ -34,14 +39,21 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
     (call: Call, http: HttpOptions): Exchange =>
     async (path, body) => {
       if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, http, timeout));
-      const response = await post(base + path, body, call.signal, http);
+      const response = await post(base + path, body, call.signal, outlivingPage(call, http));
       const watches = path === "/v3/watch" && response.ok;
       return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
     };
+  /** A release reads its key and then revokes its lease. A page that is closed can send only one request. */
+  const revoke = (call: Call) =>
+    converse("etcd_gateway", call, async (path, body) =>
+      path.endsWith("/revoke") ? forLock(call, options)(path, body) : new TextEncoder().encode(NO_KEY),
+    );
+  const execute = (call: Call, operation: (http: HttpOptions) => Promise<Reply>) =>
+    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke);
   const readers: Store = {
     waiting: "queue",
     ask: (call) =>
-      perform(`${call.lock}/`, (http) =>
+      execute(call, (http) =>
         run("etcd_reader", { lock: call.lock, request: call.request }, async ({ path, body }) =>
           readQueue(bounded(await forLock(call, http)(path, body))),
         ),
@@ -55,7 +67,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
         perform(`${lock}/`, (http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
     },
     waiting: "queue",
-    ask: (call) => perform(`${call.lock}/`, (http) => converse("etcd_gateway", call, forLock(call, http))),
+    ask: (call) => execute(call, (http) => converse("etcd_gateway", call, forLock(call, http))),
     isTaken: (lock, { signal }) => perform(`${lock}/`, (http) => ask("etcd_taken", lock, checked(signal, http))),
     sharing: { readers },
     raiseFence: (resource, token, signal) =>

@@ -1,5 +1,5 @@
 // What the browser's tests call in a page.
-import { LeaseLostError, LockManager, redis } from "tenure";
+import { LeaseLostError, LockManager, azureBlob, etcd, redis } from "tenure";
 
 import { memory } from "../portable/memory-store.mjs";
 import { failures } from "../portable/web-locks.mjs";
@@ -42,6 +42,16 @@ Object.assign(globalThis, {
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
     return times;
+  },
+
+  /** Takes a lock in each mode. The page releases them and reloads, in the order that `when` says. */
+  async releaseAndReload(kind, store, name, when) {
+    const locks = new LockManager({ redis, etcd, azureBlob }[kind](store.url, store), { ttl: 60_000 });
+    const modes = locks.guarantees.sharing === "none" ? ["exclusive"] : ["exclusive", "shared"];
+    const leases = await locks.acquireAll(modes.map((mode) => ({ name: `${name} ${mode}`, mode })));
+    addEventListener(when, () => leases.release());
+    setTimeout(() => location.reload(), 100);
+    return leases.holdings.map((holding) => holding.name);
   },
 
   stopCounting() {

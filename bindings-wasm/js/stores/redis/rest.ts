@@ -2,6 +2,7 @@
 // `{"result": …}` or `{"error": "…"}`.
 import { StoreError } from "../../errors.js";
 import { httpKind } from "../failures.js";
+import { outlivingPage } from "../keepalive.js";
 import { HTTP_SILENCE } from "../optional-queries.js";
 import { type HttpOptions, httpAddress, httpSecrets, post } from "../post.js";
 import { isTemporary } from "../self-check.js";
@@ -10,9 +11,9 @@ import { type Answer, type Command, type Timeout, type Transport, toAnswer } fro
 export function restTransport(url: string, options: HttpOptions): Transport {
   httpAddress(url, options, ", or in Node with redis:// or rediss://");
 
-  async function send(command: Command, { signal }: Timeout): Promise<Answer> {
+  async function send(command: Command, timeout: Timeout): Promise<Answer> {
     if (command.some((argument) => typeof argument !== "string")) throw new TypeError("over HTTP, values are strings");
-    const response = await post(url, JSON.stringify(command), signal, options);
+    const response = await post(url, JSON.stringify(command), timeout.signal, outlivingPage(timeout, options));
     const { status } = response;
     const body = Object(await response.json().catch(() => undefined)) as { error?: unknown; result?: unknown };
     const { error } = body;

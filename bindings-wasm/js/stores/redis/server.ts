@@ -5,6 +5,7 @@ import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, naming, permanent, withServerError } from "../failures.js";
+import { isReleaseInPage } from "../keepalive.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
@@ -86,8 +87,12 @@ export class RedisServer {
         // A proxy may close the connection when it gets a query that it does not know.
         if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
       }
-      const repeated = request && this.#lastCommands.get(name, request);
-      let last = repeated && (await connection.send(repeated, timeout));
+      // A page that is closed cannot send a second request, so its release brings the script along.
+      const withScript = isReleaseInPage(timeout);
+      const repeated = withScript ? undefined : request && this.#lastCommands.get(name, request);
+      let last: Answer | undefined = withScript
+        ? { error: "NOSCRIPT" }
+        : repeated && (await connection.send(repeated, timeout));
       let sent = repeated;
       const send = async (command: Command) => {
         sent = command;
