@@ -93,6 +93,25 @@ export class StoreError extends Error {
   }
 }
 
+recogniseCopies({ LeaseLostError, TimeLimitError, LeaseDeniedError, StoreError });
+
+/**
+ * Makes `instanceof` accept the errors of another copy of the package, such as its CommonJS build beside its ES build.
+ * @internal
+ */
+export function recogniseCopies(classes: Record<string, { prototype: Error }>): void {
+  for (const [name, Class] of Object.entries(classes)) {
+    const mark = Symbol.for(`tenure.${name}`);
+    Object.defineProperty(Class.prototype, mark, { value: true });
+    Object.defineProperty(Class, Symbol.hasInstance, {
+      // A subclass inherits this method.
+      value(this: typeof Class, error: unknown) {
+        return this === Class ? mark in Object(error) : this.prototype.isPrototypeOf(error as object);
+      },
+    });
+  }
+}
+
 const CLOSED = "its manager or store was closed";
 
 /** Returns the error of a request that `close` has ended or that comes after it. @internal */

@@ -1,3 +1,4 @@
+import { recogniseCopies } from "./errors.js";
 import type { FenceResult, FenceState, SharedFenceState } from "./generated/types.js";
 import { wasm } from "./module.js";
 import type { Token } from "./vocabulary.js";
@@ -28,6 +29,8 @@ export class OutOfOrderError extends Error {
     super(`write ${offered} after write ${last} of the same holder`);
   }
 }
+
+recogniseCopies({ StaleTokenError, OutOfOrderError });
 
 /**
  * The check that a resource applies to writes: once a newer holder is installed, it rejects the writes of older

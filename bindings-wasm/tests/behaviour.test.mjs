@@ -6,6 +6,7 @@ import { after, describe, test } from "node:test";
 import { Cluster, Redis } from "ioredis";
 import pg from "pg";
 import { createClient, createClientPool, createCluster, createSentinel } from "redis";
+import { createClient as createClient4 } from "redis4";
 import { LockManager, postgres, redis, redlock } from "tenure";
 
 import { WAKE_UP, cases } from "./behaviour/cases.mjs";
@@ -47,6 +48,7 @@ await connected(single, () => single.end());
 const on = (client, options) => () => redis(client, { ...quiet, ...options });
 const redlockUrl = `redlock://${servers.map((server) => `${host}:${server.port}`).join(",")}`;
 const nodeClient = await connected(createClient({ url: servers[1].url }));
+const legacy = createClient4({ url, legacyMode: true });
 const ioClient = io(new Redis(url));
 
 /** How to get a store, the same store's address for the command, and whether its waiters are woken. */
@@ -61,6 +63,7 @@ const stores = {
   "ioredis, Sentinel": [on(io(new Redis({ sentinels, name: "main", lazyConnect: true }))), url],
   "ioredis, Cluster": [on(io(new Cluster([cluster[0].url], { keyPrefix: "d:" }))), `${cluster[0].url}?prefix=d:`],
   "node-redis": [on(nodeClient), servers[1].url],
+  "node-redis 4, legacyMode": [on(await connected(legacy, () => legacy.disconnect())), url],
   "node-redis, pool, keyPrefix": [on(await connected(createClientPool({ url, keyPrefix: "e:" }))), `${url}?prefix=e:`],
   "node-redis, Sentinel": [on(await connected(createSentinel({ name: "main", sentinelRootNodes: sentinels }))), url],
   "node-redis, Cluster, fair": [

@@ -13,3 +13,26 @@ test("require gives the same as import", async () => {
   const fence = new (require("tenure").Fence)(34n);
   assert.throws(() => fence.admit(33n), { name: "StaleTokenError" });
 });
+
+test("a store of the CommonJS build works with a manager of the ES build", { timeout: 30_000 }, async () => {
+  const common = createRequire(import.meta.url)("tenure");
+  const refusal = new common.StoreError({ kind: "refused", permanent: true }, "wrong password");
+  const store = common.fromFunction(() => Promise.reject(refusal));
+  const locks = new tenure.LockManager(store, { onError() {} });
+  const error = await locks.acquire("a", { signal: AbortSignal.timeout(10_000) }).catch((reason) => reason);
+  assert.ok(error instanceof common.LeaseDeniedError && error.cause === refusal);
+  await store.close();
+  await assert.rejects(locks.acquire("a"), /was closed/);
+
+  class Own extends tenure.StoreError {}
+  assert.ok(new common.StaleTokenError(1n, 2n) instanceof tenure.StaleTokenError);
+  assert.ok(new common.TimeLimitError("a", 1) instanceof tenure.LeaseLostError);
+  assert.ok(new Own({ kind: "unknown" }, "") instanceof Own && !(refusal instanceof Own));
+  assert.ok(!(new common.LeaseLostError("a", "gone") instanceof tenure.TimeLimitError));
+});
+
+test("a Redis client whose commands take callbacks is refused", { timeout: 30_000 }, async () => {
+  const store = tenure.redis({ isOpen: true, sendCommand() {}, on() {} });
+  const request = new tenure.LockManager(store, { onError() {} }).acquire("a", { signal: AbortSignal.timeout(10_000) });
+  await assert.rejects(request, { name: "LeaseDeniedError", message: /return no promises/ });
+});

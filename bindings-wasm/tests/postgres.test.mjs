@@ -64,6 +64,19 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.throws(() => postgres(url), /pg\.Pool/);
   });
 
+  test("a client that cannot work is refused, and takes no lock", limit, async (t) => {
+    const [binary, own] = [pool(t, url, { binary: true }), pool(t)];
+    for (const [client, advice] of [
+      [binary, /binary: true/],
+      [{ query: (text, values) => binary.query(text, values) }, /binary: true/],
+      [{ query: async (text, values) => (await own.query(text, values)).rows }, /must resolve to \{ rows \}/],
+    ]) {
+      const request = take(client, "unusable", { ttl: 600_000, signal: AbortSignal.timeout(20_000), onError() {} });
+      await assert.rejects(request, { name: "LeaseDeniedError", message: advice });
+    }
+    await take(own, "unusable");
+  });
+
   test("the server's settings are checked", limit, async (t) => {
     const [own, warnings] = [pool(t), []];
     await new LockManager(postgres(own, { onWarning: (text) => warnings.push(text) })).request("checked", () => {});

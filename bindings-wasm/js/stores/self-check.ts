@@ -1,5 +1,5 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
-import { StoreError } from "../errors.js";
+import { StoreError, recogniseCopies } from "../errors.js";
 import { httpKind } from "./failures.js";
 
 /** Options that every built-in store takes. */
@@ -45,6 +45,7 @@ type Run = (signal: AbortSignal) => Promise<Findings>;
 
 /** The refusal of a standby or replica. */
 class NotPrimary extends StoreError {}
+recogniseCopies({ NotPrimary });
 
 /** Makes the refusal of a standby or replica temporary, for a caller whose wait has an end. Keeps other errors. */
 export function outlastingFailover(error: unknown): unknown {

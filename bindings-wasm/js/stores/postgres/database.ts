@@ -14,7 +14,8 @@ export interface PostgresClient {
 /** What `pg` and PGlite offer besides `query`. @internal */
 export interface Extras {
   totalCount?: number;
-  options?: { password?: unknown };
+  options?: { password?: unknown; binary?: unknown };
+  binary?: unknown;
   password?: unknown;
   _connecting?: boolean;
   _connected?: boolean;
@@ -28,7 +29,12 @@ export interface Extras {
 type Operation = Extract<keyof Dialects, `postgres_${string}`>;
 type Timeout = Pick<Call, "signal">;
 
+type Result = { rows: object[]; fields?: { format?: string }[] };
+
 const SERVER = "PostgreSQL";
+
+/** `pg` decodes such results as text, which corrupts them. */
+const BINARY = "the PostgreSQL client has `binary: true`: give Tenure a client without that option";
 
 /** By the SQLSTATE and the server's text. A pooler uses 08P01 for every refusal. */
 const KINDS = {
@@ -59,10 +65,12 @@ export class Database {
   /** The last query on a single connection, which takes one at a time. */
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
+  #isBinary: boolean;
 
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
     this.isPool = typeof client.totalCount === "number";
+    this.#isBinary = Boolean(client.binary ?? client.options?.binary);
     this.#notices = new NoticeLog(client, this.isPool);
     if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
     // Older versions of `pg` do not keep the status.
@@ -79,13 +87,13 @@ export class Database {
   async run<Name extends Operation>(
     operation: Name,
     question: Dialects[Name]["question"],
-    query: (text: string, values: unknown[]) => PromiseLike<{ rows: object[] }>,
+    query: (text: string, values: unknown[]) => PromiseLike<Result>,
   ): Promise<Dialects[Name]["result"]> {
     let said: { code: string; text: string } | undefined;
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
       const notices = this.#notices.record();
       try {
-        const [row] = (await query(text, values)).rows;
+        const row = this.#firstRow(await query(text, values));
         return { row: row && Object.values(row).map(toCell), notices: notices() };
       } catch (error) {
         if (error instanceof StoreError) throw error;
@@ -127,6 +135,7 @@ export class Database {
         if (this.#client._connected === false && this.#client._connecting === false) {
           throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
         }
+        if (starts && this.#isBinary) throw permanent("other", BINARY);
         if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
         sent = true;
         const result = await this.#client.query(text, values);
@@ -153,6 +162,16 @@ export class Database {
       return permanent("unreachable", "the PostgreSQL client is closed; unlike a Pool, a Client does not reconnect");
     }
     return networkError(SERVER, error, true, this.#secrets());
+  }
+
+  #firstRow(result: Result): object | undefined {
+    if (!Array.isArray(result?.rows)) {
+      throw permanent("other", "the PostgreSQL client's query() must resolve to { rows }, as that of `pg` does");
+    }
+    // Behind a wrapper, or with `pg.defaults`, only a result shows it. The next attempt is refused.
+    if (result.fields?.[0]?.format !== "binary") return result.rows[0];
+    this.#isBinary = true;
+    throw new StoreError({ kind: "unknown" }, BINARY);
   }
 
   #secrets(): string[] {

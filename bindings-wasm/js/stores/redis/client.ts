@@ -29,6 +29,9 @@ export interface ClientAdapter {
 
 const SERVER = "Redis";
 
+const NO_PROMISES =
+  "the Redis client's commands return no promises: pass the client itself, not a wrapper with callbacks";
+
 /** An ioredis cluster reports a closed connection as `-node`, and node-redis's Sentinel client as `client-error`. */
 const INTERRUPTIONS = ["ready", "topology-change", "-node", "client-error"];
 
@@ -77,6 +80,7 @@ export class ClientTransport implements Transport {
           const before = this.#connection;
           const interruptions = this.#interruptions;
           const sent = send(command);
+          if (typeof sent?.then !== "function") throw permanent("other", NO_PROMISES);
           const settle = onAbort(timeout, () => reject(timedOut(SERVER, true)));
           const failed = async (error: unknown) => {
             const answer = this.#errorReply(error, true);

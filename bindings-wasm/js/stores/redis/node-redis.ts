@@ -5,7 +5,9 @@ import type { ClientAdapter, Emitter, Send } from "./client.js";
 export interface NodeRedis extends Emitter {
   isOpen: boolean;
   isReady?: boolean;
-  options?: { password?: unknown; socket?: object };
+  options?: { password?: unknown; socket?: object; legacyMode?: boolean };
+  /** In version 4's `legacyMode`, the methods that return promises. */
+  v4?: Pick<NodeRedis, "sendCommand">;
   _keyPrefix?: unknown;
   sendCommand(...args: unknown[]): Promise<unknown>;
   connect(): Promise<unknown>;
@@ -28,6 +30,7 @@ export interface NodeRedis extends Emitter {
 export function nodeRedis(client: NodeRedis): ClientAdapter {
   // `sendCommand` does not apply the client's key prefix.
   let send: Send = (command) => client.sendCommand(command);
+  if (client.options?.legacyMode && "v4" in client) send = (command) => client.v4!.sendCommand(command);
   if (client.nodeClient) send = (command) => client.sendCommand(command[3], false, command);
   if (client.getMasterNode) send = (command) => client.sendCommand(false, command);
   const toNode = (node: object): Send => {
@@ -58,7 +61,11 @@ async function subscribe(client: NodeRedis, channel: string, { message, ended, s
   }
   const duplicate = (source: NodeRedis) =>
     // Reconnecting would keep the process alive. A new subscriber replaces a lost one.
-    source.duplicate({ pingInterval: 0, socket: { ...source.options?.socket, reconnectStrategy: false } });
+    source.duplicate({
+      pingInterval: 0,
+      legacyMode: false,
+      socket: { ...source.options?.socket, reconnectStrategy: false },
+    });
   // In a cluster, every node receives every message.
   const primary = client.masters?.[Math.floor(Math.random() * client.masters.length)];
   const subscriber = client.execute
