@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { whenAborted } from "./abort.js";
 import { toLeaseOptions, toName, toStore, toTiming } from "./arguments.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
@@ -117,11 +118,10 @@ export class Election implements AsyncDisposable {
         wake();
       },
     });
-    const stop = () => wake();
+    const unlisten = whenAborted(signal, () => wake());
     const member = { close: () => (driver.abandon(), wake()) };
     try {
       lifetime.add(member);
-      signal?.addEventListener("abort", stop);
       driver.handle({ kind: "observe" });
       for (;;) {
         if (signal?.aborted) throw abortReason(signal, driver.lastError);
@@ -134,7 +134,7 @@ export class Election implements AsyncDisposable {
     } finally {
       driver.stop();
       lifetime.delete(member);
-      signal?.removeEventListener("abort", stop);
+      unlisten();
     }
   }
 

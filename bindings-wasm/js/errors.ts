@@ -42,7 +42,7 @@ const denyReasons: Record<DenyReason["kind"], string> = {
   inUse: "its machine is in use",
   busy: "somebody else has it",
   failed: "the store did not give it",
-  tooLate: "it was granted so late that too little of the term was left: ask for a longer ttl",
+  tooLate: "it was granted so late that too little of its ttl was left: ask for a longer ttl",
   cancelled: "the waiting was given up",
   sessionLost: "the session with the store ended",
   clockWentBack: "this host's clock went back",

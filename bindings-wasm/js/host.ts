@@ -1,6 +1,10 @@
 // The functions that the WebAssembly module imports: see src/js/host.rs. They must not throw, because an exception would
 // unwind through Rust.
 
+import { restoreTextCodecs } from "./text-codecs.js";
+
+restoreTextCodecs();
+
 type Fields = Record<string | number, unknown>;
 
 const MAX_TOKEN = 2n ** 63n - 1n;

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // The leases of readers, permits and multi-locks. Each is made of one or more ordinary leases.
+import { whenAborted } from "./abort.js";
 import { printable } from "./errors.js";
 import type { ReadToken } from "./fence.js";
 import type { HeldLease } from "./held-lease.js";
@@ -176,8 +177,5 @@ export function leasesOf(members: readonly Parts[]): HeldLease[] {
 
 /** Aborts `controller` when `signal` aborts, and returns a function that undoes this. @internal */
 export function forwardAbort(signal: AbortSignal | undefined, controller: AbortController): () => void {
-  const abort = () => controller.abort(signal!.reason);
-  if (signal?.aborted) abort();
-  else signal?.addEventListener("abort", abort);
-  return () => signal?.removeEventListener("abort", abort);
+  return whenAborted(signal, () => controller.abort(signal!.reason));
 }

@@ -11,6 +11,7 @@ import type {
   LockMember,
   LockOptions,
   ManagerOptions,
+  ModeOptions,
   MultiOptions,
   PeriodBounds,
   PeriodOptions,
@@ -19,6 +20,8 @@ import type {
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
+import { type Warn, warner } from "./stores/self-check.js";
+import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
 
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
@@ -37,10 +40,21 @@ type OrBusy<Options> = "ifAvailable" extends keyof Options
     : never
   : never;
 
-/** What a request with these options gives. */
+type Option<Options, Name> = Name extends keyof Options ? Options[Name] : undefined;
+/** `Lease` if one of the options `Names` may be set. */
+type IfAny<Options, Names, Lease> = [Option<Options, Names>] extends [undefined] ? never : Lease;
+type OrTurn<Options, Lease> = IfAny<Options, "oncePer" | "atLeast" | "period", Turn<Lease> | null>;
+type ByMode<Given> = Given extends "shared" ? ReadLease : HeldLease;
+/** Accepts only options that may ask for more than `LockOptions` can. */
+type MayExtend<Options> = [keyof Options & (keyof ModeOptions | keyof PeriodOptions | "atMost")] extends [never]
+  ? never
+  : unknown;
+
+/** What a request with these options gives. If their values are known only at run time, it is each possible lease. */
 export type Granted<Options> = Options extends Periodic
   ? Turn | null
-  : | (Options extends { limit: number } ? Permit : Options extends { mode: "shared" } ? ReadLease : HeldLease)
+  : | (Options extends { limit: number } ? Permit : IfAny<Options, "limit", Permit> | ByMode<Option<Options, "mode">>)
+    | OrTurn<Options, HeldLease>
     | OrBusy<Options>;
 
 /** The locks that one manager holds and waits for. */
@@ -70,12 +84,15 @@ export class LockManager implements AsyncDisposable {
   /** @internal */
   readonly lifetime: Lifetime;
   readonly #acquirer: Acquirer;
+  readonly #warn: Warn;
   #clientId: string | undefined;
 
   /** Takes a store or its URL, such as `redis://host:6379`. Throws a `TypeError` for anything else. */
   constructor(store: Store | string | URL, options?: ManagerOptions) {
     const defaults = toLeaseOptions(options);
     this.#acquirer = new Acquirer(toStore(store, defaults), defaults);
+    this.#warn = warner(defaults);
+    warnOfUnknown(defaults, MANAGER_OPTIONS, this.#warn);
     const opened = this.#acquirer.store;
     this.lifetime = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
   }
@@ -96,6 +113,11 @@ export class LockManager implements AsyncDisposable {
     options: Options,
     callback: Callback<Granted<Options>, T>,
   ): Promise<T>;
+  request<T, const Options extends RequestOptions>(
+    name: string,
+    options: Options & MayExtend<Options>,
+    callback: Callback<Granted<Options>, T>,
+  ): Promise<T>;
   request<T>(name: string, options: IfAvailable, callback: Callback<HeldLease | null, T>): Promise<T>;
   request<T>(name: string, options: Waiting, callback: Callback<HeldLease, T>): Promise<T>;
   request<T>(name: string, options: LockOptions, callback: Callback<HeldLease | null, T>): Promise<T>;
@@ -112,10 +134,10 @@ export class LockManager implements AsyncDisposable {
    */
   requestAll<T>(names: Members, callback: Callback<MultiLease, T>): Promise<T>;
   requestAll<T>(names: Members, options: MultiJob, callback: Callback<Turn<MultiLease> | null, T>): Promise<T>;
-  requestAll<T, const Options extends MultiOptions = MultiOptions & Waiting>(
+  requestAll<T, const Options extends MultiOptions & PeriodOptions = MultiOptions & Waiting>(
     names: Members,
     options: Options,
-    callback: Callback<MultiLease | OrBusy<Options>, T>,
+    callback: Callback<MultiLease | OrTurn<Options, MultiLease> | OrBusy<Options>, T>,
   ): Promise<T>;
   async requestAll<T>(names: Members, ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
@@ -128,6 +150,10 @@ export class LockManager implements AsyncDisposable {
    * block does not throw after a loss, so end it with `lease.check()`.
    */
   acquire<const Options extends Extended>(name: string, options: Options): Promise<Granted<Options>>;
+  acquire<const Options extends RequestOptions>(
+    name: string,
+    options: Options & MayExtend<Options>,
+  ): Promise<Granted<Options>>;
   acquire(name: string, options: IfAvailable): Promise<HeldLease | null>;
   acquire(name: string, options?: Waiting): Promise<HeldLease>;
   acquire(name: string, options?: LockOptions): Promise<HeldLease | null>;
@@ -142,12 +168,12 @@ export class LockManager implements AsyncDisposable {
   /** Like `acquire`, for several names: see `requestAll`. */
   acquireAll(names: Members): Promise<MultiLease>;
   acquireAll(names: Members, options: MultiJob): Promise<Turn<MultiLease> | null>;
-  acquireAll<const Options extends MultiOptions>(
+  acquireAll<const Options extends MultiOptions & PeriodOptions>(
     names: Members,
     options: Options | undefined,
-  ): Promise<MultiLease | OrBusy<Options>>;
+  ): Promise<MultiLease | OrTurn<Options, MultiLease> | OrBusy<Options>>;
   async acquireAll(names: Members, given?: MultiOptions): Promise<MultiLease | null> {
-    const options = toLockOptions(given);
+    const options = this.#toOptions(given);
     const members = toMembers(names, options, this.#acquirer.store);
     const period = this.#periodOf(members[0]!, options);
     const acquisition = new Acquisition(this.lifetime, members[0]!.name, options.signal);
@@ -188,14 +214,14 @@ export class LockManager implements AsyncDisposable {
 
   /** @internal */
   async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
-    const options = toLockOptions(given);
+    const options = this.#toOptions(given);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
     const acquisition = new Acquisition(this.lifetime, name, options.signal);
     return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
   }
 
   #acquire(name: string, given: RequestOptions | undefined): Promise<HeldLease | LeaseGroup | null> {
-    const options = toLockOptions(given);
+    const options = this.#toOptions(given);
     const member = toMember(name, options, this.#acquirer.store);
     const isExclusive = member.limit === undefined && member.mode !== "shared";
     const period = this.#periodOf(member, options);
@@ -209,6 +235,12 @@ export class LockManager implements AsyncDisposable {
       if (isExclusive) return period?.begin(parts.exclusive!, acquisition.signal) ?? parts.exclusive!;
       return member.limit === undefined ? new ReadLease(parts) : new Permit(parts);
     });
+  }
+
+  #toOptions(given: RequestOptions | undefined): RequestOptions {
+    const options = toLockOptions(given);
+    warnOfUnknown(options, REQUEST_OPTIONS, this.#warn);
+    return options;
   }
 
   /** Returns the period of the job whose lock is `member`, if the options have one. */

@@ -1,4 +1,5 @@
 // One request for one lock, from the wait to the end of its lease.
+import { whenAborted } from "./abort.js";
 import type { Acquisition, Part, PartOptions } from "./acquisition.js";
 import { toTiming } from "./arguments.js";
 import { Driver, type DriverEvent, type Listener } from "./driver.js";
@@ -55,6 +56,7 @@ export class LockRequest implements Listener, Part, Queued {
   #lease: HeldLease | undefined;
   #tokenWentBack: TokenWentBack | undefined;
   #quorumWatch: AbortController | undefined;
+  #unlisten: (() => void) | undefined;
   #malformed = 0;
   #failedReleases = 0;
 
@@ -94,7 +96,7 @@ export class LockRequest implements Listener, Part, Queued {
     queues.set(this.name, queue);
     requests.add(this);
     this.#acquisition.add(this);
-    this.#options.signal?.addEventListener("abort", this.#abort);
+    this.#unlisten = whenAborted(this.#options.signal, this.#abort);
     if (this.role.mustWait && queue.head) this.role.mustWait();
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
     if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
@@ -231,7 +233,7 @@ export class LockRequest implements Listener, Part, Queued {
   }
 
   #stopWaiting(): void {
-    this.#options.signal?.removeEventListener("abort", this.#abort);
+    this.#unlisten?.();
     this.#quorumWatch?.abort();
     this.role.waited?.();
   }

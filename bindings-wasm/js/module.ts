@@ -49,7 +49,13 @@ export function compile(base64: string): WebAssembly.Module {
   const text = atob(base64);
   const bytes = new Uint8Array(text.length);
   for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
-  return new WebAssembly.Module(bytes);
+  try {
+    return new WebAssembly.Module(bytes);
+  } catch (cause) {
+    if (!/\bCSP\b|Content.Security.Policy|unsafe-eval/i.test(`${cause}`)) throw cause;
+    const advice = "add 'wasm-unsafe-eval' to its script-src";
+    throw new Error(`the content security policy does not allow Tenure's WebAssembly: ${advice}`, { cause });
+  }
 }
 
 export function instantiate(module: WebAssembly.Module): Instance {

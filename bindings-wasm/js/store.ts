@@ -1,3 +1,4 @@
+import { whenAborted } from "./abort.js";
 import type { Leading } from "./generated/types.js";
 import { type Closable, closable } from "./lifetime.js";
 import type { Micros, NodeReply, NodeRequest, Reply, Request, Token } from "./vocabulary.js";
@@ -91,9 +92,5 @@ export function fromFunction(ask: Store["ask"]): Store & Closable {
  * @internal
  */
 export function onAbort(call: Pick<Call, "signal" | "whenAborted">, listener: () => void): () => void {
-  if (call.whenAborted) return call.whenAborted(listener);
-  const { signal } = call;
-  if (signal.aborted) listener();
-  else signal.addEventListener("abort", listener);
-  return () => signal.removeEventListener("abort", listener);
+  return call.whenAborted ? call.whenAborted(listener) : whenAborted(call.signal, listener);
 }

@@ -34,8 +34,10 @@ before(async () => {
   files.set("/", '<!doctype html><title>Tenure</title><script type="module" src="/page.js"></script>');
   const server = createServer(async (request, response) => {
     if (request.method === "PUT") number = String(Buffer.concat(await request.toArray()));
-    response.setHeader("Content-Type", request.url === "/" ? "text/html" : "text/javascript");
-    response.end(request.url === "/number" ? number : files.get(request.url));
+    const [path, policy] = request.url.split("?");
+    if (policy) response.setHeader("Content-Security-Policy", decodeURIComponent(policy));
+    response.setHeader("Content-Type", path === "/" ? "text/html" : "text/javascript");
+    response.end(path === "/number" ? number : files.get(path));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   server.unref();
@@ -64,6 +66,14 @@ test("Tenure and the browser's own navigator.locks pass the same cases", patienc
   assert.deepEqual(await page.call("webLocks", true), []);
   assert.deepEqual(await page.call("webLocks", false), []);
   await page.close();
+});
+
+test("a content security policy that forbids WebAssembly is named, with the remedy", patience, async () => {
+  const strict = await browser.open(`${origin}/?script-src 'self'`);
+  await assert.rejects(strict.call("inWindow", store, "policy"), /content security policy .* add 'wasm-unsafe-eval'/);
+  const allowing = await browser.open(`${origin}/?script-src 'self' 'wasm-unsafe-eval'`);
+  assert.match(await allowing.call("inWindow", store, "policy"), /^\d+$/);
+  await Promise.all([strict.close(), allowing.close()]);
 });
 
 test("two tabs and a Rust client lose no update", patience, async () => {

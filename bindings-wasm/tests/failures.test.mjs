@@ -1,12 +1,15 @@
 // Nothing waits in silence: mistakes are errors at once, and failures that are retried can be seen.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { getEventListeners } from "node:events";
+import { execPath } from "node:process";
 import { test } from "node:test";
-import { inspect } from "node:util";
+import { inspect, promisify } from "node:util";
 
-import { LeaseDeniedError, LockManager, StoreError, fromFunction } from "tenure";
+import { LeaseDeniedError, LockManager, StoreError, etcd, fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
 
-import { memory } from "./portable/memory-store.mjs";
+import { fencedMemory, memory } from "./portable/memory-store.mjs";
 
 const limit = { timeout: 60_000 };
 const ignore = () => {};
@@ -59,6 +62,62 @@ test("an invalid option is an error at once, even behind a holder", limit, async
     await assert.rejects(locks.acquire("nightly", { onError: "log" }), /^TypeError: onError/);
     assert.deepEqual((await locks.query()).pending, []);
   });
+});
+
+test("an unknown option gets one warning with advice", limit, async () => {
+  const warnings = [];
+  const onWarning = (message) => warnings.push(message);
+  const locks = new LockManager(memory(), { onWarning, atMost: 5 });
+  for (const _ of [1, 2]) await locks.request("a", { timeout: 5, retries: undefined, ttl: 60_000 }, ignore);
+  await locks.requestAll(["a"], { if_available: true }, ignore);
+  await locks.request("a", { duration: 5, colour: "red" }, ignore);
+  redis("redis://127.0.0.1:1", { onWarning, prefix: "a", keyPrefix: "b" });
+  etcd("http://127.0.0.1:1", { onWarning, token: "hunter2" });
+  const expected = [
+    /`atMost`.*give it to a request/,
+    /`timeout`.*AbortSignal\.timeout/,
+    /`if_available`.*write `ifAvailable`/,
+    /`duration`.*`ttl`/,
+    /`colour`.*the options are ttl, /,
+    /`keyPrefix`.*prefix/,
+    /`token`.*headers/,
+  ];
+  assert.equal(warnings.length, expected.length, `${warnings}`);
+  expected.forEach((pattern, at) => assert.match(warnings[at], pattern));
+});
+
+test("errors about the timing name the options", limit, async () => {
+  const refusal = (options) => new LockManager(memory()).acquire("a", options).catch((error) => error);
+  const errors = await Promise.all([{ ttl: 0 }, { ttl: 30 }, { ttl: 1e12 }, { grace: 60_000 }].map(refusal));
+  for (const { message } of [...errors, new LeaseDeniedError("a", "tooLate")]) {
+    assert.match(message, /\bttl\b/);
+    assert.doesNotMatch(message, /\bterm\b|attempt timeout/);
+  }
+});
+
+test("requests that share a signal share one listener", limit, async () => {
+  const [store, controller] = [fencedMemory(), new AbortController()];
+  const { signal } = controller;
+  const holder = await new LockManager(store).acquireAll(["a", { name: "b", limit: 1, slotsOnly: true }]);
+  const waits = Array.from({ length: 12 }, () => new LockManager(store)).flatMap((locks) => [
+    locks.acquire("a", { signal }),
+    locks.acquire("a", { signal, oncePer: 60_000 }),
+    locks.acquire("b", { signal, limit: 1, slotsOnly: true }),
+  ]);
+  const listeners = getEventListeners(signal, "abort").length;
+  controller.abort();
+  await Promise.all(waits.map((wait) => assert.rejects(wait, { name: "AbortError" })));
+  await holder.release();
+  assert.deepEqual([listeners, getEventListeners(signal, "abort").length], [1, 0]);
+});
+
+test("it works without the global TextEncoder and TextDecoder, as in Jest's jsdom", limit, async () => {
+  const program = `delete globalThis.TextEncoder; delete globalThis.TextDecoder;
+    const { LockManager, fromFunction } = require("tenure");
+    const locks = new LockManager(fromFunction(async () => ({ kind: "busy" })));
+    locks.acquire("ü".repeat(400), { ifAvailable: true }).then(console.log);`;
+  const { stdout } = await promisify(execFile)(execPath, ["--eval", program], { cwd: import.meta.dirname });
+  assert.match(stdout, /null/);
 });
 
 test("onError hears each failure while the request is retried", limit, async () => {

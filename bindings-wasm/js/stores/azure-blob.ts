@@ -5,7 +5,7 @@ import { type Exchange, acquires, ask, converse, run, toSight } from "./converse
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
-import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
+import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check.js";
 
 /**
  * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
@@ -14,7 +14,7 @@ import { type Findings, SelfCheck, isTemporary, warner } from "./self-check.js";
  */
 export function azureBlob(container: string, options: HttpOptions = {}): Store & Closable {
   httpAddress(container, options);
-  const check = new SelfCheck(warner(options));
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
   const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
     explained(container, options, readError, operation);
   const ensure = (signal: AbortSignal, http: HttpOptions) =>

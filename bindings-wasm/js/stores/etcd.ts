@@ -9,7 +9,7 @@ import { type ServerError, httpKind, isDenied, kindOf, naming } from "./failures
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
-import { type Findings, SelfCheck, checkFailed, isTemporary, warner } from "./self-check.js";
+import { type Findings, SelfCheck, checkFailed, isTemporary, storeWarner } from "./self-check.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
@@ -26,7 +26,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const [option] = searchParams;
   if (option) throw unsupported(...option, "an etcd URL takes no options");
   const base = origin + pathname.replace(/\/+$/, "");
-  const check = new SelfCheck(warner(options));
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
   const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
     explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =

@@ -1,5 +1,7 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
+import { whenAborted } from "../abort.js";
 import { StoreError, recogniseCopies } from "../errors.js";
+import { warnOfUnknown } from "../unknown-options.js";
 import { httpKind } from "./failures.js";
 
 /** Options that every built-in store takes. */
@@ -27,6 +29,13 @@ export function warner({ onWarning }: StoreOptions): Warn {
     else console.warn(`tenure: ${message}`);
     seen.add(message);
   };
+}
+
+/** Returns the `warner` of a new store, after warning about options other than `onWarning` and the `known` ones. */
+export function storeWarner(options: StoreOptions, known: string[]): Warn {
+  const warn = warner(options);
+  warnOfUnknown(options, ["onWarning", ...known], warn);
+  return warn;
 }
 
 /** Returns whether an HTTP status means that the same request may succeed later. */
@@ -124,9 +133,7 @@ function timedOut(): StoreError {
 
 /** Waits for `awaited`, or throws `late()` once the signal aborts. */
 export async function unlessAborted<T>(signal: AbortSignal, late: () => unknown, awaited: Promise<T>): Promise<T> {
-  let giveUp!: () => void;
-  const aborted = new Promise<never>((_, reject) => (giveUp = () => reject(late())));
-  signal.addEventListener("abort", giveUp);
-  if (signal.aborted) giveUp();
-  return Promise.race([aborted, awaited]).finally(() => signal.removeEventListener("abort", giveUp));
+  let unlisten!: () => void;
+  const aborted = new Promise<never>((_, reject) => (unlisten = whenAborted(signal, () => reject(late()))));
+  return Promise.race([aborted, awaited]).finally(unlisten);
 }

@@ -1,7 +1,10 @@
 // Compiled, never run: what a user of TypeScript may write, and what must be an error.
 import {
   type HeldLease,
+  type LockObject,
+  type LockOptions,
   type Output,
+  type RequestOptions,
   type Store,
   Fence,
   Lease,
@@ -44,6 +47,31 @@ await (await locks.acquire("nightly", { oncePer: 86_400_000, due: new Date() }))
 await locks.request("monthly", { period: { start: new Date(), end: 0 } }, (turn) => turn?.period.end.getTime());
 // @ts-expect-error An explicit period may be done too.
 await locks.request("monthly", { period: { start: 0, end: 1_000 } }, (turn) => turn.token);
+
+declare const mode: "shared" | "exclusive", ms: number | undefined, any: RequestOptions, plain: LockOptions;
+await locks.request("orders", { mode }, (lease) => (lease.mode === "shared" ? lease.readToken : lease.token));
+await locks.request("orders", any, (lease) => lease?.signal);
+await locks.request("orders", plain, (lease) => lease?.token);
+await locks.request("orders", { mode: "exclusive", atMost: ms }, (lease) => lease.token);
+(await locks.acquire("exports", { limit: ms })).token satisfies bigint;
+(await locks.acquire("nightly", { atLeast: ms }))?.token satisfies bigint | undefined;
+await locks.requestAll(["a"], { oncePer: ms }, (leases) => leases?.get("a"));
+await locks.requestAll(["a"], { atMost: ms }, (leases) => leases.get("a"));
+export const wrapper = <Options extends LockOptions>(options: Options) =>
+  locks.request("a", options, (lease) => lease?.token);
+// @ts-expect-error It may be a reader.
+await locks.request("orders", { mode, atMost: 5 }, (lease) => lease.token);
+// @ts-expect-error It may be no permit.
+(await locks.acquire("exports", { limit: ms })).slot satisfies number;
+const job = { oncePer: ms, ttl: 5_000 };
+// @ts-expect-error There may be a period, which may be done.
+await locks.request("nightly", job, (lease) => lease.token);
+// @ts-expect-error So it is with several names.
+(await locks.acquireAll(["a"], job)).get("a");
+// @ts-expect-error There is no such option.
+await locks.request("nightly", { ttl: 5_000, timeout: 5_000 }, () => {});
+// This is what Cloudflare's `DurableObjectNamespace<T>` asks of `T`.
+export const branded = (object: LockObject): { __DURABLE_OBJECT_BRAND: never } => object;
 // @ts-expect-error Nobody can steal a lease.
 await locks.request("nightly", { steal: true }, () => {});
 

@@ -37,6 +37,8 @@ const FENCE_KEY = "__tenure:1:fence";
  * holds a response back until the writes before it are durable.
  */
 export class LockObject {
+  /** Lets `DurableObjectNamespace<LockObject>` compile. It exists only as a type. */
+  declare readonly __DURABLE_OBJECT_BRAND: never;
   readonly #state: ObjectState;
 
   constructor(state: ObjectState, _env?: unknown) {

@@ -182,7 +182,7 @@ export class Database {
 /** The application may have its own parsers for `bigint`. */
 function toCell(value: unknown): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined;
-  if (value instanceof Uint8Array) return value;
+  if (ArrayBuffer.isView(value)) return value as Uint8Array;
   if (typeof value === "number" && !Number.isSafeInteger(value)) {
     throw new StoreError({ kind: "unknown" }, "the client rounded a bigint: parse that type as a string or a BigInt");
   }

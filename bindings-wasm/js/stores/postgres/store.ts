@@ -2,7 +2,7 @@ import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
-import { SelfCheck, type StoreOptions, warner } from "../self-check.js";
+import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { Waiters } from "../waiters.js";
 import { type PostgresClient, databaseOf } from "./database.js";
 import { subscriber } from "./listen.js";
@@ -22,7 +22,7 @@ export interface PostgresStore extends Store {
  */
 export function postgres(client: PostgresClient, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
-  const warn = warner(options);
+  const warn = storeWarner(options, []);
   const check = new SelfCheck(warn);
   const subscribe = subscriber(client, database);
   const waiters = subscribe && new Waiters(subscribe, warn);

@@ -1,6 +1,6 @@
 // Chooses the transport for a URL or a client.
 import { wasm } from "../../module.js";
-import { warner } from "../self-check.js";
+import { storeWarner } from "../self-check.js";
 import { normalise, unwrapped } from "../spelling.js";
 import { parseRedisUrl } from "./address.js";
 import { ClientTransport } from "./client.js";
@@ -17,7 +17,7 @@ const clients = new WeakMap<object, Transport>();
 
 /** Opens no connection. With `quorum`, the server is a node of a RedLock. */
 export function openRedis(target: string | URL | RedisClient, options: RedisOptions, quorum: boolean): RedisServer {
-  const warn = warner(options);
+  const warn = storeWarner(options, ["prefix", "queue", "tokens", "tls", "token", "headers", "fetch"]);
   let transport: Transport;
   let inUrl: KeyOptions = {};
   if (typeof target !== "string" && !(target instanceof URL)) {

@@ -52,7 +52,7 @@ export interface Transport {
 
 /** Converts a decoded reply, in any of the forms that clients and REST gateways use. */
 export function toAnswer(value: unknown): Answer {
-  if (typeof value !== "object" || value instanceof Uint8Array || value instanceof String) {
+  if (typeof value !== "object" || ArrayBuffer.isView(value) || value instanceof String) {
     return { text: toText(value) };
   }
   if (value === null) return {};
@@ -61,5 +61,5 @@ export function toAnswer(value: unknown): Answer {
 }
 
 function toText(value: unknown): string {
-  return value instanceof Uint8Array ? new TextDecoder().decode(value) : String(value ?? "");
+  return ArrayBuffer.isView(value) ? new TextDecoder().decode(value as Uint8Array) : String(value ?? "");
 }
