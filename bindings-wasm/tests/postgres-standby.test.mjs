@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import pg from "pg";
+import postgresJs from "postgres";
 import { LockManager, PostgresFence, postgres } from "tenure";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
@@ -30,6 +31,9 @@ test("a client whose notices cannot be seen gets a warning", limit, async (t) =>
   assert.equal(await isWarned(pool), false);
   assert.equal(await isWarned(await open(t, pg.Client)), false);
   assert.equal(await isWarned({ query: (text, values) => pool.query(text, values) }), true);
+  const sql = postgresJs(url, { onnotice() {} });
+  t.after(() => sql.end());
+  assert.equal(await isWarned(sql), true);
 });
 
 for (const Kind of [pg.Pool, pg.Client]) {

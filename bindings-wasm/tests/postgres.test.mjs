@@ -4,7 +4,9 @@ import { describe, test } from "node:test";
 import { inspect } from "node:util";
 
 import pg from "pg";
+import postgresJs from "postgres";
 import { LockManager, PostgresFence, postgres } from "tenure";
+import { Election } from "tenure/election";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
 import { freePort, startPostgres } from "./servers.mjs";
@@ -153,5 +155,78 @@ describe("PostgreSQL", { concurrency: true }, () => {
     await assert.rejects(fence.admit(old, 33n), { name: "StaleTokenError", offered: 33n, highest: 34n });
     await old.query("ROLLBACK");
     await assert.rejects(own.query("SELECT tenure_admit('orders', 33)"), { code: "TN001" });
+  });
+});
+
+describe("postgres.js", { concurrency: true }, () => {
+  function open(t, address = url, options = {}) {
+    const sql = postgresJs(address, { onnotice() {}, ...options });
+    t.after(() => sql.end());
+    return sql;
+  }
+
+  test("missing tables are reported, init creates them, and the settings are checked", limit, async (t) => {
+    const [sql, warnings] = [open(t, url, { connection: { search_path: "second" } }), []];
+    await sql`CREATE SCHEMA second`;
+    const { kind, code } = await refusal(sql);
+    assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
+    const store = postgres(sql, { onWarning: (text) => warnings.push(text) });
+    await Promise.all([store.init(), store.init()]);
+    assert.equal(await new LockManager(store).request("a", (lease) => lease.token), 1n);
+    assert.match(`${warnings}`, /^[^,]*fsync is off/);
+  });
+
+  test("each refusal of postgres.js has its kind and code, and no password", limit, async (t) => {
+    for (const [address, kind, code] of [
+      [url.replace("postgres@", "app:hunter3@"), "authentication", "28P01"],
+      [url.replace("postgres@", "app:hunter2@"), "permission", "42501"],
+      [`${url}_missing`, "invalid_address", "3D000"],
+    ]) {
+      const error = await refusal(open(t, address));
+      assert.deepEqual([error.kind, error.code, error.failure.permanent], [kind, code, true]);
+      assert.doesNotMatch(inspect(error, { depth: null }), /hunter/);
+    }
+    const down = await refusal(open(t, `postgres://postgres@127.0.0.1:${await freePort()}`), { ifAvailable: true });
+    assert.deepEqual([down.kind, down.failure.kind], ["unreachable", "notSent"]);
+    const sql = open(t);
+    assert.match((await sql.begin((transaction) => refusal(transaction))).message, /inside a transaction/);
+    await sql.end();
+    assert.match((await refusal(sql)).message, /client is closed/);
+  });
+
+  test("the application's transforms and output format change no reply", limit, async (t) => {
+    const transform = { value: { from: () => "changed" }, row: { from: (row) => row } };
+    const sql = open(t, url, { transform, prepare: false, connection: { bytea_output: "escape" } });
+    const election = new Election(postgres(sql, quiet), "transformed");
+    await election.campaign("a\\ü\n", ({ token }) =>
+      until(async () => (await election.leader())?.value === "a\\ü\n" && token === 1n),
+    );
+  });
+
+  test("a fence checks writers in sql.begin, and readers", limit, async (t) => {
+    const [fence, sql] = [new PostgresFence("invoices"), open(t)];
+    await fence.install(sql, 33n);
+    await assert.rejects(fence.admit(sql, 33n), /BEGIN/);
+    await sql.begin((transaction) => fence.admit(transaction, 33n));
+    await fence.installRead(sql, 34n);
+    await assert.rejects(
+      sql.begin((transaction) => fence.admit(transaction, 33n)),
+      { highest: 34n },
+    );
+    await fence.admitRead(sql, 34n);
+    await fence.install(sql, 35n);
+    await assert.rejects(fence.admitRead(sql, 34n), { name: "StaleTokenError", highest: 35n });
+  });
+
+  test("a store stops listening when it is closed", limit, async (t) => {
+    const sql = open(t, url, { connection: { application_name: "listening" } });
+    const last = (pattern) =>
+      sql`SELECT FROM pg_stat_activity WHERE application_name = 'listening' AND query ILIKE ${pattern}`;
+    const store = postgres(sql, quiet);
+    await new LockManager(store).acquire("listened");
+    const waiting = assert.rejects(new LockManager(store).acquire("listened"), /was closed/);
+    await until(async () => (await last("listen%")).length === 1);
+    await Promise.all([store.close(), waiting]);
+    await until(async () => (await last("listen%")).length === 0);
   });
 });

@@ -5,6 +5,7 @@ import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { NoticeLog } from "./notices.js";
+import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -49,11 +50,13 @@ const KINDS = {
 const databases = new WeakMap<object, Database>();
 
 /** Returns the one `Database` of a client. @internal */
-export function databaseOf(client: PostgresClient): Database {
-  if (typeof client?.query !== "function") {
-    throw new TypeError("expected a PostgreSQL client with a query(text, values) method, such as new pg.Pool(…)");
+export function databaseOf(client: PostgresClient | PostgresJs): Database {
+  if (typeof (client as PostgresClient)?.query !== "function" && !isPostgresJs(client)) {
+    throw new TypeError(
+      "expected new pg.Pool(…), the `sql` of postgres.js, or a PostgreSQL client with a query(text, values) method",
+    );
   }
-  if (!databases.has(client)) databases.set(client, new Database(client));
+  if (!databases.has(client)) databases.set(client, new Database("query" in client ? client : asPg(client)));
   return databases.get(client)!;
 }
 
@@ -148,6 +151,9 @@ export class Database {
     });
   }
 
+  /** Sends a statement, which joins the client's transaction if it has one. */
+  readonly query = (text: string, values: unknown[]) => this.#client.query(text, values);
+
   /** Sends several statements as one simple query. */
   async script(text: string): Promise<{ rows: object[] }> {
     await (this.#client.exec ? this.#client.exec(text) : this.#client.query(text));
@@ -158,6 +164,7 @@ export class Database {
   clientError(error: unknown): StoreError {
     const message = `${(Object(error) as Error).message}`;
     if (/^SASL: .*password/.test(message)) return permanent("authentication", "PostgreSQL requires a password");
+    if (/CONNECTION_ENDED/.test(message)) return permanent("unreachable", "the PostgreSQL client is closed");
     if (/not queryable|after calling end/.test(message)) {
       return permanent("unreachable", "the PostgreSQL client is closed; unlike a Pool, a Client does not reconnect");
     }

@@ -2,6 +2,7 @@ import { type ReadToken, StaleTokenError } from "../../fence.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
 import { type PostgresClient, databaseOf } from "./database.js";
+import type { PostgresJs } from "./postgres-js.js";
 
 /**
  * Fences writes to data in PostgreSQL. The fence's row stays locked until the transaction ends, so no newer holder can
@@ -18,16 +19,15 @@ export class PostgresFence {
    * Raises the fence to a new holder's token. Call it before the first read, on a pool or in a transaction. It waits
    * for admitted writes to commit. Throws `StaleTokenError`.
    */
-  async install(client: PostgresClient, token: Token): Promise<void> {
+  async install(client: PostgresClient | PostgresJs, token: Token): Promise<void> {
     const question = { resource: this.#resource, token };
-    const highest = await databaseOf(client).run("postgres_fence", question, (text, values) =>
-      client.query(text, values),
-    );
+    const database = databaseOf(client);
+    const highest = await database.run("postgres_fence", question, database.query);
     if (highest !== undefined) throw new StaleTokenError(token, highest);
   }
 
   /** Checks that the writes of the client's open transaction are allowed. After `StaleTokenError`, roll it back. */
-  async admit(transaction: PostgresClient, token: Token): Promise<void> {
+  async admit(transaction: PostgresClient | PostgresJs, token: Token): Promise<void> {
     const database = databaseOf(transaction);
     if (!database.isPool) await this.install(transaction, token);
     // Only now is the status known: a BEGIN may have been in the client's queue.
@@ -40,7 +40,7 @@ export class PostgresFence {
    * Installs a reader, after which older writers are rejected. Call it once before the first read, on a pool or in a
    * transaction that then commits. Throws `StaleTokenError`.
    */
-  installRead(client: PostgresClient, token: ReadToken): Promise<void> {
+  installRead(client: PostgresClient | PostgresJs, token: ReadToken): Promise<void> {
     return this.#read(client, token, true);
   }
 
@@ -48,15 +48,14 @@ export class PostgresFence {
    * Throws `StaleTokenError` if a newer writer is installed. Call it after the reads that it should cover, or anywhere
    * in their transaction under `REPEATABLE READ`. It locks nothing.
    */
-  admitRead(client: PostgresClient, token: ReadToken): Promise<void> {
+  admitRead(client: PostgresClient | PostgresJs, token: ReadToken): Promise<void> {
     return this.#read(client, token, false);
   }
 
-  async #read(client: PostgresClient, token: ReadToken, install: boolean): Promise<void> {
+  async #read(client: PostgresClient | PostgresJs, token: ReadToken, install: boolean): Promise<void> {
     const question = { resource: this.#resource, token, install };
-    const writer = await databaseOf(client).run("postgres_read", question, (text, values) =>
-      client.query(text, values),
-    );
+    const database = databaseOf(client);
+    const writer = await database.run("postgres_read", question, database.query);
     if (writer !== undefined) throw new StaleTokenError(token, writer);
   }
 }

@@ -6,6 +6,7 @@ import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { Waiters } from "../waiters.js";
 import { type PostgresClient, databaseOf } from "./database.js";
 import { subscriber } from "./listen.js";
+import { type PostgresJs, postgresJsSubscriber } from "./postgres-js.js";
 
 /** A store in PostgreSQL's lease table. */
 export interface PostgresStore extends Store {
@@ -17,14 +18,15 @@ export interface PostgresStore extends Store {
 }
 
 /**
- * Returns a store that keeps leases in a PostgreSQL table, through your `pg` Pool or anything with its `query`. The
- * tables must exist: see `init`. The server's settings are checked before the first lock, and a standby is refused.
+ * Returns a store that keeps leases in a PostgreSQL table, through your `pg` Pool, anything with its `query`, or the
+ * `sql` of postgres.js. The tables must exist: see `init`. The server's settings are checked before the first lock, and
+ * a standby is refused.
  */
-export function postgres(client: PostgresClient, options: StoreOptions = {}): PostgresStore & Closable {
+export function postgres(client: PostgresClient | PostgresJs, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
   const warn = storeWarner(options, []);
   const check = new SelfCheck(warn);
-  const subscribe = subscriber(client, database);
+  const subscribe = "query" in client ? subscriber(client, database) : postgresJsSubscriber(client);
   const waiters = subscribe && new Waiters(subscribe, warn);
 
   const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>
