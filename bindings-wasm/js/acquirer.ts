@@ -1,12 +1,13 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
 import { planAccess } from "./access.js";
 import type { PartOptions } from "./acquisition.js";
+import type { Answered } from "./answered.js";
 import { ErrorReporter } from "./error-reporter.js";
 import type { Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LockRequest, type Role, type Shared } from "./lock-request.js";
 import type { ManagerOptions } from "./options.js";
-import { type Protocol, locking } from "./protocol.js";
+import { type AnyReply, type Protocol, locking } from "./protocol.js";
 import type { Store } from "./store.js";
 import { outlastingFailover } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
@@ -62,12 +63,9 @@ export class Acquirer {
 
 /** Returns `protocol` for a wait that a signal can end, which outlasts a failover. */
 function waitingForPrimary(protocol: Protocol): Protocol {
-  const ask: Protocol["ask"] = async (call, node) => {
-    try {
-      return await protocol.ask(call, node);
-    } catch (error) {
-      throw outlastingFailover(error);
-    }
+  const ask: Protocol["ask"] = (call, node) => {
+    const asked: Answered<AnyReply> = Promise.resolve(protocol.ask(call, node));
+    return asked.answeredAtOnce ? asked : asked.catch((error: unknown) => Promise.reject(outlastingFailover(error)));
   };
   return { ...protocol, ask };
 }

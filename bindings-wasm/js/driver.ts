@@ -1,5 +1,6 @@
 // Runs one state machine: sends its requests, keeps its timer and reports its events.
 import { Alarm } from "./alarm.js";
+import type { Answered } from "./answered.js";
 import { UNCOUNTED, clock } from "./clock.js";
 import { StoreError } from "./errors.js";
 import type { LimitStep } from "./generated/types.js";
@@ -73,6 +74,7 @@ export class Driver implements Caller {
   /** The time of the machine's last input. It is behind the clock while `#lags` is set. */
   #now: Instant = 0;
   #lags = false;
+  #isRinging = false;
   #closed = false;
   #stopped = false;
 
@@ -250,7 +252,9 @@ export class Driver implements Caller {
         call.abort(timeout);
       }
     }
+    this.#isRinging = true;
     this.handle({ kind: "tick" });
+    this.#isRinging = false;
   }
 
   #send({ op, node, request, respondBy }: Extract<AnyOutput, { kind: "request" }>): void {
@@ -260,12 +264,13 @@ export class Driver implements Caller {
     const flight = { call: new PendingCall(this, request, respondBy), op, node, deadline, extraTurns: EXTRA_TURNS };
     if (request.kind === "watch") this.#watch = flight;
     this.#flights.add(flight);
-    let asked: Promise<AnyReply>;
+    let asked: Answered<AnyReply>;
     try {
       asked = Promise.resolve(this.#protocol.ask(flight.call, node));
     } catch (error) {
       asked = Promise.reject(error);
     }
+    if (this.#isRinging && asked.answeredAtOnce) return this.#reply(flight, asked.answeredAtOnce);
     asked.then(
       (reply) => this.#reply(flight, reply),
       (error: unknown) => this.#fail(flight, error, false),

@@ -1,4 +1,5 @@
 // The protocol of an election: that of a lock, plus requests that publish and read the leader's value.
+import { afterAnswer } from "./answered.js";
 import type { ElectionInput, ElectionOutput, QuorumElectionInput, QuorumElectionOutput } from "./generated/types.js";
 import { Machine } from "./machine.js";
 import { type AnyInput, type AnyOutput, type Protocol, locking } from "./protocol.js";
@@ -11,12 +12,14 @@ export function electing(store: Store, leaders: Leaders, value: () => string): P
   return {
     store,
     createMachine: (config, instance) => new ElectionMachine(store.quorum?.size ?? 1, config, instance),
-    async ask(call, node) {
+    ask(call, node) {
       const { request } = call;
-      if (request.kind === "look") return { kind: "seen", sight: await leaders.look(call.lock, call.signal) };
+      if (request.kind === "look")
+        return afterAnswer(leaders.look(call.lock, call.signal), (sight) => ({ kind: "seen", sight }));
       if (request.kind !== "proclaim") return lock.ask(call, node);
-      await leaders.proclaim(call.lock, request.leader, value(), call.signal);
-      return { kind: "proclaimed" };
+      return afterAnswer(leaders.proclaim(call.lock, request.leader, value(), call.signal), () => ({
+        kind: "proclaimed",
+      }));
     },
   };
 }

@@ -33,10 +33,12 @@ export type { ObjectState, ObjectStorage } from "./stores/durable-object/object.
 export { durableObject } from "./stores/durable-object/store.js";
 export type { ObjectNamespace } from "./stores/durable-object/store.js";
 export { etcd } from "./stores/etcd.js";
+export { memory } from "./stores/memory.js";
 export type { HttpOptions } from "./stores/post.js";
 export { PageBlobFence } from "./stores/page-blob-fence.js";
 export { PostgresFence } from "./stores/postgres/fence.js";
 export type { PostgresClient } from "./stores/postgres/database.js";
+export type { PostgresJs } from "./stores/postgres/postgres-js.js";
 export { postgres } from "./stores/postgres/store.js";
 export type { PostgresStore } from "./stores/postgres/store.js";
 export { RedisFence } from "./stores/redis/fence.js";

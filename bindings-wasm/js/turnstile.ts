@@ -1,5 +1,6 @@
 // The lock that a waiting writer holds to keep new readers out.
 import { derivedName } from "./access.js";
+import { type Answered, answeredAtOnce } from "./answered.js";
 import { askDirectly } from "./direct-request.js";
 import { StoreError, isPermanent } from "./errors.js";
 import type { Turnstile } from "./generated/types.js";
@@ -67,16 +68,17 @@ export function behindTurnstile(store: Store): Store {
   const { readers } = store.sharing!;
   return {
     ...readers,
-    async ask(call) {
+    ask(call) {
       if (call.request.kind !== "acquire") return readers.ask(call);
-      const turnstile = derivedName(call.lock, { kind: "turnstile" });
-      const isTaken = await store.isTaken!(turnstile, call).catch((cause: unknown) => {
+      const next = (isTaken: boolean) => (isTaken ? answeredAtOnce({ kind: "busy" } as const) : readers.ask(call));
+      const asked: Answered<boolean> = store.isTaken!(derivedName(call.lock, { kind: "turnstile" }), call);
+      if (asked.answeredAtOnce !== undefined) return next(asked.answeredAtOnce);
+      return asked.then(next, (cause: unknown) => {
         // A store that refuses the turnstile's name refuses it to writers as well.
-        if (isPermanent(cause)) return false;
+        if (isPermanent(cause)) return next(false);
         const { message, kind, code } = cause as StoreError;
         throw new StoreError({ kind: "notSent" }, message, { cause, kind, code });
       });
-      return isTaken ? { kind: "busy" } : readers.ask(call);
     },
   };
 }

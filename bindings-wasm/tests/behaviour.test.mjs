@@ -5,9 +5,10 @@ import { after, describe, test } from "node:test";
 
 import { Cluster, Redis } from "ioredis";
 import pg from "pg";
+import postgresJs from "postgres";
 import { createClient, createClientPool, createCluster, createSentinel } from "redis";
 import { createClient as createClient4 } from "redis4";
-import { LockManager, postgres, redis, redlock } from "tenure";
+import { LockManager, memory, postgres, redis, redlock } from "tenure";
 
 import { WAKE_UP, cases } from "./behaviour/cases.mjs";
 import { quiet } from "./behaviour/helpers.mjs";
@@ -41,6 +42,8 @@ async function connected(client, close = () => client.destroy()) {
 const pool = new pg.Pool({ connectionString: database.url, max: 8 });
 closers.push(() => pool.end());
 await postgres(pool).init();
+const sql = postgresJs(database.url, { max: 4 });
+closers.push(() => sql.end());
 const single = new pg.Client(database.url);
 await connected(single, () => single.end());
 
@@ -49,6 +52,7 @@ const on = (client, options) => () => redis(client, { ...quiet, ...options });
 const redlockUrl = `redlock://${servers.map((server) => `${host}:${server.port}`).join(",")}`;
 const nodeClient = await connected(createClient({ url: servers[1].url }));
 const legacy = createClient4({ url, legacyMode: true });
+const inMemory = memory();
 const ioClient = io(new Redis(url));
 
 /** How to get a store, the same store's address for the command, and whether its waiters are woken. */
@@ -73,11 +77,13 @@ const stores = {
   RedLock: [() => redlock([ioClient, nodeClient, servers[2].url], quiet), redlockUrl],
   "pg Pool": [() => postgres(pool, quiet), database.url],
   "pg Client": [() => postgres(single, quiet), database.url],
+  "postgres.js": [() => postgres(sql, quiet), database.url],
   "only a query function": [
     () => postgres({ query: (text, values) => pool.query(text, values) }, quiet),
     database.url,
     false,
   ],
+  memory: [() => inMemory],
 };
 
 async function excludesTheCommand(connect, name, address) {
@@ -104,7 +110,7 @@ describe("behaviour", { concurrency: 2 }, () => {
   for (const [number, [behaviour, check]] of Object.entries(all).entries()) {
     describe(behaviour, { concurrency: check === excludesTheCommand ? 3 : true }, () => {
       for (const [index, [title, [connect, address, wakes = true]]] of Object.entries(stores).entries()) {
-        if (behaviour === WAKE_UP && !wakes) continue;
+        if ((behaviour === WAKE_UP && !wakes) || (check === excludesTheCommand && !address)) continue;
         test(`${title}: ${behaviour}`, { timeout: 60_000 }, () => check(connect, `case-${index}-${number}-`, address));
       }
     });

@@ -5,15 +5,16 @@ import { after, describe, test } from "node:test";
 
 import { Cluster } from "ioredis";
 import pg from "pg";
+import postgresJs from "postgres";
 import { createClient } from "redis";
-import { LockManager, PostgresFence, RedisFence, etcd, postgres, redis, redlock } from "tenure";
+import { LockManager, PostgresFence, RedisFence, etcd, memory, postgres, redis, redlock } from "tenure";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
 import { groupCases, locksOfWaiter, periodCases, readerCases, turnstileCases } from "./behaviour/sharing.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 
 // Hooks run in order, and the clients must close before their servers.
-after(() => Promise.all([pool.end(), ioClient.disconnect(), nodeClient.destroy()]));
+after(() => Promise.all([pool.end(), sql.end(), ioClient.disconnect(), nodeClient.destroy()]));
 const { command, startCluster, startEtcd, startPostgres, startRedis } = await import("./servers.mjs");
 
 const [database, cluster, { host }, ...servers] = await Promise.all([
@@ -27,6 +28,8 @@ const [{ url, port }] = servers;
 const rest = redis(await bridge(port), { token: TOKEN, prefix: "b:", tokens: "clock", ...quiet });
 const pool = new pg.Pool({ connectionString: database.url, max: 8 });
 await postgres(pool).init();
+const sql = postgresJs(database.url, { max: 4 });
+const inMemory = memory();
 const ioClient = new Cluster([cluster[0].url], { keyPrefix: "d:" });
 const nodeClient = await createClient({ url }).connect();
 
@@ -41,6 +44,8 @@ const stores = {
   "ioredis, Cluster": [() => redis(ioClient, quiet), `${cluster[0].url}?prefix=d:`],
   PostgreSQL: [() => postgres(pool, quiet), database.url],
   etcd: [() => etcd(`http://${host}`, quiet), `etcd://${host}`],
+  "postgres.js": [() => postgres(sql, quiet)],
+  memory: [() => inMemory],
 };
 
 /** Resolves to the exit code of the command with these arguments, which does not wait, and what it ran. */

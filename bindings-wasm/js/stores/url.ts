@@ -27,9 +27,10 @@ const ADVICE: [RegExp, string][] = [
     "an http:// or https:// address does not say which store it is: write etcd://HOST:PORT or " +
       "azure-blob://HOST/CONTAINER?SIGNATURE, or call etcd(url), azureBlob(url) or redis(url, { token })",
   ],
+  [/^memory:/, "for a store in memory, pass memory() to each manager that shares it"],
   [/^(file:|\.{0,2}\/(?!\/))/i, `the file store is not available in JavaScript: ${OTHER_STORES}`],
   [
-    /^(\w+:)*(mysql|maria|sqlserver|mssql|zookeeper|zk|cosmos|azure-|memory)[\w+]*:/i,
+    /^(\w+:)*(mysql|maria|sqlserver|mssql|zookeeper|zk|cosmos|azure-)[\w+]*:/i,
     `this store is not available in JavaScript: ${OTHER_STORES}`,
   ],
   [/^[\w+-]+:\/\//, `the address has an unknown scheme: write a URL such as ${URLS}`],

@@ -1,0 +1,117 @@
+// A store in this process, for tests. It sets no timer, and expires leases by the drivers' clock.
+import { answeredAtOnce } from "../answered.js";
+import { clock } from "../clock.js";
+import { Fence, StaleTokenError } from "../fence.js";
+import { type Closable, closable } from "../lifetime.js";
+import { type Call, type Leading, type Store, onAbort } from "../store.js";
+import type { Instant, Nonce, Reply, Token } from "../vocabulary.js";
+import { permanent } from "./failures.js";
+
+interface Grant {
+  readonly token: Token;
+  readonly shared: boolean;
+  expires: Instant;
+  published?: { leader: Leading; value: string };
+}
+
+/**
+ * Returns a new, empty store in memory, for tests. Managers and elections exclude each other only if they are given the
+ * same one. It has readers, periods and elections, and follows fake timers.
+ */
+export function memory(): Store & Closable {
+  const locks = new Map<string, MemoryLock>();
+  const fences = new Map<string, Fence>();
+  const lock = (name: string) => locks.get(name) ?? locks.set(name, new MemoryLock()).get(name)!;
+  const mode = (shared: boolean): Store => ({
+    waiting: "pollAndWatch",
+    quantum: 1,
+    ask: (call) => answeredAtOnce(lock(call.lock).execute(call, shared)),
+  });
+
+  return closable<Store>({
+    ...mode(false),
+    isTaken: (name) => answeredAtOnce(lock(name).first() !== undefined),
+    sharing: {
+      readers: mode(true),
+      turnstile: { hasReaders: async (name) => lock(name).first()?.shared ?? false, readersHaveNoHolder: true },
+    },
+    async raiseFence(resource, token) {
+      const fence = fences.get(resource) ?? new Fence();
+      fences.set(resource, fence);
+      try {
+        return void fence.install(token);
+      } catch (error) {
+        if (error instanceof StaleTokenError) return error.highest;
+        throw error;
+      }
+    },
+    leaders: {
+      proclaim(name, leader, value) {
+        const grant = lock(name).grants().get(leader.nonce);
+        if (!grant || leader.edition < (grant.published?.leader.edition ?? 0)) {
+          return Promise.reject(permanent("other", "another client leads, or a later value is published"));
+        }
+        grant.published = { leader, value };
+        return answeredAtOnce(undefined);
+      },
+      look(name) {
+        const grant = lock(name).first();
+        return answeredAtOnce(grant?.published && { ...grant.published, remaining: remaining(grant) });
+      },
+    },
+  });
+}
+
+/** One name, which one writer or several readers hold. */
+class MemoryLock {
+  readonly #grants = new Map<Nonce, Grant>();
+  readonly #watchers = new Set<Call>();
+  #token = 0n;
+
+  /** Returns the grants that have not expired. */
+  grants(): Map<Nonce, Grant> {
+    for (const [nonce, grant] of this.#grants) if (remaining(grant) === 0) this.#grants.delete(nonce);
+    return this.#grants;
+  }
+
+  first(): Grant | undefined {
+    return this.grants().values().next().value;
+  }
+
+  execute(call: Call, shared: boolean): Reply {
+    const { request } = call;
+    const { nonce } = request;
+    const own = this.grants().get(nonce);
+    switch (request.kind) {
+      case "acquire": {
+        const { term } = request;
+        const other = own ? undefined : this.first();
+        if (other && !(shared && other.shared)) {
+          return { kind: "busy", retryAfter: remaining(other), holder: other.shared ? undefined : other.token };
+        }
+        const token = own?.token ?? ++this.#token;
+        if (!own) this.#grants.set(nonce, { token, shared, expires: clock.now() + term });
+        return { kind: "granted", nonce, token, promise: { kind: "term", term } };
+      }
+      case "renew":
+        if (!own) return { kind: "gone" };
+        own.expires = Math.max(own.expires, clock.now() + request.term);
+        return { kind: "renewed", term: request.term };
+      case "release":
+        if (!this.#grants.delete(nonce)) return { kind: "gone" };
+        // Fake timers may replace `queueMicrotask`, but not promises.
+        for (const { hint } of this.#watchers) void Promise.resolve().then(hint);
+        return { kind: "released" };
+      case "watch":
+        this.#watchers.add(call);
+        onAbort(call, () => this.#watchers.delete(call));
+        return { kind: "watching" };
+      default:
+        throw permanent("other", "the memory store has no queue and no sessions");
+    }
+  }
+}
+
+function remaining({ expires }: Grant): number {
+  return Math.max(expires - clock.now(), 0);
+}
