@@ -59,8 +59,8 @@ for (const [title, isQuorum] of Object.entries({ "one store": false, "a quorum":
       }
     });
 
-  run("a lease outlasts repeated pauses of a fifth of its TTL", 1, async ({ lease, errors, pause }) => {
-    for (let chunk = 0; chunk < 20; chunk++) await pause(TTL / 5.5);
+  run("a lease outlasts repeated pauses", 1, async ({ lease, errors, pause }) => {
+    for (let chunk = 0; chunk < 20; chunk++) await pause(TTL / 5);
     assert.deepEqual([lease.signal.aborted, errors], [false, []]);
   });
 
