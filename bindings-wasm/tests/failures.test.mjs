@@ -1,10 +1,8 @@
 // Nothing waits in silence: mistakes are errors at once, and failures that are retried can be seen.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { getEventListeners } from "node:events";
-import { execPath } from "node:process";
 import { test } from "node:test";
-import { inspect, promisify } from "node:util";
+import { inspect } from "node:util";
 
 import { LeaseDeniedError, LockManager, StoreError, etcd, fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
@@ -109,15 +107,6 @@ test("requests that share a signal share one listener", limit, async () => {
   await Promise.all(waits.map((wait) => assert.rejects(wait, { name: "AbortError" })));
   await holder.release();
   assert.deepEqual([listeners, getEventListeners(signal, "abort").length], [1, 0]);
-});
-
-test("it works without the global TextEncoder and TextDecoder, as in Jest's jsdom", limit, async () => {
-  const program = `delete globalThis.TextEncoder; delete globalThis.TextDecoder;
-    const { LockManager, fromFunction } = require("tenure");
-    const locks = new LockManager(fromFunction(async () => ({ kind: "busy" })));
-    locks.acquire("ü".repeat(400), { ifAvailable: true }).then(console.log);`;
-  const { stdout } = await promisify(execFile)(execPath, ["--eval", program], { cwd: import.meta.dirname });
-  assert.match(stdout, /null/);
 });
 
 test("onError hears each failure while the request is retried", limit, async () => {

@@ -1,7 +1,10 @@
 // What is in the package.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
+import { execPath } from "node:process";
 import { test } from "node:test";
+import { promisify } from "node:util";
 
 import * as tenure from "tenure";
 
@@ -35,4 +38,13 @@ test("a Redis client whose commands take callbacks is refused", { timeout: 30_00
   const store = tenure.redis({ isOpen: true, sendCommand() {}, on() {} });
   const request = new tenure.LockManager(store, { onError() {} }).acquire("a", { signal: AbortSignal.timeout(10_000) });
   await assert.rejects(request, { name: "LeaseDeniedError", message: /return no promises/ });
+});
+
+test("it works without the global TextEncoder and TextDecoder, as in Jest's jsdom", { timeout: 30_000 }, async () => {
+  const program = `delete globalThis.TextEncoder; delete globalThis.TextDecoder;
+    const { LockManager, fromFunction } = require("tenure");
+    const locks = new LockManager(fromFunction(async () => ({ kind: "busy" })));
+    locks.acquire("ü".repeat(400), { ifAvailable: true }).then(console.log);`;
+  const { stdout } = await promisify(execFile)(execPath, ["--eval", program], { cwd: import.meta.dirname });
+  assert.match(stdout, /null/);
 });
