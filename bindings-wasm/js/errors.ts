@@ -42,7 +42,7 @@ const denyReasons: Record<DenyReason["kind"], string> = {
   inUse: "its machine is in use",
   busy: "somebody else has it",
   failed: "the store did not give it",
-  tooLate: "it was granted so late that too little of the term was left: ask for a longer ttl",
+  tooLate: "it was granted so late that too little of its ttl was left: ask for a longer ttl",
   cancelled: "the waiting was given up",
   sessionLost: "the session with the store ended",
   clockWentBack: "this host's clock went back",
@@ -91,6 +91,41 @@ export class StoreError extends Error {
     this.kind = options?.kind ?? "other";
     this.code = options?.code;
   }
+}
+
+recogniseCopies({ LeaseLostError, TimeLimitError, LeaseDeniedError, StoreError });
+
+/**
+ * Makes `instanceof` accept the errors of another copy of the package, such as its CommonJS build beside its ES build.
+ * @internal
+ */
+export function recogniseCopies(classes: Record<string, { prototype: Error }>): void {
+  for (const [name, Class] of Object.entries(classes)) {
+    const mark = Symbol.for(`tenure.${name}`);
+    Object.defineProperty(Class.prototype, mark, { value: true });
+    Object.defineProperty(Class, Symbol.hasInstance, {
+      // A subclass inherits this method.
+      value(this: typeof Class, error: unknown) {
+        return this === Class ? mark in Object(error) : this.prototype.isPrototypeOf(error as object);
+      },
+    });
+  }
+}
+
+const CLOSED = "its manager or store was closed";
+
+/** Returns the error of a request that `close` has ended or that comes after it. @internal */
+export function closedError(lock: string): LeaseDeniedError {
+  const error = new LeaseDeniedError(lock, "cancelled");
+  error.message = `no lease of "${printable(lock)}": ${CLOSED}`;
+  return error;
+}
+
+/** Returns the error of a lease that `close` has ended. @internal */
+export function abandonedError(lock: string): LeaseLostError {
+  const error = new LeaseLostError(lock, "sessionLost");
+  error.message = `the lease of "${printable(lock)}" is over: ${CLOSED}`;
+  return error;
 }
 
 /** Returns whether `error` says that a retry cannot succeed. @internal */

@@ -48,7 +48,13 @@ export function compile(text: string): WebAssembly.Module {
     const code = text.charCodeAt(index);
     bytes[length++] = code >= 40 ? code - 40 : (code - 35) * 86 + text.charCodeAt(++index) - 40;
   }
-  return new WebAssembly.Module(bytes.subarray(0, length));
+  try {
+    return new WebAssembly.Module(bytes.subarray(0, length));
+  } catch (cause) {
+    if (!/\bCSP\b|Content.Security.Policy|unsafe-eval/i.test(`${cause}`)) throw cause;
+    const advice = "add 'wasm-unsafe-eval' to its script-src";
+    throw new Error(`the content security policy does not allow Tenure's WebAssembly: ${advice}`, { cause });
+  }
 }
 
 const functions = new Proxy({} as Bindings, { get: (_, name: keyof Bindings) => instance(name).bindings[name] });

@@ -29,15 +29,18 @@ export interface LeaseOptions {
 /** Defaults for all requests of a manager or an election. */
 export interface ManagerOptions extends LeaseOptions {
   /**
-   * Receives the warnings about scheduled jobs, such as an unexpected skip, and those of a store that is given as a URL.
-   * Default: `console.warn`.
+   * Receives the warnings about unknown options and scheduled jobs, such as an unexpected skip, and those of a
+   * store that is given as a URL. Default: `console.warn`.
    */
   onWarning?: ((message: string) => void) | undefined;
 }
 
 /** Options for one lock request. */
 export interface LockOptions extends LeaseOptions {
-  /** Cancels the wait, and the check whether a scheduled job is due. It has no effect once the lease is granted. */
+  /**
+   * Cancels the wait, and the check whether a scheduled job is due. The request rejects when it has cleaned up at the
+   * store, or after 1 s. It has no effect once the lease is granted.
+   */
   signal?: AbortSignal | undefined;
   /** Does not wait for another holder: the lease is `null` if the lock is held. */
   ifAvailable?: boolean | undefined;

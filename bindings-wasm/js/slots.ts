@@ -1,6 +1,7 @@
 // Finds a free slot of a semaphore, as the core's plan says.
 import { derivedName } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
+import type { PartOptions } from "./acquisition.js";
 import { askDirectly } from "./direct-request.js";
 import type { SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
@@ -20,11 +21,11 @@ export class SlotSearch {
   readonly #acquirer: Acquirer;
   readonly #name: string;
   readonly #plan: SlotPlan;
-  readonly #options: LockOptions;
+  readonly #options: PartOptions;
   /** The slots in the order in which they are asked for. */
   readonly #numbers: number[];
 
-  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: LockOptions) {
+  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: PartOptions) {
     this.#acquirer = acquirer;
     this.#name = name;
     this.#plan = plan;
@@ -47,7 +48,9 @@ export class SlotSearch {
       const tried = joinsFirst || this.#plan.triesBeforeWaiting ? await this.#tryQuietly() : null;
       return tried ?? (await this.#waitForAny(false));
     } finally {
-      await turn.release();
+      const released = turn.release();
+      // After an abort, the acquisition waits for it, within a bound.
+      if (!this.#options.signal?.aborted) await released;
     }
   }
 
@@ -97,7 +100,8 @@ export class SlotSearch {
       signal?.removeEventListener("abort", cancel);
       cancel();
       const releaseSpare = (one: Slot | null) => one !== slot && one?.lease.release();
-      await Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
+      const released = Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
+      if (!signal?.aborted) await released;
     }
   }
 

@@ -1,4 +1,6 @@
+import { whenAborted } from "./abort.js";
 import type { Leading } from "./generated/types.js";
+import { type Closable, closable } from "./lifetime.js";
 import type { Micros, NodeReply, NodeRequest, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
@@ -81,9 +83,9 @@ export interface QuorumNodes {
 }
 
 /** Creates a custom store from an implementation of `Store.ask`. Waiters poll it. */
-export function fromFunction(ask: Store["ask"]): Store {
+export function fromFunction(ask: Store["ask"]): Store & Closable {
   if (typeof ask !== "function") throw new TypeError("fromFunction() takes a function that executes one request");
-  return { ask };
+  return closable({ ask });
 }
 
 /**
@@ -92,9 +94,5 @@ export function fromFunction(ask: Store["ask"]): Store {
  * @internal
  */
 export function onAbort(call: Pick<Call, "signal" | "whenAborted">, listener: () => void): () => void {
-  if (call.whenAborted) return call.whenAborted(listener);
-  const { signal } = call;
-  if (signal.aborted) listener();
-  else signal.addEventListener("abort", listener);
-  return () => signal.removeEventListener("abort", listener);
+  return call.whenAborted ? call.whenAborted(listener) : whenAborted(call.signal, listener);
 }

@@ -1,5 +1,7 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
-import { StoreError } from "../errors.js";
+import { whenAborted } from "../abort.js";
+import { StoreError, recogniseCopies } from "../errors.js";
+import { warnOfUnknown } from "../unknown-options.js";
 import { httpKind } from "./failures.js";
 
 /** Options that every built-in store takes. */
@@ -29,6 +31,13 @@ export function warner({ onWarning }: StoreOptions): Warn {
   };
 }
 
+/** Returns the `warner` of a new store, after warning about options other than `onWarning` and the `known` ones. */
+export function storeWarner(options: StoreOptions, known: string[]): Warn {
+  const warn = warner(options);
+  warnOfUnknown(options, ["onWarning", ...known], warn);
+  return warn;
+}
+
 /** Returns whether an HTTP status means that the same request may succeed later. */
 export function isTemporary(status: number): boolean {
   return status === 408 || status === 429 || (status >= 500 && status !== 501);
@@ -45,6 +54,7 @@ type Run = (signal: AbortSignal) => Promise<Findings>;
 
 /** The refusal of a standby or replica. */
 class NotPrimary extends StoreError {}
+recogniseCopies({ NotPrimary });
 
 /** Makes the refusal of a standby or replica temporary, for a caller whose wait has an end. Keeps other errors. */
 export function outlastingFailover(error: unknown): unknown {
@@ -123,9 +133,7 @@ function timedOut(): StoreError {
 
 /** Waits for `awaited`, or throws `late()` once the signal aborts. */
 export async function unlessAborted<T>(signal: AbortSignal, late: () => unknown, awaited: Promise<T>): Promise<T> {
-  let giveUp!: () => void;
-  const aborted = new Promise<never>((_, reject) => (giveUp = () => reject(late())));
-  signal.addEventListener("abort", giveUp);
-  if (signal.aborted) giveUp();
-  return Promise.race([aborted, awaited]).finally(() => signal.removeEventListener("abort", giveUp));
+  let unlisten!: () => void;
+  const aborted = new Promise<never>((_, reject) => (unlisten = whenAborted(signal, () => reject(late()))));
+  return Promise.race([aborted, awaited]).finally(unlisten);
 }

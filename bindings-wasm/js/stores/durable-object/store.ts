@@ -1,4 +1,5 @@
 import { StoreError } from "../../errors.js";
+import { type Closable, closable } from "../../lifetime.js";
 import type { Call, Store } from "../../store.js";
 import type { Reply } from "../../vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
@@ -20,7 +21,7 @@ const DEPLOY = "deploy LockObject from a current version of Tenure";
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
  * no connection, so requests can share it.
  */
-export function durableObject(namespace: ObjectNamespace): Store {
+export function durableObject(namespace: ObjectNamespace): Store & Closable {
   if (typeof namespace?.idFromName !== "function") {
     throw new TypeError("durableObject() takes the binding of a Durable Object namespace, such as env.LOCKS");
   }
@@ -96,7 +97,7 @@ export function durableObject(namespace: ObjectNamespace): Store {
     return reply.kind === "busy" ? reply : undefined;
   }
 
-  return {
+  return closable<Store>({
     ...locks(""),
     isTaken: async (lock, timeout) => Boolean(await inspect(lock, timeout)),
     sharing: {
@@ -122,7 +123,7 @@ export function durableObject(namespace: ObjectNamespace): Store {
         return { leader, remaining: reply.remaining * 1_000, value: reply.value };
       },
     },
-  };
+  });
 }
 
 function wrongClass(): StoreError {

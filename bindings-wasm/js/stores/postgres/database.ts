@@ -5,6 +5,7 @@ import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { NoticeLog } from "./notices.js";
+import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -14,7 +15,8 @@ export interface PostgresClient {
 /** What `pg` and PGlite offer besides `query`. @internal */
 export interface Extras {
   totalCount?: number;
-  options?: { password?: unknown };
+  options?: { password?: unknown; binary?: unknown };
+  binary?: unknown;
   password?: unknown;
   _connecting?: boolean;
   _connected?: boolean;
@@ -28,7 +30,12 @@ export interface Extras {
 type Operation = Extract<keyof Dialects, `postgres_${string}`>;
 type Timeout = Pick<Call, "signal">;
 
+type Result = { rows: object[]; fields?: { format?: string }[] };
+
 const SERVER = "PostgreSQL";
+
+/** `pg` decodes such results as text, which corrupts them. */
+const BINARY = "the PostgreSQL client has `binary: true`: give Tenure a client without that option";
 
 /** By the SQLSTATE and the server's text. A pooler uses 08P01 for every refusal. */
 const KINDS = {
@@ -43,11 +50,13 @@ const KINDS = {
 const databases = new WeakMap<object, Database>();
 
 /** Returns the one `Database` of a client. @internal */
-export function databaseOf(client: PostgresClient): Database {
-  if (typeof client?.query !== "function") {
-    throw new TypeError("expected a PostgreSQL client with a query(text, values) method, such as new pg.Pool(…)");
+export function databaseOf(client: PostgresClient | PostgresJs): Database {
+  if (typeof (client as PostgresClient)?.query !== "function" && !isPostgresJs(client)) {
+    throw new TypeError(
+      "expected new pg.Pool(…), the `sql` of postgres.js, or a PostgreSQL client with a query(text, values) method",
+    );
   }
-  if (!databases.has(client)) databases.set(client, new Database(client));
+  if (!databases.has(client)) databases.set(client, new Database("query" in client ? client : asPg(client)));
   return databases.get(client)!;
 }
 
@@ -59,10 +68,12 @@ export class Database {
   /** The last query on a single connection, which takes one at a time. */
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
+  #isBinary: boolean;
 
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
     this.isPool = typeof client.totalCount === "number";
+    this.#isBinary = Boolean(client.binary ?? client.options?.binary);
     this.#notices = new NoticeLog(client, this.isPool);
     if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
     // Older versions of `pg` do not keep the status.
@@ -79,13 +90,13 @@ export class Database {
   async run<Name extends Operation>(
     operation: Name,
     question: Dialects[Name]["question"],
-    query: (text: string, values: unknown[]) => PromiseLike<{ rows: object[] }>,
+    query: (text: string, values: unknown[]) => PromiseLike<Result>,
   ): Promise<Dialects[Name]["result"]> {
     let said: { code: string; text: string } | undefined;
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
       const notices = this.#notices.record();
       try {
-        const [row] = (await query(text, values)).rows;
+        const row = this.#firstRow(await query(text, values));
         return { row: row && Object.values(row).map(toCell), notices: notices() };
       } catch (error) {
         if (error instanceof StoreError) throw error;
@@ -127,6 +138,7 @@ export class Database {
         if (this.#client._connected === false && this.#client._connecting === false) {
           throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
         }
+        if (starts && this.#isBinary) throw permanent("other", BINARY);
         if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
         sent = true;
         const result = await this.#client.query(text, values);
@@ -139,6 +151,9 @@ export class Database {
     });
   }
 
+  /** Sends a statement, which joins the client's transaction if it has one. */
+  readonly query = (text: string, values: unknown[]) => this.#client.query(text, values);
+
   /** Sends several statements as one simple query. */
   async script(text: string): Promise<{ rows: object[] }> {
     await (this.#client.exec ? this.#client.exec(text) : this.#client.query(text));
@@ -149,10 +164,21 @@ export class Database {
   clientError(error: unknown): StoreError {
     const message = `${(Object(error) as Error).message}`;
     if (/^SASL: .*password/.test(message)) return permanent("authentication", "PostgreSQL requires a password");
+    if (/CONNECTION_ENDED/.test(message)) return permanent("unreachable", "the PostgreSQL client is closed");
     if (/not queryable|after calling end/.test(message)) {
       return permanent("unreachable", "the PostgreSQL client is closed; unlike a Pool, a Client does not reconnect");
     }
     return networkError(SERVER, error, true, this.#secrets());
+  }
+
+  #firstRow(result: Result): object | undefined {
+    if (!Array.isArray(result?.rows)) {
+      throw permanent("other", "the PostgreSQL client's query() must resolve to { rows }, as that of `pg` does");
+    }
+    // Behind a wrapper, or with `pg.defaults`, only a result shows it. The next attempt is refused.
+    if (result.fields?.[0]?.format !== "binary") return result.rows[0];
+    this.#isBinary = true;
+    throw new StoreError({ kind: "unknown" }, BINARY);
   }
 
   #secrets(): string[] {
@@ -163,7 +189,7 @@ export class Database {
 /** The application may have its own parsers for `bigint`. @internal */
 export function toCell(value: unknown): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined;
-  if (value instanceof Uint8Array) return value;
+  if (ArrayBuffer.isView(value)) return value as Uint8Array;
   if (typeof value === "number" && !Number.isSafeInteger(value)) {
     throw new StoreError({ kind: "unknown" }, "the client rounded a bigint: parse that type as a string or a BigInt");
   }

@@ -5,6 +5,7 @@ import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, naming, permanent, withServerError } from "../failures.js";
+import { isReleaseInPage } from "../keepalive.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
@@ -56,6 +57,7 @@ export class RedisServer {
   readonly #check: SelfCheck;
   readonly #queries: OptionalQueries;
   readonly #lastCommands = new LastCommands();
+  #isClosed = false;
 
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
@@ -79,15 +81,19 @@ export class RedisServer {
     const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
     const transport = this.#transport;
     for (let redirections = 0; ; redirections++) {
-      const connecting = transport.connect(name, timeout);
+      const connecting = this.#connect(name, timeout);
       const connection = connecting instanceof Promise ? await connecting : connecting;
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
         await this.#ensure(connection, name, timeout);
         // A proxy may close the connection when it gets a query that it does not know.
         if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
       }
-      const repeated = request && this.#lastCommands.get(name, request);
-      let last = repeated && (await connection.send(repeated, timeout));
+      // A page that is closed cannot send a second request, so its release brings the script along.
+      const withScript = isReleaseInPage(timeout);
+      const repeated = withScript ? undefined : request && this.#lastCommands.get(name, request);
+      let last: Answer | undefined = withScript
+        ? { error: "NOSCRIPT" }
+        : repeated && (await connection.send(repeated, timeout));
       let sent = repeated;
       const send = async (command: Command) => {
         sent = command;
@@ -142,6 +148,17 @@ export class RedisServer {
     };
   }
 
+  close(): void {
+    this.#isClosed = true;
+    this.waiters?.close();
+    this.#transport.close?.();
+  }
+
+  #connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
+    if (this.#isClosed) throw permanent("other", "the store was closed");
+    return this.#transport.connect(name, timeout);
+  }
+
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
     return firstMessage(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"]);
   }
@@ -178,7 +195,7 @@ export class RedisServer {
   /** Returns `undefined` if a gateway does not support the query. */
   #query(connection: Connection, name: string, query: string[], signal: AbortSignal): Promise<Answer | undefined> {
     const send = async (signal: AbortSignal) =>
-      sendQuery(connection.retired ? await this.#transport.connect(name, { signal }) : connection, query, signal);
+      sendQuery(connection.retired ? await this.#connect(name, { signal }) : connection, query, signal);
     const probe = (signal: AbortSignal) =>
       this.run("redis_lock", { name, request: { kind: "release", nonce: entropy() } }, { signal }, { checked: false });
     return this.#queries.ask(query[0]!, signal, send, probe);
