@@ -24,6 +24,8 @@ export interface Part {
 }
 
 export class Acquisition implements Member {
+  /** Set once the work has ended, and its success is being recorded before the release. */
+  isRecording = false;
   readonly #lifetime: Lifetime;
   readonly #name: string;
   readonly #caller: AbortSignal | undefined;
@@ -81,6 +83,7 @@ export class Acquisition implements Member {
 
   /** Leases that the caller has not got yet protect no work, so the end of the wait releases them. */
   async close(): Promise<void> {
+    if (this.isRecording) await this.#awaitCleanUp();
     const reason = closedError(this.#name);
     this.#controller?.abort(reason);
     for (const part of this.#parts) part.cancel(reason);

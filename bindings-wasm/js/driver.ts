@@ -3,9 +3,10 @@ import { Alarm } from "./alarm.js";
 import type { Answered } from "./answered.js";
 import { UNCOUNTED, clock } from "./clock.js";
 import { StoreError } from "./errors.js";
-import type { LimitStep } from "./generated/types.js";
+import type { DetachStep, LimitStep } from "./generated/types.js";
 import { type Caller, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
+import type { Store } from "./store.js";
 import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
 
 /** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
@@ -75,6 +76,8 @@ export class Driver implements Caller {
   #now: Instant = 0;
   #lags = false;
   #isRinging = false;
+  /** The callers of a detach that waits for a renewal. */
+  #detaching: ((step: DetachStep) => void)[] | undefined;
   #closed = false;
   #stopped = false;
 
@@ -99,6 +102,10 @@ export class Driver implements Caller {
     this.#finished ??= new AbortController();
     if (this.#stopped) this.#finished.abort();
     return this.#finished.signal;
+  }
+
+  get store(): Store {
+    return this.#protocol.store;
   }
 
   /** The latest error, unless the store has replied since. */
@@ -137,6 +144,21 @@ export class Driver implements Caller {
     if (this.#accept(input)) this.#drain();
   }
 
+  /** Leaves the lease in the store. `decided` is called before the listener hears of its end. */
+  detach(decided: (step: DetachStep) => void): void {
+    if (this.#stopped) return decided({ kind: "notHeld" });
+    (this.#detaching ??= []).push(decided);
+    this.handle({ kind: "tick" });
+  }
+
+  #endDetach(step: DetachStep): void {
+    if (step.kind === "pending") return;
+    const callers = this.#detaching ?? [];
+    this.#detaching = undefined;
+    for (const decided of callers) decided(step);
+    if (step.kind === "detached") this.#listener.event({ kind: "released", confirmed: false });
+  }
+
   /** Lets the process exit although the machine is still cleaning up. */
   unref(): void {
     this.#alarm.unref();
@@ -161,6 +183,7 @@ export class Driver implements Caller {
     pageDrivers.delete(this);
     this.#unwatch();
     this.#finished?.abort();
+    this.#endDetach({ kind: "notHeld" });
     this.#listener.stopped?.();
   }
 
@@ -210,6 +233,7 @@ export class Driver implements Caller {
   }
 
   #drain(): void {
+    if (this.#detaching) this.#endDetach(this.#machine.detach(this.#now));
     // A listener or a store may call back into the driver, and even stop it.
     while (!this.#stopped) {
       let output: AnyOutput;

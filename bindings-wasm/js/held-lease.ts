@@ -2,6 +2,8 @@
 import { Alarm } from "./alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError, abandonedError } from "./errors.js";
+import type { DetachStep } from "./generated/types.js";
+import type { Store } from "./store.js";
 import type { Event, Token } from "./vocabulary.js";
 
 /** The store granted a token that is not higher than an earlier one, so it has lost data. */
@@ -107,6 +109,26 @@ export class HeldLease implements AsyncDisposable {
     const alarm = (this.#limitAlarm = new Alarm(check));
     this.#driver.startLimit(atMost * 1_000, hasOwnGrace);
     (this.#checkLimit = check)();
+  }
+
+  /** @internal */
+  get store(): Store {
+    return this.#driver.store;
+  }
+
+  /** @internal */
+  get hasTimeLimit(): boolean {
+    return this.#checkLimit !== undefined;
+  }
+
+  /** Ends the lease locally, and leaves it in the store. Any other outcome leaves it as it is. @internal */
+  detach(): Promise<DetachStep> {
+    return new Promise((resolve) =>
+      this.#driver.detach((step) => {
+        if (step.kind === "detached") this.#state = "released";
+        resolve(step);
+      }),
+    );
   }
 
   /** Makes an election publish its current value. @internal */

@@ -97,6 +97,11 @@ export class LockManager implements AsyncDisposable {
     this.lifetime = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
   }
 
+  /** @internal */
+  get store(): Store {
+    return this.#acquirer.store;
+  }
+
   get guarantees(): Guarantees {
     const { sharing, raiseFence } = this.#acquirer.store;
     return { sharing: sharing ? (sharing.turnstile ? "turnstile" : "queued") : "none", fences: Boolean(raiseFence) };
@@ -180,7 +185,7 @@ export class LockManager implements AsyncDisposable {
     return acquisition.run(async () => {
       const held = await this.#acquireMembers(members, options, acquisition);
       const leases = held && new MultiLease(held);
-      return leases && period ? period.begin(leases, acquisition.signal) : leases;
+      return leases && period ? period.begin(leases, acquisition) : leases;
     });
   }
 
@@ -232,7 +237,7 @@ export class LockManager implements AsyncDisposable {
     return acquisition.run<HeldLease | LeaseGroup | null>(async () => {
       const parts = (await this.#acquireMembers([member], options, acquisition))?.[0];
       if (!parts) return null;
-      if (isExclusive) return period?.begin(parts.exclusive!, acquisition.signal) ?? parts.exclusive!;
+      if (isExclusive) return period?.begin(parts.exclusive!, acquisition) ?? parts.exclusive!;
       return member.limit === undefined ? new ReadLease(parts) : new Permit(parts);
     });
   }

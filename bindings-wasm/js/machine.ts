@@ -1,5 +1,5 @@
 import type { Bindings } from "./generated/glue.js";
-import type { LimitStep } from "./generated/types.js";
+import type { DetachStep, LimitStep } from "./generated/types.js";
 import { type Instance, instance, retireIfTrapped, wasm } from "./module.js";
 import type { Config, Held, Instant, Micros, Token } from "./vocabulary.js";
 
@@ -53,6 +53,11 @@ export abstract class Machine<Input, Output> {
   /** Records a token seen earlier for this lock, so that the machine can detect a store that lost its data. */
   remember(seen: Token): void {
     this.#raw.remember(seen);
+  }
+
+  /** While it is pending, call it again after each `handle`, before `poll`. @internal */
+  detach(now: Instant): DetachStep {
+    return this.#raw.detach(now);
   }
 
   /** @internal */

@@ -1,5 +1,6 @@
 // Runs a job once per period: sends the requests that the core's `PeriodCheck` asks for, and reports its decision.
 import { derivedName } from "./access.js";
+import type { Acquisition } from "./acquisition.js";
 import { clock } from "./clock.js";
 import { askDirectly } from "./direct-request.js";
 import { abortReason, isPermanent, printable } from "./errors.js";
@@ -42,7 +43,7 @@ export class Period {
   readonly #name: string;
   readonly #options: RequestOptions;
   /** Set by `begin`. */
-  #signal!: AbortSignal;
+  #acquisition!: Acquisition;
   /** Set while the success is being recorded, and once it is. */
   #recording: Promise<unknown> | undefined;
   #hasSucceeded = false;
@@ -77,11 +78,11 @@ export class Period {
   }
 
   /**
-   * Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. `signal` ends the requests
-   * for the record, also those after the job.
+   * Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. The acquisition's signal
+   * ends the requests for the record, also those after the job.
    */
-  async begin<Lease extends Releasable>(lease: Lease, signal: AbortSignal): Promise<Turn<Lease> | null> {
-    this.#signal = signal;
+  async begin<Lease extends Releasable>(lease: Lease, acquisition: Acquisition): Promise<Turn<Lease> | null> {
+    const { signal } = (this.#acquisition = acquisition);
     let turn: Turn<Lease> | null = null;
     try {
       if (!this.#isDue(await this.#drive())) return null;
@@ -119,7 +120,7 @@ export class Period {
   }
 
   async #record(lease: Releasable): Promise<boolean> {
-    this.#hasSucceeded = true;
+    this.#hasSucceeded = this.#acquisition.isRecording = true;
     try {
       if (!this.#recording) this.#check.succeeded();
       await (this.#recording ??= this.#drive());
@@ -137,7 +138,7 @@ export class Period {
     for (;;) {
       const step: PeriodStep = this.#check.poll();
       if (step.kind !== "raise") return step;
-      const higher = await this.#raise(step.seconds, this.#signal);
+      const higher = await this.#raise(step.seconds, this.#acquisition.signal);
       this.#check.handle(Date.now(), higher);
     }
   }

@@ -34,8 +34,8 @@ export interface Store {
   readonly leaders?: Leaders;
   /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */
   readonly quorum?: QuorumNodes;
-  /** The `RedisServer` or `Database` behind the store, for fences and `tenure/admin`. @internal */
-  readonly backend?: { redis?: object; postgres?: object };
+  /** What is behind the store, for fences, `tenure/admin` and `tenure/ticket`. @internal */
+  readonly backend?: { redis?: object; postgres?: object; memory?: object };
   /** Set if the store has a shared mode. @internal */
   readonly sharing?: Sharing;
   /** Returns whether a lock is held, which may decide only the order of waiters. Set if the store can tell. @internal */

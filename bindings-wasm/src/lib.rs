@@ -22,6 +22,7 @@ mod access;
 #[cfg(feature = "admin")]
 mod admin;
 mod conversation;
+mod detached;
 #[cfg(feature = "full")]
 mod election;
 mod etcd;
@@ -33,7 +34,7 @@ mod leaders;
 mod machine;
 #[cfg(feature = "lease")]
 mod period;
-#[cfg(any(feature = "postgres", feature = "admin"))]
+#[cfg(any(feature = "postgres", feature = "admin", feature = "ticket"))]
 mod postgres;
 #[cfg(feature = "redlock")]
 mod quorum;
@@ -41,10 +42,12 @@ mod quorum;
 mod readers;
 #[cfg(feature = "records")]
 mod record;
-#[cfg(any(feature = "redis", feature = "admin"))]
+#[cfg(any(feature = "redis", feature = "admin", feature = "ticket"))]
 mod redis;
 mod settings;
 mod stores;
+#[cfg(feature = "ticket")]
+mod ticket;
 mod vocabulary;
 
 #[cfg(target_family = "wasm")]

@@ -1,10 +1,11 @@
 //! The class that holds a state machine of any kind.
 
 use alloc::{boxed::Box, string::ToString as _};
-use core::time::Duration;
+use core::{task::Poll, time::Duration};
 
 use tenure_core::{
-    Drift, Event, Held, Instant, Lease, LeaseConfig, LeaseConfigBuilder, TimeLimit, Token,
+    DetachError, Detached, Drift, Event, Held, Instant, Lease, LeaseConfig, LeaseConfigBuilder,
+    TimeLimit, Token,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
@@ -24,11 +25,16 @@ pub(crate) trait Driven {
     fn held(&self, now: Instant) -> Option<Held>;
     fn remember(&mut self, token: Token);
     fn release_found_gone(&self) -> bool;
+
+    /// Only a `Lease` can be detached. JavaScript refuses the others first.
+    fn detach(&mut self, _now: Instant) -> Poll<Result<Detached, DetachError>> {
+        Poll::Ready(Err(DetachError::NotHeld))
+    }
 }
 
 /// Implements [`Driven`] by the inherent methods of the same names.
 macro_rules! driven {
-    ($($Machine:ty),*) => {$(
+    ($($Machine:ty $({ $($method:item)* })?),*) => {$(
         impl $crate::machine::Driven for $Machine {
             fn handle(
                 &mut self,
@@ -53,12 +59,18 @@ macro_rules! driven {
             fn release_found_gone(&self) -> bool {
                 self.release_found_gone()
             }
+
+            $($($method)*)?
         }
     )*};
 }
 pub(crate) use driven;
 
-driven!(Lease);
+driven!(Lease {
+    fn detach(&mut self, now: Instant) -> Poll<Result<Detached, DetachError>> {
+        self.detach(now)
+    }
+});
 
 /// A state machine in the module's memory. `js/machine.ts` wraps it and manages its lifetime.
 #[wasm_bindgen]
@@ -101,6 +113,17 @@ impl RawMachine {
         self.machine.release_found_gone()
     }
 
+    /// Returns a `DetachStep`.
+    pub fn detach(&mut self, now: f64) -> JsValue {
+        let step = match self.machine.detach(instant(now)) {
+            Poll::Pending => DetachStep::Pending,
+            Poll::Ready(Ok(grant)) => DetachStep::Detached { grant },
+            Poll::Ready(Err(DetachError::AtRisk)) => DetachStep::AtRisk,
+            Poll::Ready(Err(_)) => DetachStep::NotHeld,
+        };
+        step.to_js()
+    }
+
     /// Returns the grace period.
     pub fn grace(&self) -> JsValue {
         self.config.grace().to_js()
@@ -126,6 +149,11 @@ impl RawMachine {
         };
         step.to_js()
     }
+}
+
+js_enum! {
+    /// The result of an attempt to detach a lease.
+    enum DetachStep: ToJs { Pending, Detached { grant: Detached }, AtRisk, NotHeld }
 }
 
 js_enum! {

@@ -195,7 +195,7 @@ pub(crate) fn send(
     accepted(exchange.send(|| SqlStatement { text: statement.text().into(), values: values() })?)
 }
 
-fn query(text: &str, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
+pub(crate) fn query(text: &str, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
     accepted(exchange.send(|| plain(text))?)
 }
 

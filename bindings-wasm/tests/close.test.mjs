@@ -167,3 +167,19 @@ test("Node exits after close, with leases and waits", limit, async () => {
   const { stdout } = await promisify(execFile)(execPath, args, { cwd: import.meta.dirname, timeout: 50_000 });
   assert.equal(stdout, "LeaseDeniedError\n".repeat(2));
 });
+
+test("close lets a record that has begun finish, and releases its lock", limit, async (t) => {
+  // The bound of the clean-up cannot pass, however slow the machine is.
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const [plain, written] = [fencedMemory(), deferred()];
+  let wait;
+  const store = { ...plain, raiseFence: async (...offer) => (await wait, plain.raiseFence(...offer)) };
+  const job = { period: { start: 1_000, end: 2_000 }, due: 1_000 };
+  const locks = new LockManager(store, long);
+  const turn = await locks.acquire("a", job);
+  wait = written.promise;
+  const [done, closing] = [turn.done(), locks.close()];
+  written.resolve();
+  assert.deepEqual(await Promise.all([done, closing]), [true, undefined]);
+  assert.equal(await new LockManager(store).acquire("a", job), null);
+});

@@ -12,6 +12,7 @@ export const STORES = {
   d1: "d1",
   "durable-object": "durableObject",
   etcd: "etcd",
+  memory: "memory",
   postgres: "postgres",
   r2: "r2",
   redis: "redis",

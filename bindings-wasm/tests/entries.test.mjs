@@ -26,6 +26,7 @@ const KINDS = [
   [/azure|page-blob/, "x-ms-lease-id", ["azure-blob"]],
   [/durable-object/, undefined, ["durable-object"]],
   [/etcd/, "/v3/kv/txn", ["etcd"]],
+  [/stores\/memory/, undefined, ["memory"]],
   [/postgres/, "tenure_v1_lease", ["postgres"]],
   [/record/, "tenure_records", ["d1", "r2"]],
   [/redis|redlock/, "redis.call", ["redis", "redlock"]],

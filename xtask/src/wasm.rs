@@ -18,9 +18,9 @@ use crate::{
 };
 
 /// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
-const MODULES: [&str; 10] = [
+const MODULES: [&str; 11] = [
     "tenure", "lease", "admin", "azure", "etcd", "postgres", "readers", "records", "redis",
-    "redlock",
+    "redlock", "ticket",
 ];
 
 /// What the compiler uses of WebAssembly beyond its first version.

@@ -4,7 +4,7 @@ import { clock } from "../clock.js";
 import { Fence, StaleTokenError } from "../fence.js";
 import { type Closable, closable } from "../lifetime.js";
 import { type Call, type Leading, type Store, onAbort } from "../store.js";
-import type { Instant, Nonce, Reply, Token } from "../vocabulary.js";
+import type { Instant, Micros, Nonce, Reply, Token } from "../vocabulary.js";
 import { permanent } from "./failures.js";
 
 interface Grant {
@@ -12,6 +12,13 @@ interface Grant {
   readonly shared: boolean;
   expires: Instant;
   published?: { leader: Leading; value: string };
+}
+
+/** @internal */
+export interface MemoryBackend {
+  /** Identifies the store in its tickets. The first of them sets it. */
+  id?: string;
+  lock(name: string): { extend(nonce: Nonce, token: Token, ttl: Micros): Micros | undefined };
 }
 
 /**
@@ -30,6 +37,7 @@ export function memory(): Store & Closable {
 
   return closable<Store>({
     ...mode(false),
+    backend: { memory: { lock } satisfies MemoryBackend },
     isTaken: (name) => answeredAtOnce(lock(name).first() !== undefined),
     sharing: {
       readers: mode(true),
@@ -76,6 +84,14 @@ class MemoryLock {
 
   first(): Grant | undefined {
     return this.grants().values().next().value;
+  }
+
+  /** Makes a grant last for at least `ttl`, and returns its remaining TTL unless it has ended. */
+  extend(nonce: Nonce, token: Token, ttl: Micros): Micros | undefined {
+    const grant = this.grants().get(nonce);
+    if (grant?.token !== token) return undefined;
+    grant.expires = Math.max(grant.expires, clock.now() + ttl);
+    return remaining(grant);
   }
 
   execute(call: Call, shared: boolean): Reply {

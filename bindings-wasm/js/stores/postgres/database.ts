@@ -4,6 +4,7 @@ import { StoreError } from "../../errors.js";
 import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
+import { type Server, addressOf } from "../server-address.js";
 import { NoticeLog } from "./notices.js";
 import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
 
@@ -13,9 +14,9 @@ export interface PostgresClient {
 }
 
 /** What `pg` and PGlite offer besides `query`. @internal */
-export interface Extras {
+export interface Extras extends Server {
   totalCount?: number;
-  options?: { password?: unknown; binary?: unknown };
+  options?: Server & { password?: unknown; binary?: unknown; connectionString?: string };
   binary?: unknown;
   password?: unknown;
   _connecting?: boolean;
@@ -149,6 +150,14 @@ export class Database {
       const done = (this.#last?.then(query) ?? query()).then(resolve, reject).then(settle);
       this.#last &&= done;
     });
+  }
+
+  /** The server's address, if the client reveals it. */
+  get address(): string | undefined {
+    const { options } = this.#client;
+    const text = options?.connectionString;
+    const url = text && URL.canParse(text) ? new URL(text) : undefined;
+    return addressOf(url ? { host: url.hostname, port: url.port || 5432 } : (options ?? this.#client));
   }
 
   /** Sends a statement, which joins the client's transaction if it has one. */

@@ -11,7 +11,7 @@ export interface PostgresJs {
 
 interface Sql {
   unsafe(text: string, values?: unknown[]): { raw(): PromiseLike<Result> } & PromiseLike<unknown>;
-  options?: { pass?: unknown };
+  options?: { pass?: unknown; host?: string[]; port?: number[] };
   /** Only the pool has it. */
   listen?(channel: string, notified: (payload: string) => void): Promise<{ unlisten(): Promise<unknown> }>;
   /** Only a transaction has it. */
@@ -42,6 +42,8 @@ export function asPg(client: PostgresJs) {
     },
     exec: async (text: string) => sql.unsafe(text),
     password: sql.options?.pass,
+    host: sql.options?.host?.[0],
+    port: sql.options?.port?.[0],
     ...(sql.listen && { totalCount: 0 }),
     ...(sql.savepoint !== undefined && { getTransactionStatus: () => "T" }),
   };

@@ -17,6 +17,7 @@ export interface Endpoint {
 
 export interface RedisAddress {
   endpoint: Endpoint;
+  database: number;
   /** Every password that was used so far. */
   passwords: string[];
   keys: KeyOptions;
@@ -90,7 +91,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
   const secure = encrypted ? lastValid(() => checked({ ...pem(), ...tls })) : undefined;
   const endpoint = { name: path, target: { path }, tls: secure, login: commands };
   const host = url.hostname.replaceAll(/^\[|\]$/g, "");
-  return { endpoint: unix ? endpoint : withHost(endpoint, host, Number(url.port || 6379)), passwords, keys };
+  return { endpoint: unix ? endpoint : withHost(endpoint, host, Number(url.port || 6379)), database, passwords, keys };
 }
 
 /** Returns the endpoint of another server with the same login. An empty `host` keeps the endpoint's own. */

@@ -5,7 +5,15 @@ import { onAbort } from "../../store.js";
 import { networkError, permanent, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
 import type { Listener } from "../waiters.js";
-import { type Answer, type Command, type Connection, type Timeout, type Transport, toAnswer } from "./transport.js";
+import {
+  type Answer,
+  type Command,
+  type Connection,
+  type Location,
+  type Timeout,
+  type Transport,
+  toAnswer,
+} from "./transport.js";
 
 export interface Emitter {
   on(event: string, listener: (...values: any[]) => void): unknown;
@@ -19,6 +27,7 @@ export interface ClientAdapter {
   client: Emitter;
   keyPrefix: string;
   password: unknown;
+  location(): Location;
   /** Starts connecting if the client does that lazily. */
   state(): "ready" | "connecting" | "closed";
   send: Send;
@@ -38,6 +47,7 @@ const INTERRUPTIONS = ["ready", "topology-change", "-node", "client-error"];
 export class ClientTransport implements Transport {
   readonly secrets: string[];
   readonly keyPrefix: string;
+  readonly location: () => Location;
   readonly #adapter: ClientAdapter;
   #connection: Connection | undefined;
   #connecting: Promise<Connection> | undefined;
@@ -47,6 +57,7 @@ export class ClientTransport implements Transport {
   constructor(adapter: ClientAdapter) {
     this.#adapter = adapter;
     this.keyPrefix = adapter.keyPrefix;
+    this.location = adapter.location;
     this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
     // After these the server may be another one, and is checked again.
     for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => (this.#connection = undefined));

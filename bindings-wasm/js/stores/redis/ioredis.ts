@@ -1,10 +1,17 @@
 // ioredis 5 and later, and forks such as iovalkey: `Redis`, also with Sentinel, and `Cluster`.
+import { type Server, addressOf } from "../server-address.js";
 import type { Listener } from "../waiters.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
 
 export interface Ioredis extends Emitter {
   status: string;
-  options: { keyPrefix?: unknown; password?: unknown; redisOptions?: { password?: unknown } };
+  options: Server & {
+    keyPrefix?: unknown;
+    password?: unknown;
+    redisOptions?: { password?: unknown };
+    sentinels?: unknown;
+  };
+  condition?: { select?: unknown };
   stream?: { unref?(): void };
   call(name: string, args: unknown[]): Promise<unknown>;
   connect(): Promise<unknown>;
@@ -22,6 +29,10 @@ export function ioredis(client: Ioredis): ClientAdapter {
     client,
     keyPrefix,
     password: options.password ?? options.redisOptions?.password,
+    location: () => ({
+      database: client.condition?.select,
+      address: options.sentinels ? undefined : addressOf(options),
+    }),
     state() {
       if (client.status === "wait") client.connect().catch(() => {});
       return client.status === "ready" ? "ready" : client.status === "end" ? "closed" : "connecting";

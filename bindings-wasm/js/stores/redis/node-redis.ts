@@ -1,11 +1,12 @@
 // node-redis 4.6 and later: a client, a pool, a cluster or a Sentinel client.
+import { type Server, addressOf } from "../server-address.js";
 import type { Listener } from "../waiters.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
 
 export interface NodeRedis extends Emitter {
   isOpen: boolean;
   isReady?: boolean;
-  options?: { password?: unknown; socket?: object; legacyMode?: boolean };
+  options?: { password?: unknown; database?: unknown; socket?: Server; legacyMode?: boolean };
   /** In version 4's `legacyMode`, the methods that return promises. */
   v4?: Pick<NodeRedis, "sendCommand">;
   _keyPrefix?: unknown;
@@ -40,6 +41,7 @@ export function nodeRedis(client: NodeRedis): ClientAdapter {
     client,
     keyPrefix: String(client._keyPrefix ?? ""),
     password: client.options?.password,
+    location: () => ({ database: client.options?.database, address: addressOf(client.options?.socket) }),
     state: () => (client.isOpen ? (client.isReady === false ? "connecting" : "ready") : "closed"),
     send,
     nodes: client.nodeClient && (() => [...client.masters!, ...client.replicas!].map(toNode)),

@@ -28,9 +28,9 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
     const authorised = token ? { ...options, headers: { Authorization: `Bearer ${token}`, ...headers } } : options;
     transport = restTransport(unwrapped(`${target}`), authorised);
   } else {
-    const { endpoint, passwords, keys } = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
-    transport = new TcpTransport(endpoint, passwords);
-    inUrl = keys;
+    const address = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
+    transport = new TcpTransport(address);
+    inUrl = address.keys;
   }
 
   const option = (name: keyof KeyOptions, allowed?: string[]) => {

@@ -10,7 +10,7 @@ import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { LastCommands } from "./last-commands.js";
-import type { Answer, Command, Connection, Timeout, Transport } from "./transport.js";
+import type { Answer, Command, Connection, Location, Timeout, Transport } from "./transport.js";
 
 type Operation =
   | `redis_admin_${"status" | "record" | "break"}`
@@ -22,7 +22,8 @@ type Operation =
   | "redis_node"
   | "redis_member"
   | "redis_leader"
-  | "redis_fence";
+  | "redis_fence"
+  | "redis_ticket";
 type Question<Name extends Operation> = Omit<Dialects[Name]["question"], "keyspace"> & { name: string };
 
 interface RunOptions {
@@ -69,6 +70,10 @@ export class RedisServer {
 
   get keyPrefix(): string {
     return this.#transport.keyPrefix ?? "";
+  }
+
+  get location(): Location {
+    return this.#transport.location?.() ?? {};
   }
 
   async run<Name extends Operation>(

@@ -3,9 +3,9 @@ import { wasm } from "../../module.js";
 import { timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
 import type { Listener } from "../waiters.js";
-import { type Endpoint, withHost } from "./address.js";
+import { type Endpoint, type RedisAddress, withHost } from "./address.js";
 import { RedisSocket } from "./socket.js";
-import type { Answer, Connection, Timeout, Transport } from "./transport.js";
+import type { Answer, Connection, Location, Timeout, Transport } from "./transport.js";
 
 interface Node {
   endpoint: Endpoint;
@@ -14,13 +14,15 @@ interface Node {
 
 export class TcpTransport implements Transport {
   readonly secrets: string[];
+  readonly location: () => Location;
   /** The server in the address comes first, until it fails. Then the nodes of a cluster take turns. */
   readonly #nodes: Node[];
   readonly #owners = new Map<number, Node>();
 
-  constructor(endpoint: Endpoint, secrets: string[]) {
+  constructor({ endpoint, database, passwords }: RedisAddress) {
     this.#nodes = [{ endpoint }];
-    this.secrets = secrets;
+    this.secrets = passwords;
+    this.location = () => ({ database, address: endpoint.name });
   }
 
   connect(name: string, timeout: Timeout): Connection | Promise<Connection> {

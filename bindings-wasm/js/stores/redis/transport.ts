@@ -35,7 +35,15 @@ export interface Connection {
   rejected?(): void;
 }
 
+/** Where a client's keys are, as far as it knows. */
+export interface Location {
+  database?: unknown;
+  address?: string | undefined;
+}
+
 export interface Transport {
+  /** For tickets. */
+  location?(): Location;
   /** Texts that must not appear in an error. */
   readonly secrets: string[];
   /** The prefix that the user's client is configured with. Commands already contain it. */
