@@ -1,5 +1,6 @@
 //! `tenure acquire`, `extend` and `release`, on SQLite.
 #![cfg(feature = "sqlite")]
+#![allow(clippy::unwrap_used, reason = "a test fails by its panic")]
 
 use std::process::Output;
 
