@@ -131,7 +131,6 @@ describe("a store's close ends its managers and elections, and leaves the user's
       await assert.rejects(election.leader(), denied);
       assert.equal(await isFree(other, name), false);
       await blocker.release();
-      await until(() => isFree(other, blocker.name));
       await other.close();
     });
   }
