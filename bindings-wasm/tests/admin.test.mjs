@@ -7,6 +7,7 @@ import { after, describe, test } from "node:test";
 
 import { Cluster } from "ioredis";
 import pg from "pg";
+import connect from "postgres";
 import { createClient } from "redis";
 import { breakLock, identify, list, status } from "tenure/admin";
 import { postgres } from "tenure/postgres";
@@ -16,12 +17,16 @@ import { quiet, until } from "./behaviour/helpers.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 
 // Hooks run in order, and the clients must close before their servers.
-after(() => Promise.all([pool.end(), ioClient.disconnect(), nodeClient.destroy()]));
+after(() => Promise.all([pool.end(), sql.end(), ioClient.disconnect(), nodeClient.destroy()]));
 const { command, startCluster, startPostgres, startRedis } = await import("./servers.mjs");
 
 const [database, cluster, server] = await Promise.all([startPostgres(), startCluster(), startRedis()]);
 const pool = new pg.Pool({ connectionString: database.url, max: 8 });
 await postgres(pool).init();
+await pool.query("CREATE DATABASE other");
+const otherUrl = database.url.replace(/postgres$/, "other");
+const sql = connect(otherUrl, { onnotice() {} });
+await postgres(sql, quiet).init();
 const ioClient = new Cluster([cluster[0].url], { keyPrefix: "c:" });
 const nodeClient = await createClient({ url: server.url }).connect();
 const rest = await bridge(server.port);
@@ -40,6 +45,7 @@ const stores = {
   REST: [redis(rest, { token: TOKEN, prefix: "b:", ...quiet }), `${server.url}?prefix=b:`],
   "ioredis, Cluster": [redis(ioClient, quiet), `${cluster[0].url}?prefix=c:`],
   PostgreSQL: [postgres(pool, quiet), database.url],
+  "postgres.js": [postgres(sql, quiet), otherUrl],
 };
 
 const manager = (store, given = label) =>

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import pg from "pg";
 import { LockManager, RedisFence, etcd, fromFunction, postgres, redis, redlock } from "tenure";
+import { list } from "tenure/admin";
 import { Election } from "tenure/election";
 
 import { deferred, quiet, until } from "./behaviour/helpers.mjs";
@@ -150,6 +151,7 @@ test("only the opener of a connection closes it", limit, async () => {
   assert.equal(await isFree(store, "b"), true);
   await store.close();
   await assert.rejects(new RedisFence(store, "orders").install(1n), /the store was closed/);
+  await assert.rejects(list(store)[Symbol.asyncIterator]().next(), /the store was closed/);
   await until(async () => (await connections()) === 0);
 });
 

@@ -70,4 +70,14 @@ describe("a hundred clients wait, and most hang up", { concurrency: 2 }, () => {
     const { started, finished } = await ask("state");
     assert.deepEqual(finished, started);
   });
+
+  test("with the README's pattern, no lock stays taken while it goes round", limit, async (t) => {
+    const { ask, client, crowd } = await start(t);
+    const { holder, staying, leaving } = await crowd("signalled");
+    holder.hangUp();
+    await Promise.all([hangUp(leaving), ask("open"), served(staying)]);
+    await served([client("signalled", "last")]);
+    const { started, finished } = await ask("state");
+    assert.deepEqual(finished, started);
+  });
 });

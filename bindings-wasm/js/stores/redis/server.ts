@@ -126,10 +126,10 @@ export class RedisServer {
 
   /** Returns a connection to each server that may have keys. */
   async nodes(timeout: Timeout): Promise<Connection[]> {
-    const connection = await this.#transport.connect("", timeout);
+    const connection = await this.#connect("", timeout);
     if (!connection.refusal) await this.#ensure(connection, "list", timeout);
     if (connection.nodes) return connection.nodes();
-    if (!this.keyspace.cluster) return [await this.#transport.connect("", timeout)];
+    if (!this.keyspace.cluster) return [await this.#connect("", timeout)];
     throw permanent("other", "to list the locks of a cluster, pass a cluster client of ioredis or node-redis");
   }
 
