@@ -198,6 +198,9 @@ where
     T: Send + 'static,
     F: Future<Output = Result<Option<T>, StoreError>> + Send + 'static,
 {
+    if store.is_closed() {
+        return Err(request::closed());
+    }
     let ours = borrowed(supported(store)?.ticket_scope());
     let other_store = |theirs: Scope<'_>, detail: &str| {
         invalid(format!(
