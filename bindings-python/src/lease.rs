@@ -16,6 +16,7 @@ use crate::{
     convert::{unix_seconds, variant_name},
     error::{Error, Result},
     operation::Operation,
+    ticket::Unclaimed,
 };
 
 /// The reason for a loss, and its message.
@@ -156,8 +157,8 @@ impl Lease {
             let text = "a leadership cannot be detached: tickets are for plain exclusive locks";
             return Err(Error::new(ErrorKind::Unsupported, text));
         };
-        let detaching = guard.detach_in_place();
-        Ok(Operation::new(async move { Ok(detaching.await?.expose().to_owned()) }))
+        let detaching = guard.detach_provisionally();
+        Ok(Operation::new(async move { Ok(Unclaimed(detaching.await?)) }))
     }
 
     fn proclaim(&self, value: &[u8]) -> Result<()> {

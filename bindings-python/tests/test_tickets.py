@@ -58,6 +58,17 @@ def test_a_task_is_not_cancelled_by_its_own_detach(memory):
     assert asyncio.run(main())
 
 
+def test_a_cancelled_detach_does_not_strand_the_lock(memory):
+    async def main():
+        async with memory.lock("job", ttl=HOUR) as lease:
+            asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+            await lease.detach_async()
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main())
+    eventually(lambda: is_free(memory, "job"))
+
+
 def test_a_refused_lease_stays_held(memory, folder_url):
     acquires = {
         "does not support tickets": tenure.connect(folder_url).lock("job").acquire,

@@ -1,14 +1,17 @@
 //! Turning a guard into a ticket.
 
+use std::sync::Arc;
+
 use tenure_core::DetachError;
-use tenure_store::{ErrorKind, StoreError};
+use tenure_store::{ErrorKind, Store, StoreError};
 
 use crate::{
     driver::LeaseView,
     error::Lost,
     guard::Guard,
-    sharing::MultiGuard,
-    ticket::{Ticket, supported},
+    process::thread,
+    sharing::{Holding, MultiGuard},
+    ticket::{self, Ticket, supported},
 };
 
 impl Guard {
@@ -55,6 +58,46 @@ impl MultiGuard {
             _ => Err(refused("a lease on several locks")),
         };
         async move { detach(lease?).await }
+    }
+
+    /// Like [`detach_in_place`](Self::detach_in_place), for a caller that may be cancelled before it
+    /// has the result. That is a function that returns the ticket. Dropping it releases the lease.
+    #[doc(hidden)]
+    pub fn detach_provisionally(
+        &self,
+    ) -> impl Future<Output = Result<Box<dyn FnOnce() -> Ticket + Send>, StoreError>> + use<> {
+        let guard = self.holdings().first().and_then(Holding::exclusive);
+        let store = guard.map(|guard| Arc::clone(&guard.view().context().store));
+        let detaching = self.detach_in_place();
+        async move {
+            let unclaimed = Unclaimed { ticket: detaching.await?, store };
+            Ok(Box::new(|| unclaimed.claim()) as _)
+        }
+    }
+}
+
+/// A ticket that the application has not received.
+struct Unclaimed {
+    ticket: Ticket,
+    store: Option<Arc<dyn Store>>,
+}
+
+impl Unclaimed {
+    fn claim(mut self) -> Ticket {
+        self.store = None;
+        self.ticket.clone()
+    }
+}
+
+impl Drop for Unclaimed {
+    fn drop(&mut self) {
+        let Some(store) = self.store.take() else { return };
+        let ticket = self.ticket.clone();
+        drop(thread::run_to_end(async move {
+            if let Err(error) = ticket::release(&store, &ticket).await {
+                tracing::warn!(lock = %ticket.name(), %error, "cannot release a detached lease");
+            }
+        }));
     }
 }
 

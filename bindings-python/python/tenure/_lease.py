@@ -145,7 +145,7 @@ class BaseLease(BlockManager):
 
         After an error the lease is unchanged. `Unreachable` means that its last renewal failed or
         was not answered, and `Unsupported` that it is not a plain exclusive lock on a store with
-        tickets.
+        tickets. A call that is interrupted or cancelled leaves the lease unchanged or releases it.
         """
         with self._detaching() as operation:
             return Ticket(run(operation))
