@@ -268,6 +268,7 @@ TENURE_TICKET=$(tenure acquire --ttl 1h deploy)
 export TENURE_TICKET
 tenure extend --ttl 30m
 tenure release
+unset TENURE_TICKET
 
 tenure acquire --no-wait deploy > ticket
 tenure release < ticket",

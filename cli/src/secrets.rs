@@ -9,6 +9,7 @@ use tenure::{StoreAddress, Ticket};
 use crate::{calendar::Cron, exit::Failure};
 
 const ADVICE: &str = "give the store's URL with --store or in TENURE_STORE";
+const TICKET_START: &str = "tenure1_";
 
 /// Refuses a lock's or election's name that is a store's URL or contains credentials.
 pub(crate) fn check_name(name: &OsStr) -> Result<(), Failure> {
@@ -33,8 +34,9 @@ pub(crate) fn check_script(script: &OsStr) -> Result<(), Failure> {
 /// The same as [`check_name`] for a fence's resource. It may be named by a store's URL if `store_is_named`, because
 /// then the URL was not meant to select the store.
 pub(crate) fn check_resource(resource: &OsStr, store_is_named: bool) -> Result<(), Failure> {
-    if store_is_named && !has_credentials(&resource.to_string_lossy()) {
-        return Ok(());
+    let text = resource.to_string_lossy();
+    if store_is_named && !has_credentials(&text) {
+        return refuse_ticket("the resource", &text);
     }
     check(resource, "the resource", "choose a name such as `orders`")
 }
@@ -75,7 +77,7 @@ pub(crate) fn check_folder(folder: &OsStr) -> Result<(), Failure> {
 pub(crate) fn redact(text: &OsStr) -> OsString {
     let lossy = text.to_string_lossy();
     match lossy.split_once("://") {
-        None if lossy.contains("tenure1_") => "(hidden)".into(),
+        None if lossy.contains(TICKET_START) => "(hidden)".into(),
         Some((scheme, _)) if scheme.chars().all(is_scheme_char) => format!("{scheme}://…").into(),
         None if !lossy.contains(['@', '=']) => text.to_owned(),
         None if is_time_or_schedule(&lossy) => text.to_owned(),
@@ -119,9 +121,12 @@ fn check(text: &OsStr, what: &str, instead: &str) -> Result<(), Failure> {
 }
 
 fn refuse_ticket(what: &str, text: &str) -> Result<(), Failure> {
-    if Ticket::parse(text).is_ok() {
+    let mut candidates = text.match_indices(TICKET_START).filter_map(|(at, _)| {
+        text.split_at(at).1.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).next()
+    });
+    if candidates.any(|word| Ticket::parse(word).is_ok()) {
         return Err(Failure::usage(format_args!(
-            "{what} is a ticket, which is a secret: only `tenure extend` and `tenure release` take \
+            "{what} contains a ticket, which is a secret: only `tenure extend` and `tenure release` take \
              one, from TENURE_TICKET or standard input"
         )));
     }

@@ -2,13 +2,19 @@
 
 use std::{
     env,
+    fs::{File, Metadata},
     io::{IsTerminal as _, Read as _, stdin},
-    os::unix::ffi::OsStringExt as _,
+    os::{
+        fd::AsFd as _,
+        unix::{ffi::OsStringExt as _, fs::FileExt as _},
+    },
     sync::Arc,
+    time::Duration,
 };
 
 use serde_json::json;
-use tenure::{Store, Ticket, ticket};
+use tenure::{ConnectError, Store, Ticket, ticket};
+use tokio::time::{Instant, sleep};
 
 use crate::{
     args,
@@ -22,6 +28,9 @@ const VARIABLE: &str = "TENURE_TICKET";
 
 /// More than the ticket of the longest name.
 const MAX_INPUT: u64 = 1 << 20;
+
+const RETRY_FOR: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Extends a lease, and prints the whole seconds that it has left.
 pub(crate) async fn extend(args: args::Extend) -> Result<u8, Failure> {
@@ -61,7 +70,7 @@ async fn open(args: args::WithTicket) -> Result<(Arc<dyn Store>, Ticket), Failur
         )));
     }
     let ticket = read()?;
-    let store = Address::of(args.store)?.open_existing().await?;
+    let store = connect(&Address::of(args.store)?).await?;
     store::ignored_options(&*store).for_each(say);
     Ok((store, ticket))
 }
@@ -82,5 +91,36 @@ fn read() -> Result<Ticket, Failure> {
              that unset and pipe it to standard input"
         )));
     }
-    Ticket::parse(text).map_err(|error| Failure::usage(format_args!("{source}: {error}")))
+    let ticket =
+        Ticket::parse(text).map_err(|error| Failure::usage(format_args!("{source}: {error}")))?;
+    if source == VARIABLE && redirected().is_some_and(|other| other.expose() != ticket.expose()) {
+        return Err(Failure::usage(format_args!(
+            "{VARIABLE} and standard input have different tickets: unset the variable, or remove \
+             the redirection"
+        )));
+    }
+    Ok(ticket)
+}
+
+/// Returns the ticket in the file that standard input comes from. It consumes no input, which may be
+/// meant for the rest of a script. A pipe cannot be read in that way.
+fn redirected() -> Option<Ticket> {
+    let file = File::from(stdin().as_fd().try_clone_to_owned().ok()?);
+    let size = file.metadata().ok().filter(Metadata::is_file)?.len().min(MAX_INPUT);
+    let mut text = vec![0; usize::try_from(size).ok()?];
+    file.read_exact_at(&mut text, 0).ok()?;
+    Ticket::parse(text).ok()
+}
+
+/// Retries for as long as the library retries a ticket's request.
+async fn connect(address: &Address) -> Result<Arc<dyn Store>, ConnectError> {
+    let started = Instant::now();
+    loop {
+        match address.connect_existing().await {
+            Err(error) if error.is_temporary() && started.elapsed() < RETRY_FOR => {
+                sleep(RETRY_PAUSE).await;
+            }
+            result => return result,
+        }
+    }
 }

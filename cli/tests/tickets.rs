@@ -56,6 +56,16 @@ fn a_ticket_that_cannot_be_printed_gives_the_lock_back() {
 }
 
 #[test]
+fn with_a_ticket_in_the_variable_standard_input_is_left_unread() {
+    let home = Home::new();
+    expect(&home, "tenure acquire --ttl 1h job > ticket; echo line > text", 0, "");
+    for file in ["text", "ticket"] {
+        let line = format!("(TENURE_TICKET=$(cat ticket) tenure extend && cmp - {file}) < {file}");
+        expect(&home, &line, 0, "");
+    }
+}
+
+#[test]
 fn mistakes_are_named_and_never_show_the_ticket() {
     let home = Home::new();
     expect(&home, "tenure acquire --ttl 1h job > ticket", 0, "");
@@ -64,8 +74,11 @@ fn mistakes_are_named_and_never_show_the_ticket() {
         ("tenure extend --ttl $(cat ticket)", "(hidden)"),
         ("tenure release --store $(cat ticket) < ticket", ""),
         ("tenure $(cat ticket)", "(hidden)"),
-        ("tenure acquire $(cat ticket)", "is a ticket"),
-        ("tenure status $(cat ticket)", "is a ticket"),
+        ("tenure acquire $(cat ticket)", "contains a ticket"),
+        ("tenure status $(cat ticket)", "contains a ticket"),
+        ("tenure fence admit $(cat ticket) 1", "contains a ticket"),
+        ("tenure run --label \"step=$(cat ticket), 2\" other -- true", "contains a ticket"),
+        ("TENURE_TICKET=$(tenure acquire other) tenure release < ticket", "different tickets"),
         ("tenure release", "standard input has no ticket"),
         ("TENURE_TICKET= tenure release < ticket", "TENURE_TICKET has no ticket"),
         ("cut -c-50 ticket | tenure release", "truncated"),

@@ -100,15 +100,20 @@ impl Address {
 
     /// Like [`open`](Self::open), for a question. It creates nothing on this machine.
     pub(crate) async fn open_existing(&self) -> Result<Arc<dyn Store>, Failure> {
+        Ok(self.connect_existing().await?)
+    }
+
+    /// Like [`open_existing`](Self::open_existing), for a caller that may retry.
+    pub(crate) async fn connect_existing(&self) -> Result<Arc<dyn Store>, ConnectError> {
         let is_denied = |path: PathBuf| {
             home::nearest_existing(&path)
                 .is_some_and(|above| access(above, AccessFlags::W_OK).is_err())
         };
         // A store that this user can neither see nor create is not reported as empty.
         if self.missing_path().is_some_and(is_denied) {
-            return self.open().await;
+            return self.connect().await;
         }
-        Ok(self.connected(tenure::admin::connect(self.expose())).await?)
+        self.connected(tenure::admin::connect(self.expose())).await
     }
 
     /// Fails if root would create the store in another user's home.

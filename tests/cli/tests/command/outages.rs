@@ -32,6 +32,21 @@ fn wait_covers_a_store_that_starts_late() {
 }
 
 #[test]
+fn a_ticket_tries_to_connect_again() {
+    let (mut server, home) = (Server::start(&[]), Home::new());
+    let url = server.url();
+    let acquire = format!("tenure acquire --store {url} n > ticket");
+    assert!(home.shell(&acquire).status().unwrap().success());
+    server.kill();
+    let release = format!("tenure -vv release --store {url} < ticket");
+    let mut release = Running::of(&mut home.shell(&release));
+    for _ in 0..2 {
+        release.tells("cannot connect");
+    }
+    assert_eq!(release.code(), 69);
+}
+
+#[test]
 fn wait_does_not_cover_a_refusal() {
     let (redis, postgres) = (Server::start(&["--requirepass", "x"]), postgres::start(&[]).unwrap());
     let home = Home::new();
