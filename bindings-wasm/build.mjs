@@ -54,6 +54,13 @@ async function compile(project) {
   }
 }
 await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
+// A user's own declarations can only name the class, or add to it, if the package exports it as a class.
+for (const file of ["dist/slim.d.ts", "dist/cjs/slim.d.ts"]) {
+  const alias = /^export declare const LockManager: .*\nexport type LockManager = Manager;$/m;
+  const text = await readFile(file, "utf8");
+  if (!alias.test(text)) throw new Error(`${file} does not declare LockManager as expected`);
+  await writeFile(file, text.replace(alias, "export { Manager as LockManager };"));
+}
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);
 

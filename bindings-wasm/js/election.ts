@@ -6,7 +6,7 @@ import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
 import { LeaseDeniedError, abortReason, closedError, isPermanent } from "./errors.js";
 import type { HeldLease } from "./held-lease.js";
-import type { Closable } from "./lifetime.js";
+import { type Closable, LIFETIME } from "./lifetime.js";
 import { LockManager, refuseGenerator, runUnder } from "./lock-manager.js";
 import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
@@ -83,7 +83,7 @@ export class Election implements AsyncDisposable {
 
   /** Reads the current leader once. Resolves to `null` if there is none. */
   async leader(): Promise<Leader | null> {
-    if (this.#locks.lifetime.isClosed) throw closedError(this.name);
+    if (this.#locks[LIFETIME].isClosed) throw closedError(this.name);
     const sight = await this.#leaders.look(this.name, AbortSignal.timeout(LOOK_TIMEOUT));
     return sight ? { token: sight.leader.token, value: sight.value } : null;
   }
@@ -93,7 +93,7 @@ export class Election implements AsyncDisposable {
    * of `signal`, a `StoreError` if the store refuses permanently, or `LeaseDeniedError` after `close`.
    */
   async *leaders({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
-    const { lifetime } = this.#locks;
+    const lifetime = this.#locks[LIFETIME];
     if (lifetime.isClosed) throw closedError(this.name);
     const changes: (Leader | null)[] = [];
     let wake = () => {};

@@ -2,12 +2,15 @@
 // What `close` ends: the waits, leases and observers of a manager or a store.
 
 /** What every built-in store has besides the members of `Store`. */
-export interface Closable extends AsyncDisposable {
+export interface Closable {
   /**
    * Does what `LockManager.close` does, for every manager and election on this store, and then closes the connections
    * that the store opened. A client that you passed in stays open.
+   *
+   * It is always there, as `() => Promise<void>`. Only this declaration lets it be called, and also lets a variable that
+   * starts with a built-in store take any other `Store`.
    */
-  close(): Promise<void>;
+  close?: any;
 }
 
 /** @internal */
@@ -16,14 +19,16 @@ export interface Member {
   close(): Promise<void> | void;
 }
 
-/** It is registered, so that a manager finds it in a store from another build of the package. */
-const LIFETIME = Symbol.for("tenure.lifetime");
+/** It is registered, so that a manager finds it in a store from another build of the package. @internal */
+export const LIFETIME = Symbol.for("tenure.lifetime");
 
 /** A Worker's runtime cancels members without notice, so there only this many of the latest are kept. */
 const CAPACITY = "Cloudflare" in globalThis ? 1_024 : Infinity;
 
 /** @internal */
 export class Lifetime {
+  /** A manager's store. */
+  readonly store: object | undefined;
   readonly #members = new Set<Member>();
   readonly #parent: Lifetime | undefined;
   readonly #dispose: (() => unknown) | undefined;
@@ -32,7 +37,8 @@ export class Lifetime {
 
   /** It also ends with that of `store`. `dispose` runs when its members have ended. */
   constructor(store: object | undefined, dispose: (() => unknown) | undefined) {
-    this.#parent = (store as { [LIFETIME]?: Lifetime } | undefined)?.[LIFETIME];
+    this.store = store;
+    this.#parent = lifetimeOf(store);
     this.#dispose = dispose;
   }
 
@@ -59,6 +65,11 @@ export class Lifetime {
     await Promise.all(Array.from(this.#members, (member) => member.close()));
     await this.#dispose?.();
   }
+}
+
+/** A manager has one, and so has a built-in store. @internal */
+export function lifetimeOf(owner: object | undefined): Lifetime | undefined {
+  return (owner as { [LIFETIME]?: Lifetime } | undefined)?.[LIFETIME];
 }
 
 /** Adds `close` to a store. `disconnect` closes the connections that it has opened. @internal */

@@ -5,7 +5,7 @@ import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, 
 import { entropy } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
-import { type Closable, Lifetime } from "./lifetime.js";
+import { type Closable, LIFETIME, Lifetime } from "./lifetime.js";
 import { acquireMembers } from "./members.js";
 import type {
   LockMember,
@@ -82,7 +82,7 @@ export interface Guarantees {
 /** Acquires distributed locks, with an interface modelled on the Web Locks API. */
 export class LockManager implements AsyncDisposable {
   /** @internal */
-  readonly lifetime: Lifetime;
+  readonly [LIFETIME]: Lifetime;
   readonly #acquirer: Acquirer;
   readonly #warn: Warn;
   #clientId: string | undefined;
@@ -94,12 +94,7 @@ export class LockManager implements AsyncDisposable {
     this.#warn = warner(defaults);
     warnOfUnknown(defaults, MANAGER_OPTIONS, this.#warn);
     const opened = this.#acquirer.store;
-    this.lifetime = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
-  }
-
-  /** @internal */
-  get store(): Store {
-    return this.#acquirer.store;
+    this[LIFETIME] = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
   }
 
   get guarantees(): Guarantees {
@@ -181,7 +176,7 @@ export class LockManager implements AsyncDisposable {
     const options = this.#toOptions(given);
     const members = toMembers(names, options, this.#acquirer.store);
     const period = this.#periodOf(members[0]!, options);
-    const acquisition = new Acquisition(this.lifetime, members[0]!.name, options.signal);
+    const acquisition = new Acquisition(this[LIFETIME], members[0]!.name, options.signal);
     return acquisition.run(async () => {
       const held = await this.#acquireMembers(members, options, acquisition);
       const leases = held && new MultiLease(held);
@@ -210,7 +205,7 @@ export class LockManager implements AsyncDisposable {
    * opened from a URL is closed too. It resolves when the waits are cleaned up at the store, or after 1 s.
    */
   close(): Promise<void> {
-    return this.lifetime.close();
+    return this[LIFETIME].close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -221,7 +216,7 @@ export class LockManager implements AsyncDisposable {
   async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
     const options = this.#toOptions(given);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
-    const acquisition = new Acquisition(this.lifetime, name, options.signal);
+    const acquisition = new Acquisition(this[LIFETIME], name, options.signal);
     return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
   }
 
@@ -230,7 +225,7 @@ export class LockManager implements AsyncDisposable {
     const member = toMember(name, options, this.#acquirer.store);
     const isExclusive = member.limit === undefined && member.mode !== "shared";
     const period = this.#periodOf(member, options);
-    const acquisition = new Acquisition(this.lifetime, member.name, options.signal);
+    const acquisition = new Acquisition(this[LIFETIME], member.name, options.signal);
     if (isExclusive && !period && options.atMost === undefined) {
       return acquisition.run(() => this.#acquirer.exclusive(member.name, partOptions(options, acquisition)));
     }
@@ -301,6 +296,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
   let result: T;
   try {
     if (signal?.aborted) throw signal.reason;
+    lease.throwIfLost();
     const returned = callback(lease);
     if (Object(returned) === returned) running = Promise.resolve(returned);
     if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));

@@ -184,3 +184,15 @@ test("close lets a record that has begun finish, and releases its lock", limit, 
   assert.deepEqual(await Promise.all([done, closing]), [true, undefined]);
   assert.equal(await new LockManager(store).acquire("a", job), null);
 });
+
+test("no callback starts after close, whenever that comes", limit, async () => {
+  for (let ticks = 0; ticks < 100; ticks++) {
+    const locks = new LockManager(memory(), long);
+    let [isClosed, startedLate] = [false, false];
+    const request = locks.request("a", () => void (startedLate = isClosed)).catch(() => {});
+    for (let tick = 0; tick < ticks; tick++) await undefined;
+    isClosed = true;
+    await Promise.all([locks.close(), request]);
+    assert.equal(startedLate, false, `after ${ticks} microtasks`);
+  }
+});

@@ -68,7 +68,10 @@ describe("PostgreSQL", { concurrency: true }, () => {
 
   test("a client that cannot work is refused, and takes no lock", limit, async (t) => {
     const [binary, own] = [pool(t, url, { binary: true }), pool(t)];
+    const copying = postgresJs(url, { transform: { row: { from: (row) => ({ ...row }) } } });
+    t.after(() => copying.end());
     for (const [client, advice] of [
+      [copying, /transform\.row/],
       [binary, /binary: true/],
       [{ query: (text, values) => binary.query(text, values) }, /binary: true/],
       [{ query: async (text, values) => (await own.query(text, values)).rows }, /must resolve to \{ rows \}/],
@@ -77,6 +80,12 @@ describe("PostgreSQL", { concurrency: true }, () => {
       await assert.rejects(request, { name: "LeaseDeniedError", message: advice });
     }
     await take(own, "unusable");
+  });
+
+  test("a pool may be behind a Proxy", limit, async (t) => {
+    const own = pool(t);
+    const lazy = new Proxy({}, { get: (_, key) => own[key]?.bind?.(own) ?? own[key] });
+    assert.equal(await take(lazy, "lazy", { signal: AbortSignal.timeout(20_000), onError() {} }), 1n);
   });
 
   test("the server's settings are checked", limit, async (t) => {
@@ -195,7 +204,7 @@ describe("postgres.js", { concurrency: true }, () => {
   });
 
   test("the application's transforms and output format change no reply", limit, async (t) => {
-    const transform = { value: { from: () => "changed" }, row: { from: (row) => row } };
+    const transform = { value: { from: () => "changed" } };
     const sql = open(t, url, { transform, prepare: false, connection: { bytea_output: "escape" } });
     const election = new Election(postgres(sql, quiet), "transformed");
     await election.campaign("a\\ü\n", ({ token }) =>

@@ -1,6 +1,7 @@
 // `tenure/ticket` on real servers, and against the command `tenure` in both directions.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { createRequire } from "node:module";
 import { env } from "node:process";
 import { after, describe, test } from "node:test";
 import { inspect } from "node:util";
@@ -10,6 +11,7 @@ import pg from "pg";
 import connect from "postgres";
 import { createClient } from "redis";
 import { Election } from "tenure/election";
+import { status } from "tenure/admin";
 import { memory } from "tenure/memory";
 import { postgres } from "tenure/postgres";
 import { LockManager, StoreError, redis } from "tenure/redis";
@@ -186,4 +188,34 @@ test("a ticket's text is not shown, and bad input is refused", limit, async () =
   await assert.rejects(extend(store, ticket, 1_000), /write \{ ttl/);
   await assert.rejects(extend(server.url, ticket), /expected a store/);
   for (const bad of [0, -1, NaN, Infinity]) await assert.rejects(extend(store, ticket, { ttl: bad }), RangeError);
+});
+
+test("a closed store refuses tickets, although its client is open", limit, async () => {
+  const store = postgres(pool, quiet);
+  const ticket = await detach(await manager(store).acquire("closed"));
+  await store.close();
+  for (const use of [extend, release]) await assert.rejects(use(store, ticket), /was closed/);
+  assert.equal(await release(postgres(pool, quiet), ticket), true);
+});
+
+test("tickets and tenure/admin work on a store from the CommonJS build", limit, async () => {
+  const other = createRequire(import.meta.url)("tenure");
+  for (const store of [other.redis(server.url, quiet), other.postgres({ query: pool.query.bind(pool) }, quiet)]) {
+    const ticket = await detach(await manager(store).acquire("builds"));
+    assert.equal((await status(store, "builds")).held, true);
+    assert.equal(await release(store, ticket), true);
+    await store.close();
+  }
+});
+
+test("a manager's subclass may have its own store and lifetime", async () => {
+  class Locks extends LockManager {
+    constructor(store) {
+      super(store);
+      this.store = this.lifetime = "its own";
+    }
+  }
+  const locks = new Locks(memory());
+  assert.equal(await release(locks, await detach(await locks.acquire("a"))), true);
+  await locks.close();
 });

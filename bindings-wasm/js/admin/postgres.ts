@@ -3,6 +3,7 @@ import { askDirectly } from "../direct-request.js";
 import { StoreError } from "../errors.js";
 import type { AdminStatement, FoundGrant } from "../generated/types.js";
 import { wasm } from "../module.js";
+import { run as converse } from "../stores/converse.js";
 import { type Database, toCell } from "../stores/postgres/database.js";
 import type { Token } from "../vocabulary.js";
 import type { Backend } from "./backend.js";
@@ -26,11 +27,12 @@ export function postgresBackend(database: Database, caller: AbortSignal | undefi
   /** The dialect would report the caller's abort as a failure of the store. */
   const rethrow = (error: unknown) => Promise.reject(caller?.aborted ? caller.reason : error);
 
-  const inspect = (name: string) => database.run("postgres_admin_inspect", name, query).catch(rethrow);
+  const inspect = (name: string) => database.run("postgres_admin_inspect", name, query, converse).catch(rethrow);
 
   async function rows(statement: AdminStatement): Promise<Row[]> {
     let result!: { rows: object[] };
-    await database.run("postgres_admin", statement, async (...sent) => (result = await query(...sent))).catch(rethrow);
+    const keep: typeof query = async (...sent) => (result = await query(...sent));
+    await database.run("postgres_admin", statement, keep, converse).catch(rethrow);
     return result.rows.map((row) => Object.values(row).map(toCell));
   }
 

@@ -1,6 +1,7 @@
 import { askDirectly } from "../direct-request.js";
 import { printable } from "../errors.js";
 import { wasm } from "../module.js";
+import { run as converse } from "../stores/converse.js";
 import { permanent } from "../stores/failures.js";
 import type { RedisServer } from "../stores/redis/server.js";
 import type { Connection } from "../stores/redis/transport.js";
@@ -21,7 +22,7 @@ export function redisBackend(server: RedisServer, caller: AbortSignal | undefine
     operation: Name,
     question: Parameters<typeof server.run<Name>>[1],
   ) => ReturnType<typeof server.run<Name>> = (operation, question) =>
-    askDirectly((signal) => server.run(operation, question, { signal }, { checked: true }), caller);
+    askDirectly((signal) => server.run(operation, question, { signal }, { checked: true, converse }), caller);
   const send = (node: Connection, command: string[]) => askDirectly((signal) => node.send(command, { signal }), caller);
 
   async function status(name: string): Promise<LockStatus> {

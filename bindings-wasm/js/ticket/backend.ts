@@ -2,6 +2,7 @@
 import { entropy } from "../entropy.js";
 import type { Detached, TicketScope } from "../generated/types.js";
 import type { Store } from "../store.js";
+import { run as converse } from "../stores/converse.js";
 import type { MemoryBackend } from "../stores/memory.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
@@ -32,7 +33,7 @@ function onRedis(server: RedisServer): Backend {
       return { kind: "redis", database: `${database}`, namespace: server.keyspace.prefix, address };
     },
     extend: (name, grant, ttl, signal) =>
-      server.run("redis_ticket", { name, grant, ttl }, { signal }, { checked: true }),
+      server.run("redis_ticket", { name, grant, ttl }, { signal }, { checked: true, converse }),
   };
 }
 
@@ -43,12 +44,13 @@ function onPostgres(database: Database): Backend {
     async scope(signal) {
       const scope =
         postgresScopes.get(database) ??
-        (await database.run("postgres_ticket_scope", database.address ?? "", sender(signal)));
+        (await database.run("postgres_ticket_scope", database.address ?? "", sender(signal), converse));
       // Without a schema, the tables have yet to be created.
       if (scope.namespace) postgresScopes.set(database, scope);
       return scope;
     },
-    extend: (name, grant, ttl, signal) => database.run("postgres_ticket", { name, grant, ttl }, sender(signal)),
+    extend: (name, grant, ttl, signal) =>
+      database.run("postgres_ticket", { name, grant, ttl }, sender(signal), converse),
   };
 }
 

@@ -4,6 +4,7 @@ import { askDirectly } from "../direct-request.js";
 import { LeaseLostError, StoreError, closedError, isPermanent } from "../errors.js";
 import type { ScopeComparison, TicketContents } from "../generated/types.js";
 import type { HeldLease } from "../held-lease.js";
+import { lifetimeOf } from "../lifetime.js";
 import type { LockManager } from "../lock-manager.js";
 import { wasm } from "../module.js";
 import type { Store } from "../store.js";
@@ -95,9 +96,9 @@ function notPlain(lease: HeldLease): string | undefined {
 }
 
 function storeOf(given: Store | LockManager, { name }: TicketContents): Store {
-  const { lifetime, store } = Object(given) as Partial<LockManager>;
+  const lifetime = lifetimeOf(given);
   if (lifetime?.isClosed) throw closedError(name);
-  return lifetime ? store! : (given as Store);
+  return (lifetime?.store ?? given) as Store;
 }
 
 /** Checks the ticket's scope, and extends its grant. Returns the time left, unless the lease has ended. */

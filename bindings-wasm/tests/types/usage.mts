@@ -86,7 +86,7 @@ await locks.request("nightly", { steal: true }, () => {});
 }
 
 {
-  await using store = redis("redis://localhost");
+  const store = redis("redis://localhost");
   await using manager = new LockManager(store);
   await Promise.all([manager.close(), store.close()]);
 }

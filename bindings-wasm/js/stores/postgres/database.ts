@@ -50,14 +50,19 @@ const KINDS = {
 
 const databases = new WeakMap<object, Database>();
 
+/** A pool may be behind a `Proxy` that only intercepts reads. @internal */
+export function hasQuery(client: unknown): client is PostgresClient {
+  return typeof (client as PostgresClient | undefined)?.query === "function";
+}
+
 /** Returns the one `Database` of a client. @internal */
 export function databaseOf(client: PostgresClient | PostgresJs): Database {
-  if (typeof (client as PostgresClient)?.query !== "function" && !isPostgresJs(client)) {
+  if (!hasQuery(client) && !isPostgresJs(client)) {
     throw new TypeError(
       "expected new pg.Pool(…), the `sql` of postgres.js, or a PostgreSQL client with a query(text, values) method",
     );
   }
-  if (!databases.has(client)) databases.set(client, new Database("query" in client ? client : asPg(client)));
+  if (!databases.has(client)) databases.set(client, new Database(hasQuery(client) ? client : asPg(client)));
   return databases.get(client)!;
 }
 
@@ -87,11 +92,12 @@ export class Database {
     return this.isPool ? false : (this.#client.isInTransaction?.() ?? (status ? status !== "I" : undefined));
   }
 
-  /** Runs an operation. `query` sends one statement. */
+  /** Runs an operation. `query` sends one statement. `converse` is as in Redis's `RunOptions`. */
   async run<Name extends Operation>(
     operation: Name,
     question: Dialects[Name]["question"],
     query: (text: string, values: unknown[]) => PromiseLike<Result>,
+    converse: typeof run = run,
   ): Promise<Dialects[Name]["result"]> {
     let said: { code: string; text: string } | undefined;
     const send = async ({ text, values }: Dialects[Name]["send"]): Promise<SqlResponse> => {
@@ -108,7 +114,7 @@ export class Database {
       }
     };
     try {
-      return await run(operation, question, send);
+      return await converse(operation, question, send);
     } catch (error) {
       if (!said || !(error instanceof StoreError)) throw error;
       const kind = kindOf(`${said.code} ${said.text}`, KINDS);

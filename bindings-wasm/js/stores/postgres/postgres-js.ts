@@ -11,7 +11,7 @@ export interface PostgresJs {
 
 interface Sql {
   unsafe(text: string, values?: unknown[]): { raw(): PromiseLike<Result> } & PromiseLike<unknown>;
-  options?: { pass?: unknown; host?: string[]; port?: number[] };
+  options?: { pass?: unknown; host?: string[]; port?: number[]; transform?: { row?: { from?: unknown } } };
   /** Only the pool has it. */
   listen?(channel: string, notified: (payload: string) => void): Promise<{ unlisten(): Promise<unknown> }>;
   /** Only a transaction has it. */
@@ -35,8 +35,11 @@ export function isPostgresJs(client: unknown): client is PostgresJs {
 export function asPg(client: PostgresJs) {
   const sql = client as Sql;
   return {
-    // Raw rows do not pass through the application's `types` and `transform`.
+    // Raw rows do not pass through the application's `types`, nor its `transform` of columns and values.
     async query(text: string, values: unknown[] = []) {
+      if (sql.options?.transform?.row?.from) {
+        throw permanent("other", "the PostgreSQL client has `transform.row`: give Tenure a client without that option");
+      }
       const result = await sql.unsafe(text, values).raw();
       return { rows: result.map((row) => row.map((cell, at) => cell && parse(cell, result.columns![at]!.type))) };
     },

@@ -4,7 +4,7 @@ import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { Waiters } from "../waiters.js";
-import { type PostgresClient, databaseOf } from "./database.js";
+import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
 import { subscriber } from "./listen.js";
 import { type PostgresJs, postgresJsSubscriber } from "./postgres-js.js";
 
@@ -26,7 +26,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const database = databaseOf(client);
   const warn = storeWarner(options, []);
   const check = new SelfCheck(warn);
-  const subscribe = "query" in client ? subscriber(client, database) : postgresJsSubscriber(client);
+  const subscribe = hasQuery(client) ? subscriber(client, database) : postgresJsSubscriber(client);
   const waiters = subscribe && new Waiters(subscribe, warn);
 
   const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>

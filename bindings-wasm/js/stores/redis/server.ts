@@ -33,6 +33,8 @@ interface RunOptions {
   value?: string | Uint8Array | undefined;
   /** Sees each answer, and returns what the dialect gets in its place. */
   filter?: (answer: Answer) => Answer;
+  /** The caller's own, if it has the operation's module: the store may be from the package's other build. */
+  converse?: typeof run;
 }
 
 /** How long each node of a cluster has for its check, so that one that is down blocks no lock. In ms. */
@@ -80,7 +82,7 @@ export class RedisServer {
     operation: Name,
     question: Question<Name>,
     timeout: Timeout,
-    { checked, value, filter }: RunOptions,
+    { checked, value, filter, converse = run }: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const { name } = question;
     const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
@@ -109,7 +111,7 @@ export class RedisServer {
       };
       try {
         const asked = { keyspace: this.keyspace, ...question } as Dialects[Name]["question"];
-        const result = await run(operation, asked, send, last);
+        const result = await converse(operation, asked, send, last);
         // A second copy of a release finds the lease gone, which is no sign of a loss.
         const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
         return isRelease && last?.repeated ? ({ kind: "released" } as typeof result) : result;
