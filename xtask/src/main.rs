@@ -55,7 +55,7 @@ Test tiers
   ci                      every crate's tests on real servers, the bindings, lints and simulation
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, command,
-                          compat, package, wheel, examples, c, portability
+                          compat, package, wheel, forks, examples, c, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`
