@@ -1,11 +1,11 @@
-use std::{pin::pin, time::Duration};
+use std::pin::pin;
 
+use futures_lite::future::poll_once;
 use tenure_core::{
     DenyReason, Event, Failure, Input, Instant, Leader, Lease, LeaseConfig, Output, Reply, Token,
     Wait,
 };
 use tenure_store::{Inspection, Store as _};
-use tokio::time::timeout;
 
 use crate::{asking::*, container::Container};
 
@@ -131,7 +131,7 @@ async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
     let container = Container::new().await;
     let (store, lock) = (container.store().await, name("given up"));
     let mut acquiring = pin!(ask(&store, &lock, acquire(1)));
-    assert!(timeout(Duration::ZERO, &mut acquiring).await.is_err());
+    assert!(poll_once(&mut acquiring).await.is_none());
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
     acquiring.await.unwrap_err();
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);

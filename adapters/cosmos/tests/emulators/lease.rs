@@ -1,9 +1,9 @@
 use std::{pin::pin, time::Duration};
 
+use futures_lite::future::poll_once;
 use tenure_core::{Nonce, Reply, RequestKind, Token};
 use tenure_servers::Proxy;
 use tenure_store::{Inspection, Store as _};
-use tokio::time::timeout;
 
 use crate::{asking::*, service::Place};
 
@@ -86,7 +86,7 @@ async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
     for place in Place::in_each().await {
         let (store, lock) = (place.store().await, name("given up"));
         let mut acquiring = pin!(ask(&store, &lock, acquire(1)));
-        assert!(timeout(Duration::ZERO, &mut acquiring).await.is_err());
+        assert!(poll_once(&mut acquiring).await.is_none());
         assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
         acquiring.await.unwrap_err();
         assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
