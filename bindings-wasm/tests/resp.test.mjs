@@ -25,8 +25,7 @@ async function server(t, reply, login = "") {
     listening.close();
     for (const socket of sockets) socket.destroy();
   });
-  const { endpoint } = parseRedisUrl(`redis://${login}127.0.0.1:${listening.address().port}`);
-  const transport = new TcpTransport(endpoint, []);
+  const transport = new TcpTransport(parseRedisUrl(`redis://${login}127.0.0.1:${listening.address().port}`));
   const ask = async (signal = new AbortController().signal) =>
     (await transport.connect("", { signal })).send(["!"], { signal });
   return { ask, connections: () => sockets.length };

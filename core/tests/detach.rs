@@ -1,4 +1,4 @@
-//! Handing a lease over.
+//! Handing a lease over (S45).
 
 use core::task::Poll;
 

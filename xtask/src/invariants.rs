@@ -74,6 +74,6 @@ mod tests {
 
     #[test]
     fn all_numbers_are_asked_for() {
-        assert_eq!(numbers().count(), 69);
+        assert_eq!(numbers().count(), 70);
     }
 }

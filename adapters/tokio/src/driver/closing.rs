@@ -12,7 +12,10 @@ use tokio::time::{Instant, sleep};
 use super::schedulers;
 use crate::{engine::Milestone, process::fork::PerProcess};
 
-static DELAYS: PerProcess<Mutex<Vec<Weak<Arc<dyn Store>>>>> = PerProcess::new();
+/// It upgrades for as long as its [`DelayClose`] exists.
+type Delay = Weak<Arc<dyn Store>>;
+
+static DELAYS: PerProcess<Mutex<Vec<Delay>>> = PerProcess::new();
 
 /// Makes the closing of a store wait for as long as it exists, within the same bound as a release.
 pub(crate) struct DelayClose {

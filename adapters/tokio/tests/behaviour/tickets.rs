@@ -1,4 +1,4 @@
-//! Detaching a lease while requests fail or wait, and using its ticket.
+//! Detaching a lease while requests fail or wait, and using its ticket (S45).
 
 use std::{pin::pin, time::Duration};
 
