@@ -68,17 +68,18 @@ async fn run(store: &'static Entry, seed: u64) -> Result<()> {
     scene.kill_the_last().await?;
     // The others live: the end of a process would clear away what it had forgotten.
     let clients = scene.living.len();
-    scene.nothing_remains(Allowed { clients, spare_leases: 0 }).await.context("after the kills")?;
+    let allowed = Allowed { clients, spare_leases: 0, sessions: clients };
+    scene.nothing_remains(allowed).await.context("after the kills")?;
 
     let living = scene.living.clone();
     let from = scene.begin(CALM, &living).await?;
     scene.all_said(from, &living, Act::Ends).await?;
     // One that is given up may not be back yet when the next attempt begins.
-    let spare_leases = clients * CALM.waiters * 3;
-    scene.nothing_remains(Allowed { clients, spare_leases }).await.context("within a term")?;
+    let allowed = Allowed { spare_leases: clients * CALM.waiters * 3, ..allowed };
+    scene.nothing_remains(allowed).await.context("within a term")?;
 
     scene.crew.workers.iter_mut().for_each(|client| client.process.stdin = None);
-    scene.nothing_remains(Allowed { clients: 0, spare_leases }).await.context("without stores")?;
+    scene.nothing_remains(Allowed { clients: 0, ..allowed }).await.context("without stores")?;
     for client in living {
         ensure!(scene.crew.workers[client].process.try_wait()?.is_none(), "a client has ended");
     }
@@ -145,7 +146,7 @@ impl Scene {
         let signs =
             remains::signs_of_use(self.store).context("nothing counts what is in this store")?;
         let all_seen = |found: &str| signs.iter().all(|sign| found.contains(sign));
-        let seen = self.count_until(Allowed { clients: 0, spare_leases: 0 }, all_seen).await;
+        let seen = self.count_until(Allowed::default(), all_seen).await;
         seen.with_context(|| format!("a count that misses one of {signs:?} now shows nothing"))?;
         self.crew.workers[victim].signal(Signal::KILL);
         Ok(())

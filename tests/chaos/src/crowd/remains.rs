@@ -20,12 +20,14 @@ use crate::{
 };
 
 /// What there may be besides what keeps the token.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Allowed {
     /// Each is connected, and hears of releases.
     pub(super) clients: usize,
     /// Of etcd, without a key: kept for the next acquire, until their terms end.
     pub(super) spare_leases: usize,
+    /// Of ZooKeeper, without a node or a connection: a dropped store leaves its session to expire.
+    pub(super) sessions: usize,
 }
 
 /// What must be found while a client holds the lock and waits for it. `None` for emulators and stand-ins: their
@@ -181,7 +183,10 @@ impl Remains {
     async fn zookeeper(&mut self, port: u16) -> Result<()> {
         let metrics = block_in_place(|| ask(port, "mntr"))?;
         self.at_most(0, "watches", figure(&metrics, "zk_watch_count")?);
-        self.at_most(self.allowed.clients, "sessions", figure(&metrics, "zk_global_sessions")?);
+        self.at_most(self.allowed.sessions, "sessions", figure(&metrics, "zk_global_sessions")?);
+        // The request for the metrics has one too.
+        let connections = figure(&metrics, "zk_num_alive_connections")?.saturating_sub(1);
+        self.at_most(self.allowed.clients, "connections", connections);
         let client = Client::connect(&format!("127.0.0.1:{port}")).await?;
         let nodes = client.list_children("/").await?;
         self.only(&["zookeeper"], "the node", nodes.iter().map(String::as_str));
