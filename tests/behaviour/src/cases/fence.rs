@@ -56,10 +56,16 @@ async fn of_tokens_that_race_none_is_admitted_after_a_higher_one(ground: &Ground
                 let (client, resource) = (client.clone(), resource.clone());
                 racing.spawn(async move {
                     let fences = client.fences().context("there is no fence")?;
-                    match fences.admit(&resource, token).await {
-                        Ok(()) | Err(FenceError::Stale(_)) => Ok(()),
-                        Err(error) => Err(anyhow::Error::from(error)),
+                    // A store that compares and swaps may give up when others keep getting in first.
+                    // That cannot happen more often than there are others.
+                    for _ in 0..2 * TOKENS {
+                        match fences.admit(&resource, token).await {
+                            Ok(()) | Err(FenceError::Stale(_)) => return Ok(()),
+                            Err(FenceError::Store(error)) if is_refused_for_now(&error) => {}
+                            Err(error) => bail!(error),
+                        }
                     }
+                    bail!("token {token} was refused every time")
                 });
             }
         }
@@ -71,6 +77,10 @@ async fn of_tokens_that_race_none_is_admitted_after_a_higher_one(ground: &Ground
         is_stale(fences, &resource, TOKENS - 1, TOKENS).await?;
     }
     Ok(())
+}
+
+fn is_refused_for_now(error: &tenure::StoreError) -> bool {
+    matches!(error.failure(), tenure::Failure::Refused { permanent: false, .. })
 }
 
 async fn is_stale(fences: &dyn Fences, resource: &[u8], offered: u64, highest: u64) -> Result<()> {
