@@ -151,7 +151,7 @@ test("only the opener of a connection closes it", limit, async () => {
   assert.equal(await isFree(store, "b"), true);
   await store.close();
   await assert.rejects(new RedisFence(store, "orders").install(1n), /the store was closed/);
-  await assert.rejects(list(store)[Symbol.asyncIterator]().next(), /the store was closed/);
+  await assert.rejects(async () => list(store)[Symbol.asyncIterator]().next(), /the store was closed/);
   await until(async () => (await connections()) === 0);
 });
 

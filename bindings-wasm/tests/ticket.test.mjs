@@ -11,7 +11,7 @@ import pg from "pg";
 import connect from "postgres";
 import { createClient } from "redis";
 import { Election } from "tenure/election";
-import { status } from "tenure/admin";
+import { breakLock, status } from "tenure/admin";
 import { memory } from "tenure/memory";
 import { postgres } from "tenure/postgres";
 import { LockManager, StoreError, redis } from "tenure/redis";
@@ -190,11 +190,13 @@ test("a ticket's text is not shown, and bad input is refused", limit, async () =
   for (const bad of [0, -1, NaN, Infinity]) await assert.rejects(extend(store, ticket, { ttl: bad }), RangeError);
 });
 
-test("a closed store refuses tickets, although its client is open", limit, async () => {
+test("a closed store refuses tickets and administration, although its client is open", limit, async () => {
   const store = postgres(pool, quiet);
   const ticket = await detach(await manager(store).acquire("closed"));
   await store.close();
   for (const use of [extend, release]) await assert.rejects(use(store, ticket), /was closed/);
+  await assert.rejects(status(store, "closed"), /was closed/);
+  await assert.rejects(breakLock(store, "closed", ticket.token), /was closed/);
   assert.equal(await release(postgres(pool, quiet), ticket), true);
 });
 

@@ -2,7 +2,9 @@
 import { derivedName } from "../access.js";
 import { toName } from "../arguments.js";
 import { isPermanent } from "../errors.js";
+import { lifetimeOf } from "../lifetime.js";
 import type { Store } from "../store.js";
+import { permanent } from "../stores/failures.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
 import { type StoreOptions, warner } from "../stores/self-check.js";
@@ -65,6 +67,7 @@ export async function breakLock(store: Store, name: string, token: Token, option
 }
 
 function backendOf(store: Store, signal: AbortSignal | undefined): Backend {
+  if (lifetimeOf(store)?.isClosed) throw permanent("other", "the store was closed");
   const { redis, postgres } = store?.backend ?? {};
   if (redis) return redisBackend(redis as RedisServer, signal);
   if (postgres) return postgresBackend(postgres as Database, signal);
