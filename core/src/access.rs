@@ -27,8 +27,9 @@ pub enum Access {
 }
 
 impl Access {
-    /// The highest limit of a semaphore.
-    pub const MAX_LIMIT: u32 = 64;
+    /// The highest limit of a semaphore. Each permit is a reader, and a stored list of readers has
+    /// this many entries.
+    pub const MAX_LIMIT: u32 = 128;
 
     /// Returns the plan for a store that has this way of `waiting`, or `None` if a permit's limit is
     /// out of range. A store `needs_turnstile` if it has readers, and does not itself queue them
@@ -121,6 +122,13 @@ pub struct SlotPlan {
 }
 
 impl SlotPlan {
+    /// Returns the arrival of a caller that has waited behind others of its own process. It comes just
+    /// after their release, so it would otherwise overtake the waiters of other processes (L13).
+    #[must_use]
+    pub const fn arrival_after_local_wait(&self) -> Arrival {
+        Arrival::InspectQueue
+    }
+
     fn new(limit: u32, waiting: Waiting) -> Self {
         let few = limit <= FEW_SLOTS;
         let arrival = match waiting {

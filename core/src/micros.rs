@@ -9,6 +9,7 @@ impl Micros {
     pub(crate) const ZERO: Self = Self(0);
 
     /// What is left of a microsecond is dropped: towards an earlier end.
+    #[cfg_attr(target_os = "none", inline(never))] // Each copy is large on a 32-bit processor.
     pub(crate) const fn of(span: Duration) -> Self {
         let micros = span.as_secs().saturating_mul(1_000_000);
         Self(micros.saturating_add(span.subsec_micros() as u64))

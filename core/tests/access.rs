@@ -27,11 +27,11 @@ fn readers_wait_behind_the_turnstile_exactly_where_writers_take_it() {
 }
 
 #[test]
-fn a_semaphore_has_from_one_to_sixty_four_slots() {
-    for limit in (0..70).chain([u32::MAX]) {
+fn a_semaphore_has_from_1_to_128_slots() {
+    for limit in (0..135).chain([u32::MAX]) {
         let plan = permit(limit, false).plan(true, Waiting::Poll);
         let slots = plan.map(|plan| plan.slots.unwrap().limit);
-        assert_eq!(slots, (1..=64).contains(&limit).then_some(limit));
+        assert_eq!(slots, (1..=128).contains(&limit).then_some(limit));
     }
 }
 

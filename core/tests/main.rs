@@ -19,6 +19,7 @@ mod election;
 mod fences;
 mod outcomes;
 mod period;
+mod permit;
 mod queue;
 mod quorum;
 mod quorum_renewal;

@@ -51,7 +51,7 @@ fn names_and_errors_say_what_they_are() {
 
 #[test]
 fn the_longest_term_is_a_year_and_the_bounds_belong_to_the_range() {
-    assert_eq!(LeaseConfig::MAX_TERM, Duration::from_hours(365 * 24));
+    assert_eq!(LeaseConfig::MAX_TERM, Duration::from_secs(365 * 24 * 3600));
     let longest = LeaseConfig::builder().term(LeaseConfig::MAX_TERM);
     assert!(longest.build().is_ok());
     assert!(longest.term(LeaseConfig::MAX_TERM + Duration::from_nanos(1)).build().is_err());

@@ -92,12 +92,12 @@ impl Debts {
             return None;
         }
         let due = |entry: &Option<Debt>| entry.filter(|debt| debt.retry_at <= now);
-        let (due, _) = self
+        let (_, due) = self
             .entries
             .iter()
             .enumerate()
-            .filter_map(|(place, entry)| Some((place, due(entry)?)))
-            .min_by_key(|(_, debt)| (!debt.asked, debt.tries))?;
+            .filter_map(|(place, entry)| due(entry).map(|debt| ((!debt.asked, debt.tries), place)))
+            .min()?;
         last_first(self.entries.get_mut(..=due)?);
         let debt = self.entries.first_mut()?.as_mut()?;
         debt.retry_at = Instant::NEVER;

@@ -341,7 +341,7 @@ impl Lease {
         if !matches!(reply, Reply::Released | Reply::Gone) {
             return self.release_failed(Failure::Unknown);
         }
-        if reply == Reply::Gone
+        if matches!(reply, Reply::Gone)
             && let Phase::Ending { deadline } = self.phase
             && self.now < deadline
             && self.debts.sent_once().is_some_and(|debt| debt.asked)

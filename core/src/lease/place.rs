@@ -81,7 +81,7 @@ impl Lease {
         }
     }
 
-    /// The place is released and taken anew under a fresh nonce.
+    /// The place is released and taken again under a fresh nonce.
     fn place_lost(&mut self, undo: Undo) {
         let retry = self.next_poll(None);
         self.start_over(retry, Some(undo));

@@ -331,7 +331,7 @@ impl Lease {
     }
 
     pub(super) fn watch_answered(&mut self, reply: Reply) {
-        if reply == Reply::Watching {
+        if matches!(reply, Reply::Watching) {
             // What happened between the last look and the watch was not hinted at.
             self.look_now();
         } else {

@@ -28,8 +28,8 @@ async fn live(firmware: &OsStr) -> Result<()> {
     let server = redis::start(&[])?;
     let line = Proxy::before(server.port()).await?;
     let store = RedisStore::connect(&url("redis", &[server.port()])).await?;
-    let valve = Lock::builder(store.clone(), "valve").term(TERM).build()?;
-    let shift = Lock::builder(store, "shift").term(TERM).build()?;
+    let valve = Lock::builder(store.clone(), "valve").ttl(TERM).build()?;
+    let shift = Lock::builder(store, "shift").ttl(TERM).build()?;
 
     let on_duty = shift.acquire().await?;
     let mut device = Device::start(firmware, line.port())?;

@@ -129,7 +129,7 @@ pub const ROWS: &[Row] = &[
     Row { name: "tokens: one round with a guess", ..well(World::Tokens(&GUESS)) },
     Row { name: "tokens: two phases", ..well(World::Tokens(&TWO_PHASES)) },
     Row {
-        name: "tokens: two phases, whoever owns the key",
+        name: "tokens: two phases, without checking the owner",
         ..well(World::Tokens(&NO_OWNER_CHECK))
     },
     Row {

@@ -11,6 +11,7 @@ pub(super) struct Undoing {
     lapse: Micros,
     attempt: Micros,
     session: bool,
+    /// Whether a refused release must be retried (L12).
     retry_refusals: bool,
     quorum: bool,
     majority: usize,

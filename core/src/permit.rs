@@ -1,0 +1,147 @@
+//! A permit as one lease, for stores that can take a slot and the shared hold in one step.
+
+use core::time::Duration;
+
+use crate::{Nonce, Reply, RequestKind, Token};
+
+/// Translates between a [`Lease`](crate::Lease) and a store that executes [`PermitRequest`]s.
+///
+/// The lease is one [`Role::Slot`](crate::Role::Slot) and a shared grant of the name, whose nonce and
+/// token are the lease's. The store keeps both as it keeps separate leases, so
+/// clients that acquire them one after the other share the same limit (S38).
+///
+/// # Examples
+///
+/// ```
+/// use core::time::Duration;
+/// use tenure_core::{Nonce, PermitLease, PermitReply, Promise, Reply, RequestKind, SlotGrant, Token};
+///
+/// let (nonce, term) = (Nonce::from_bytes([7; 16]), Duration::from_secs(30));
+/// let mut permit = PermitLease::new(4, 2, false);
+/// let acquire = permit.request(RequestKind::Acquire { nonce, term, block: false });
+/// assert!(acquire.slots().eq([2, 3, 0, 1]));
+///
+/// let reply = Reply::Granted { nonce, token: Token::MIN, promise: Promise::Term(term) };
+/// let slot = Some(SlotGrant { number: 3, token: Token::MAX });
+/// assert_eq!(permit.reply(PermitReply { reply, slot }), reply);
+/// assert_eq!(permit.slot(), slot);
+/// assert!(permit.request(RequestKind::Renew { nonce, term }).slots().eq([3]));
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PermitLease {
+    limit: u32,
+    first: u32,
+    holds_queue: bool,
+    /// The nonce of the latest acquire. The lease accepts a grant for no other.
+    attempt: Option<Nonce>,
+    /// What that nonce was granted, with the token of the shared grant.
+    grant: Option<(SlotGrant, Token)>,
+}
+
+/// A lease's request, for a slot and the shared grant together.
+///
+/// | Request | What the store does, atomically |
+/// |---|---|
+/// | `Acquire` | Uses the slot that the lease already has, or else the first free one. It is `Busy` if the shared grant is, while the [`Role::Turnstile`](crate::Role::Turnstile) is held, or if it would take the last free slot while another client holds the [`Role::Queue`](crate::Role::Queue) (L13) |
+/// | `Renew`, `Release` | Applies it to each part that the lease has. It is `Gone` unless the lease has both |
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct PermitRequest {
+    /// The lease's own request.
+    pub kind: RequestKind,
+    /// The semaphore's limit.
+    pub limit: u32,
+    /// The first slot to look at.
+    pub first: u32,
+    /// How many slots to look at. Slot 0 follows the last one.
+    pub count: u32,
+    /// Whether the caller may take the last free slot even if the queue is held.
+    pub holds_queue: bool,
+}
+
+/// A store's reply to a [`PermitRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "stores build it")]
+pub struct PermitReply {
+    /// The reply for the lease. A grant has the token of the shared grant.
+    pub reply: Reply,
+    /// The slot, if the reply is a grant.
+    pub slot: Option<SlotGrant>,
+}
+
+/// The slot of a permit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(clippy::exhaustive_structs, reason = "stores build it")]
+pub struct SlotGrant {
+    /// Its number, counted from 0.
+    pub number: u32,
+    /// The token from the slot's counter.
+    pub token: Token,
+}
+
+impl PermitLease {
+    /// The longest TTL with which a waiter holds the [`Role::Queue`](crate::Role::Queue). It reserves a
+    /// slot, and protects no work, so a dead waiter should not keep it for long.
+    pub const QUEUE_TTL: Duration = Duration::from_secs(3);
+
+    /// Creates the state for one acquire, which looks at the slot `first` before the others. Pass
+    /// `holds_queue` also for a caller that cannot wait: a try takes any free slot.
+    #[must_use]
+    pub fn new(limit: u32, first: u32, holds_queue: bool) -> Self {
+        let first = first.checked_rem(limit).unwrap_or(0);
+        Self { limit, first, holds_queue, attempt: None, grant: None }
+    }
+
+    /// Returns the nonce that holds the slot of the lease `nonce`. It differs from that of the shared
+    /// grant, because a store may keep what it knows about a holder under the nonce alone.
+    #[must_use]
+    pub fn slot_nonce(nonce: Nonce) -> Nonce {
+        Nonce::from_bytes(nonce.to_bytes().map(|byte| !byte))
+    }
+
+    /// Returns what to send for a request of the lease. Call it in the order of the requests.
+    pub fn request(&mut self, kind: RequestKind) -> PermitRequest {
+        let is_acquire = matches!(kind, RequestKind::Acquire { .. });
+        if is_acquire && self.attempt != Some(kind.nonce()) {
+            (self.attempt, self.grant) = (Some(kind.nonce()), None);
+        }
+        // A renewal of any other slot would not cover the one that the holder relies on.
+        let known = self.slot().filter(|_| !is_acquire && self.attempt == Some(kind.nonce()));
+        let (first, count) = known.map_or((self.first, self.limit), |slot| (slot.number, 1));
+        PermitRequest { kind, limit: self.limit, first, count, holds_queue: self.holds_queue }
+    }
+
+    /// Returns what to pass to the lease for a reply of the store.
+    ///
+    /// If a repeated acquire was granted anything other than the first one, it counts as busy, so that
+    /// [`slot`](Self::slot) is right whichever reply the lease accepts.
+    pub fn reply(&mut self, PermitReply { reply, slot }: PermitReply) -> Reply {
+        let Reply::Granted { nonce, token, .. } = reply else { return reply };
+        if self.attempt != Some(nonce) {
+            return reply;
+        }
+        match slot.filter(|slot| slot.number < self.limit) {
+            Some(slot) if *self.grant.get_or_insert((slot, token)) == (slot, token) => reply,
+            Some(_) | None => Reply::Busy { retry_after: None, holder: None },
+        }
+    }
+
+    /// Returns the slot, once the lease has been granted.
+    #[must_use]
+    pub fn slot(&self) -> Option<SlotGrant> {
+        self.grant.map(|(slot, _)| slot)
+    }
+}
+
+impl PermitRequest {
+    /// Returns the slots to look at, in order.
+    pub fn slots(&self) -> impl Iterator<Item = u32> + use<> {
+        (self.first..self.limit).chain(0..self.first).take(self.count as usize)
+    }
+}
+
+impl From<Reply> for PermitReply {
+    fn from(reply: Reply) -> Self {
+        Self { reply, slot: None }
+    }
+}

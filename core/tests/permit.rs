@@ -1,0 +1,70 @@
+//! A permit as one lease: which slots its requests name, and which grant it keeps.
+
+use core::time::Duration;
+
+use tenure_core::{Nonce, PermitLease, PermitReply, Promise, Reply, RequestKind, SlotGrant, Token};
+
+const TTL: Duration = Duration::from_secs(30);
+const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
+
+const fn nonce(byte: u8) -> Nonce {
+    Nonce::from_bytes([byte; 16])
+}
+
+const fn acquire(byte: u8) -> RequestKind {
+    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
+}
+
+fn granted(byte: u8, shared: u64, number: u32, token: u64) -> PermitReply {
+    let (shared, token) = (Token::new(shared).unwrap(), Token::new(token).unwrap());
+    let reply = Reply::Granted { nonce: nonce(byte), token: shared, promise: Promise::Term(TTL) };
+    PermitReply { reply, slot: Some(SlotGrant { number, token }) }
+}
+
+fn slots(permit: &mut PermitLease, request: RequestKind) -> Vec<u32> {
+    permit.request(request).slots().collect()
+}
+
+#[test]
+fn only_a_lease_whose_slot_is_known_names_one_slot() {
+    let mut permit = PermitLease::new(3, 1, false);
+    let release = |byte| RequestKind::Release { nonce: nonce(byte) };
+    assert_eq!(slots(&mut permit, acquire(1)), [1, 2, 0]);
+    assert_eq!(slots(&mut permit, release(1)), [1, 2, 0]);
+    permit.request(acquire(2));
+    permit.reply(granted(2, 7, 0, 3));
+    assert_eq!(slots(&mut permit, RequestKind::Renew { nonce: nonce(2), term: TTL }), [0]);
+    assert_eq!(slots(&mut permit, release(2)), [0]);
+    assert_eq!(slots(&mut permit, release(1)), [1, 2, 0]);
+    assert_eq!(slots(&mut permit, acquire(2)), [1, 2, 0]);
+}
+
+#[test]
+fn a_late_grant_of_an_earlier_attempt_reaches_the_lease_but_is_not_its_slot() {
+    let mut permit = PermitLease::new(3, 0, false);
+    permit.request(acquire(1));
+    permit.reply(granted(1, 5, 0, 1));
+    permit.request(acquire(2));
+    assert_eq!(permit.slot(), None);
+    let (current, late) = (granted(2, 7, 1, 3), granted(1, 5, 0, 1));
+    for grant in [late, current, late] {
+        assert_eq!(permit.reply(grant), grant.reply);
+    }
+    assert_eq!(permit.slot(), current.slot);
+}
+
+#[test]
+fn a_repeat_counts_only_if_it_was_granted_the_same() {
+    let mut permit = PermitLease::new(3, 0, false);
+    permit.request(acquire(1));
+    let first = granted(1, 5, 0, 1);
+    for invalid in [granted(1, 5, 3, 1), first.reply.into()] {
+        assert_eq!(permit.reply(invalid), BUSY);
+    }
+    permit.reply(first);
+    permit.request(acquire(1));
+    for other in [granted(1, 6, 0, 1), granted(1, 5, 1, 1), granted(1, 5, 0, 2)] {
+        assert_eq!(permit.reply(other), BUSY);
+    }
+    assert_eq!((permit.reply(first), permit.slot()), (first.reply, first.slot));
+}
