@@ -1,4 +1,5 @@
 //! The integration tests of the dialects, in one binary.
 
+mod permits;
 mod readers;
 mod resp;

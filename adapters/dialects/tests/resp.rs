@@ -34,6 +34,9 @@ fn values_are_read() {
     assert_eq!(read(b"-ERR no\r\n"), Value::Error(b"ERR no"));
     assert_eq!(read(b"!6\r\nERR\r\nx\r\n"), Value::Error(b"ERR\r\nx"));
     assert_eq!(read(b":-42\r\n"), Value::Integer(-42));
+    assert_eq!(read(b":+042\r\n"), Value::Integer(42));
+    assert_eq!(read(b":9223372036854775807\r\n"), Value::Integer(i64::MAX));
+    assert_eq!(read(b":-9223372036854775808\r\n"), Value::Integer(i64::MIN));
     assert_eq!(read(b"$5\r\nhe\r\no\r\n"), Value::Text(b"he\r\no"));
     assert_eq!(read(b"$-1\r\n"), Value::Null);
     assert_eq!(read(b"*-1\r\n"), Value::Null);
@@ -82,6 +85,11 @@ fn what_is_no_resp_is_refused() {
         b"%9223372036854775807\r\n",
         b":1.5\r\n",
         b":\r\n",
+        b":-\r\n",
+        b":-+1\r\n",
+        b":9223372036854775808\r\n",
+        b":-9223372036854775809\r\n",
+        b":18446744073709551616\r\n",
         b"+a\rb\r\n",
         b"#x\r\n",
         b"_x\r\n",

@@ -102,22 +102,18 @@ pub const fn family(key: Key) -> i64 {
 
 /// Starts acquiring `lock` and drawing its token.
 ///
-/// With `block`, the server waits for the lock and the result is `Busy` after `patience` (at least
-/// 1 ms; `None` uses the session's `lock_timeout`). Without it, `patience` only limits the wait for
+/// With `block`, the server waits for the lock and the result is `Busy` after `timeout` (at least
+/// 1 ms; `None` uses the session's `lock_timeout`). Without it, `timeout` only limits the wait for
 /// a new block of tokens.
 ///
-/// Keep `patience` below the server's `deadlock_timeout`, and continue with [`keep_waiting`]. A
+/// Keep `timeout` below the server's `deadlock_timeout`, and continue with [`keep_waiting`]. A
 /// waiting statement has a snapshot, so a long wait deadlocks with a holder that runs
 /// `CREATE INDEX CONCURRENTLY`.
 ///
 /// Dropping the conversation does not end the wait: cancel the statement and close the session.
 #[must_use]
-pub fn acquire(
-    lock: &[u8],
-    block: bool,
-    patience: Option<Duration>,
-) -> (Acquire, Step<'_, Locked>) {
-    EXCLUSIVE.acquire(lock, block, patience)
+pub fn acquire(lock: &[u8], block: bool, timeout: Option<Duration>) -> (Acquire, Step<'_, Locked>) {
+    EXCLUSIVE.acquire(lock, block, timeout)
 }
 
 /// Like [`acquire`], for a reader. It is refused, or waits, while a writer waits for the lock.
@@ -125,24 +121,24 @@ pub fn acquire(
 pub fn acquire_shared(
     lock: &[u8],
     block: bool,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 ) -> (Acquire, Step<'_, Locked>) {
-    SHARED.acquire(lock, block, patience)
+    SHARED.acquire(lock, block, timeout)
 }
 
-/// Waits for `lock` again, for at most `patience`, after a blocking [`acquire`] returned `Busy`.
+/// Waits for `lock` again, for at most `timeout`, after a blocking [`acquire`] returned `Busy`.
 ///
 /// Unlike `acquire`, it writes no error to the server's log when the wait times out, so it can be
 /// repeated indefinitely. It takes one more round trip after the lock becomes free.
 #[must_use]
-pub fn keep_waiting(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locked>) {
-    EXCLUSIVE.keep_waiting(lock, patience)
+pub fn keep_waiting(lock: &[u8], timeout: Duration) -> (Acquire, Step<'_, Locked>) {
+    EXCLUSIVE.keep_waiting(lock, timeout)
 }
 
 /// Like [`keep_waiting`], after [`acquire_shared`].
 #[must_use]
-pub fn keep_waiting_shared(lock: &[u8], patience: Duration) -> (Acquire, Step<'_, Locked>) {
-    SHARED.keep_waiting(lock, patience)
+pub fn keep_waiting_shared(lock: &[u8], timeout: Duration) -> (Acquire, Step<'_, Locked>) {
+    SHARED.keep_waiting(lock, timeout)
 }
 
 /// Starts checking that the session of a grant is alive. `backend` comes from [`Locked::Granted`].
@@ -216,33 +212,33 @@ impl Mode {
         &self,
         lock: &'a [u8],
         block: bool,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> (Acquire, Step<'a, Locked>) {
-        let patience = patience.map_or(0, millis);
+        let timeout = timeout.map_or(0, millis);
         let (key, step) = match Key::checked(lock) {
             Ok(key) => {
                 let [number, marks] = [key.number().into(), mark(key, 0)];
-                let statement = match (block, patience) {
+                let statement = match (block, timeout) {
                     (true, 0) => Statement::new(self.lock, [number, marks]),
-                    (true, _) => Statement::new(self.lock_within, [number, marks, patience.into()]),
-                    (false, _) => Statement::new(self.try_lock, [number, marks, patience.into()]),
+                    (true, _) => Statement::new(self.lock_within, [number, marks, timeout.into()]),
+                    (false, _) => Statement::new(self.try_lock, [number, marks, timeout.into()]),
                 };
                 (key, Step::Send(statement))
             }
             Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
         };
-        (Acquire { wait: self.wait, key, patience, asked: Asked::Lock { block } }, step)
+        (Acquire { wait: self.wait, key, timeout, asked: Asked::Lock { block } }, step)
     }
 
-    fn keep_waiting<'a>(&self, lock: &'a [u8], patience: Duration) -> (Acquire, Step<'a, Locked>) {
-        let patience = millis(patience);
+    fn keep_waiting<'a>(&self, lock: &'a [u8], timeout: Duration) -> (Acquire, Step<'a, Locked>) {
+        let timeout = millis(timeout);
         let (key, step) = match Key::checked(lock) {
             Ok(key) => {
-                (key, Step::Send(Statement::new(WANT, [key.number().into(), patience.into()])))
+                (key, Step::Send(Statement::new(WANT, [key.number().into(), timeout.into()])))
             }
             Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
         };
-        (Acquire { wait: self.wait, key, patience, asked: Asked::Want }, step)
+        (Acquire { wait: self.wait, key, timeout, asked: Asked::Want }, step)
     }
 }
 
@@ -285,7 +281,7 @@ impl Locked {
 pub struct Acquire {
     wait: &'static str,
     key: Key,
-    patience: i64,
+    timeout: i64,
     asked: Asked,
 }
 
@@ -337,7 +333,7 @@ impl<'a> Conversation<'a> for Acquire {
                     return Step::Done(Ok(Locked::Granted { token: drawn, backend }));
                 }
                 (Some(drawn), Some(_), Asked::Lock { .. } | Asked::Claim) => {
-                    (Asked::Token, next_token(self.key, self.patience, drawn))
+                    (Asked::Token, next_token(self.key, self.timeout, drawn))
                 }
                 _ => undo(Undoing::Garbled),
             },
@@ -501,8 +497,8 @@ fn mark(key: Key, token: u64) -> Param<'static> {
     ((family(key) << BITS) | (token & ((1 << BITS) - 1)).cast_signed()).into()
 }
 
-fn next_token(key: Key, patience: i64, drawn: Token) -> Statement<'static> {
-    Statement::new(NEXT_TOKEN, [mark(key, drawn.get()), mark(key, 0), patience.into()])
+fn next_token(key: Key, timeout: i64, drawn: Token) -> Statement<'static> {
+    Statement::new(NEXT_TOKEN, [mark(key, drawn.get()), mark(key, 0), timeout.into()])
 }
 
 fn undo_of(key: Key) -> Statement<'static> {

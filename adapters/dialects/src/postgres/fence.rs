@@ -20,18 +20,18 @@ use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::tok
 /// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any client
 /// that may do this can lock all others out.
 ///
-/// The server waits up to `patience` (at least 1 ms) for an admitted write to commit. In the
+/// The server waits up to `timeout` (at least 1 ms) for an admitted write to commit. In the
 /// caller's own transaction pass `None`, which uses the session's `lock_timeout`.
 #[must_use]
 pub fn install(
     resource: &[u8],
     token: Token,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 ) -> (Offer, Step<'_, Verdict>) {
     let (key, step) = match Key::checked(resource) {
         Ok(key) => {
-            let patience = patience.map_or(0, millis);
-            let values = [key.into(), resource.into(), token.into(), patience.into()];
+            let timeout = timeout.map_or(0, millis);
+            let values = [key.into(), resource.into(), token.into(), timeout.into()];
             (key, Step::Send(Statement::new(include_str!("fence_raise.sql"), values)))
         }
         Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
@@ -44,9 +44,9 @@ pub fn install(
 pub fn admit(
     resource: &[u8],
     token: Token,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 ) -> (Offer, Step<'_, Verdict>) {
-    install(resource, token, patience)
+    install(resource, token, timeout)
 }
 
 /// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
@@ -55,10 +55,10 @@ pub fn admit(
 pub fn install_read(
     resource: &[u8],
     token: ReadToken,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 ) -> (ReadCheck, Step<'_, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
-        let values = [key.into(), resource.into(), token.into(), patience.map_or(0, millis).into()];
+        let values = [key.into(), resource.into(), token.into(), timeout.map_or(0, millis).into()];
         Statement::new(include_str!("fence_install_read.sql"), values)
     })
 }

@@ -41,7 +41,7 @@ macro_rules! held {
     };
 }
 
-/// Starts publishing `value` for `leader`. The server waits up to `patience` (at least 1 ms) for
+/// Starts publishing `value` for `leader`. The server waits up to `timeout` (at least 1 ms) for
 /// the value's row.
 #[must_use]
 pub fn proclaim<'a>(
@@ -49,7 +49,7 @@ pub fn proclaim<'a>(
     lock: &'a [u8],
     leader: Leader,
     value: &'a [u8],
-    patience: Duration,
+    timeout: Duration,
 ) -> (Proclaim, Step<'a, bool>) {
     let step = match Key::checked(lock) {
         Ok(key) => {
@@ -69,7 +69,7 @@ pub fn proclaim<'a>(
                     edition,
                     value.into(),
                     token.into(),
-                    millis(patience).into(),
+                    millis(timeout).into(),
                 ],
             ))
         }

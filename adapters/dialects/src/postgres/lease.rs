@@ -19,13 +19,13 @@ const INSPECT: &str = include_str!("inspect.sql");
 
 /// Starts executing a state machine's `request` for `lock`.
 ///
-/// The server waits up to `patience` (at least 1 ms) for the lease's row, so a stalled peer causes
-/// a retryable error instead of a timeout.
+/// The server waits up to `timeout` (at least 1 ms) for the lease's row, so a stalled peer causes
+/// a retryable error instead of a request without a reply.
 ///
 /// The driver handles `Watch` and `Unwatch` itself, by listening on [`CHANNEL`](super::CHANNEL).
 #[must_use]
-pub fn start(lock: &[u8], request: RequestKind, patience: Duration) -> (Lease, Step<'_, Reply>) {
-    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, patience)
+pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, Step<'_, Reply>) {
+    Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, timeout)
 }
 
 /// Starts reading the state of `lock` without acquiring it.
@@ -48,9 +48,9 @@ impl Lease {
         texts: [&'static str; 3],
         lock: &'a [u8],
         request: RequestKind,
-        patience: Duration,
+        timeout: Duration,
     ) -> (Self, Step<'a, Reply>) {
-        let step = match statement(texts, lock, request, patience) {
+        let step = match statement(texts, lock, request, timeout) {
             Ok(statement) => Step::Send(statement),
             Err(trouble) => Step::Done(Err(trouble)),
         };
@@ -78,19 +78,18 @@ fn statement<'a>(
     [acquire, renew, release]: [&'static str; 3],
     lock: &'a [u8],
     request: RequestKind,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Statement<'a>, Trouble> {
     let key = Key::checked(lock)?.into();
-    let patience = millis(patience).into();
+    let timeout = millis(timeout).into();
     Ok(match request {
-        RequestKind::Acquire { nonce, term, block: false } => Statement::new(
-            acquire,
-            [key, lock.into(), nonce.into(), micros(term)?.into(), patience],
-        ),
-        RequestKind::Renew { nonce, term } => {
-            Statement::new(renew, [key, nonce.into(), micros(term)?.into(), patience])
+        RequestKind::Acquire { nonce, term, block: false } => {
+            Statement::new(acquire, [key, lock.into(), nonce.into(), micros(term)?.into(), timeout])
         }
-        RequestKind::Release { nonce } => Statement::new(release, [key, nonce.into(), patience]),
+        RequestKind::Renew { nonce, term } => {
+            Statement::new(renew, [key, nonce.into(), micros(term)?.into(), timeout])
+        }
+        RequestKind::Release { nonce } => Statement::new(release, [key, nonce.into(), timeout]),
         RequestKind::Acquire { block: true, .. }
         | RequestKind::Enqueue { .. }
         | RequestKind::Claim { .. }
@@ -102,8 +101,8 @@ fn statement<'a>(
 }
 
 /// As `lock_timeout` counts. To it, 0 is no limit, and its highest is that of an `int`.
-pub(super) fn millis(patience: Duration) -> i64 {
-    i32::try_from(patience.as_millis()).unwrap_or(i32::MAX).max(1).into()
+pub(super) fn millis(timeout: Duration) -> i64 {
+    i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX).max(1).into()
 }
 
 #[cfg(test)]
@@ -114,10 +113,10 @@ mod tests {
     use super::*;
     use crate::sql::{Cell, ErrorCode, lease_checks::*};
 
-    const PATIENCE: Duration = Duration::from_secs(2);
+    const TIMEOUT: Duration = Duration::from_secs(2);
 
     fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, Trouble> {
-        let (mut conversation, Step::Send(_)) = start(b"nightly", request, PATIENCE) else {
+        let (mut conversation, Step::Send(_)) = start(b"nightly", request, TIMEOUT) else {
             panic!("nothing to send")
         };
         let Step::Done(result) = conversation.next(answer) else { panic!("more to send") };
@@ -172,18 +171,18 @@ mod tests {
 
     #[test]
     fn what_cannot_be_asked_is_not_sent() {
-        invalid_requests_are_refused(|lock, request| start(lock, request, PATIENCE).1);
+        invalid_requests_are_refused(|lock, request| start(lock, request, TIMEOUT).1);
     }
 
     #[test]
-    fn no_patience_is_not_endless_patience() {
-        for (patience, sent) in [
+    fn a_zero_timeout_is_not_an_endless_one() {
+        for (timeout, sent) in [
             (Duration::ZERO, 1),
             (Duration::from_micros(1), 1),
             (Duration::from_secs(2), 2_000),
             (Duration::MAX, i64::from(i32::MAX)),
         ] {
-            assert_eq!(millis(patience), sent);
+            assert_eq!(millis(timeout), sent);
         }
     }
 

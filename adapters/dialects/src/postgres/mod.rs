@@ -76,6 +76,7 @@ pub mod fence;
 mod layout;
 pub mod leader;
 pub mod lease;
+pub mod permit;
 pub mod prune;
 pub mod renewals;
 pub mod replication;

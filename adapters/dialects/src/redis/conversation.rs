@@ -3,6 +3,7 @@ use core::time::Duration;
 use tenure_core::{Promise, Reply, RequestKind, Token};
 
 use super::resp::Value;
+pub(super) use super::resp::number;
 use super::{CHANNEL, Command, ErrorReply, Layout, Script, Trouble, Word, is_reserved};
 
 /// Starts a state machine's `request` for `lock`.
@@ -273,13 +274,6 @@ pub(super) fn time_left(word: &[u8]) -> Option<Option<Duration>> {
     match word {
         b"-1" => Some(None),
         digits => number(digits).map(|millis| Some(Duration::from_millis(millis))),
-    }
-}
-
-pub(super) fn number(digits: &[u8]) -> Option<u64> {
-    match digits {
-        [b'0'..=b'9', ..] => core::str::from_utf8(digits).ok()?.parse().ok(),
-        _ => None,
     }
 }
 

@@ -9,8 +9,8 @@
 //! | the lock's name | `nonce:token` (32 hexadecimal digits and a decimal number), with a TTL |
 //! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
 //!
-//! See [`queue`] for FIFO locks, [`shared`] for readers, [`leader`] for elections, [`quorum`] for
-//! RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix and clock-based tokens.
+//! See [`queue`] for FIFO locks, [`shared`] for readers, [`permit`] for semaphores, [`leader`] for
+//! elections, [`quorum`] for RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix and clock-based tokens.
 //!
 //! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
 //! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
@@ -54,6 +54,7 @@ mod layout;
 pub mod leader;
 mod moved;
 mod namespace;
+pub mod permit;
 pub mod queue;
 pub mod quorum;
 pub mod renewals;

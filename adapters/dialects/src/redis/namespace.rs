@@ -184,7 +184,11 @@ impl<'p> Namespace<'p> {
         beside(name, if self.quorum { "rlock" } else { "lock" }, ":")
     }
 
-    fn own_key<'a>(&self, key: &[u8], buffer: &mut &'a mut [u8]) -> Option<&'a [u8]> {
+    pub(super) const fn has_clock_tokens(&self) -> bool {
+        self.clock_tokens
+    }
+
+    pub(super) fn own_key<'a>(&self, key: &[u8], buffer: &mut &'a mut [u8]) -> Option<&'a [u8]> {
         let parts: [&[u8]; 3] = match key.strip_prefix(b"__tenure:1:leader:") {
             Some(rest) if self.quorum => [self.prefix, b"__tenure:1:rleader:", rest],
             // All keys are in one slot, so a client that cannot tell that this is a cluster gets
@@ -199,7 +203,7 @@ impl<'p> Namespace<'p> {
 }
 
 /// Joins `parts` at the start of `buffer`, and leaves the rest in `buffer`.
-fn write<'a>(buffer: &mut &'a mut [u8], parts: [&[u8]; 3]) -> Option<&'a [u8]> {
+pub(super) fn write<'a>(buffer: &mut &'a mut [u8], parts: [&[u8]; 3]) -> Option<&'a [u8]> {
     let len = parts.iter().try_fold(0, |len: usize, part| len.checked_add(part.len()))?;
     let (joined, rest) = core::mem::take(buffer).split_at_mut_checked(len)?;
     *buffer = rest;

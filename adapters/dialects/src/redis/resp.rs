@@ -3,7 +3,7 @@
 //! See <https://redis.io/docs/latest/develop/reference/protocol-spec/>. RESP3's streamed values
 //! (`$?`) are not supported. Servers do not send them unless asked to.
 
-use core::{error, fmt, str};
+use core::{error, fmt};
 
 /// The maximum nesting depth of a reply. A deeper reply is [`Malformed`].
 pub const MAX_DEPTH: usize = 8;
@@ -284,6 +284,20 @@ impl<'v> Reader<'v> {
     }
 }
 
-fn integer(digits: &[u8]) -> Result<i64, Stop> {
-    str::from_utf8(digits).ok().and_then(|digits| digits.parse().ok()).ok_or(Stop::Malformed)
+fn integer(text: &[u8]) -> Result<i64, Stop> {
+    let value = match text {
+        [b'-', digits @ ..] => number(digits).and_then(|value| 0_i64.checked_sub_unsigned(value)),
+        [b'+', digits @ ..] | digits => number(digits).and_then(|value| value.try_into().ok()),
+    };
+    value.ok_or(Stop::Malformed)
+}
+
+/// Parses decimal digits without a sign. `str::parse` takes more flash, and a copy for each type.
+pub(super) fn number(digits: &[u8]) -> Option<u64> {
+    if digits.is_empty() {
+        return None;
+    }
+    digits.iter().try_fold(0_u64, |value, &digit| {
+        value.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)?.into())
+    })
 }

@@ -111,7 +111,20 @@ impl Script {
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "9259bf04fcaf93eaf1a5956ffe7ab6826098d1af"
+        "9c838a518103a41d27b34a068408bd66d59ab24a"
+    );
+
+    /// Acquires, renews or releases a semaphore's slot together with a shared lock.
+    pub const PERMIT: Self = script!(
+        concat!(
+            include_str!("grant.lua"),
+            include_str!("readers.lua"),
+            "local function share(ARGV, grant)\n",
+            include_str!("shared.lua"),
+            "end\n",
+            include_str!("permit.lua")
+        ),
+        "7a81a61baf009d462da683f9da08551905448ad8"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
@@ -142,6 +155,7 @@ impl Script {
             Self::ADMIN,
             Self::RESET,
             Self::TICKET,
+            Self::PERMIT,
         ])
     }
 

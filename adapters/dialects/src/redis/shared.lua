@@ -15,6 +15,7 @@ for index, reader in ipairs(readers or {}) do
             reader.expiry = math.max(reader.expiry, now + term * 1000)
             return store(readers, now, 'renewed')
         end
+        if #readers >= 128 then try('PUBLISH', prefix .. '__tenure:1:free', lock) end
         table.remove(readers, index)
         return store(readers, now, 'released')
     end

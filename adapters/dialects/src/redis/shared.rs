@@ -1,8 +1,8 @@
 //! Shared locks. The lock's key holds the [reader list](crate::readers), and expires with its latest
 //! entry, so every exclusive client finds the lock taken.
 //!
-//! Readers do not use the fair [`queue`](super::queue), but none joins while that has a live waiter. The
-//! last reader's release is published on [`CHANNEL`](super::CHANNEL), like any other.
+//! Readers do not use the fair [`queue`](super::queue), but none joins while that has a live waiter. A
+//! release that frees the lock, or makes room in a full list, is published on [`CHANNEL`](super::CHANNEL).
 
 use tenure_core::{Reply, RequestKind};
 

@@ -1,0 +1,113 @@
+//! A semaphore's permit in one statement: a slot, and a [shared](super::shared) lease of the name.
+//!
+//! A release notifies [`CHANNEL`](super::CHANNEL) like that of the slot alone.
+
+use core::time::Duration;
+
+use tenure_core::{PermitLease, PermitReply, PermitRequest, Reply, RequestKind, SlotGrant};
+
+use super::{error_codes::read, lease::millis};
+use crate::{
+    compact::compact,
+    sql::{
+        Answer, Cell, Conversation, NAME_MAX, Statement, Step, Trouble,
+        lease::{reply, time_left, token},
+        micros,
+    },
+};
+
+/// The statements, for a driver that prepares them.
+pub const STATEMENTS: [&str; 3] = [ACQUIRE, RENEW, RELEASE];
+
+const ACQUIRE: &str = compact!(include_str!("permit_acquire.sql"));
+const RENEW: &str = compact!(include_str!("permit_renew.sql"));
+const RELEASE: &str = compact!(include_str!("permit_release.sql"));
+
+/// The length of `~turnstile`, `~queue~128` and `~slot~127` is at most this.
+const SUFFIX_LEN: usize = 10;
+
+/// Starts executing `request` for the semaphore `lock`, like [`lease::start`](super::lease::start).
+///
+/// The result is `None` if another client took the chosen slot at the same time. Other slots may be
+/// free, so start again with `repeats`, which is 0 at first, increased by one. That ends after at most
+/// one repeat for each slot.
+#[must_use]
+pub fn start(
+    lock: &[u8],
+    request: PermitRequest,
+    timeout: Duration,
+    repeats: u32,
+) -> (Permit, Step<'_, Option<PermitReply>>) {
+    let step = match statement(lock, request, timeout) {
+        Ok(statement) => Step::Send(statement),
+        Err(trouble) => Step::Done(Err(trouble)),
+    };
+    (Permit { request: request.kind, may_repeat: repeats < request.limit }, step)
+}
+
+/// The operation started by [`start`]. It sends one statement.
+#[derive(Clone, Copy, Debug)]
+pub struct Permit {
+    request: RequestKind,
+    may_repeat: bool,
+}
+
+impl<'a> Conversation<'a> for Permit {
+    type Reply = Option<PermitReply>;
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Self::Reply> {
+        let acquires = matches!(self.request, RequestKind::Acquire { .. });
+        Step::Done(match answer {
+            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Row(cells) if acquires => self.acquired(cells).ok_or(Trouble::Garbled),
+            Answer::Row(cells) => {
+                reply(self.request, cells).map(|reply| Some(reply.into())).ok_or(Trouble::Garbled)
+            }
+            Answer::Done { .. } if acquires => Err(Trouble::Garbled),
+            Answer::Done { .. } => Ok(Some(Reply::Gone.into())),
+        })
+    }
+}
+
+impl Permit {
+    fn acquired(&self, cells: &[Cell<'_>]) -> Option<Option<PermitReply>> {
+        let &[outcome, shared_token, number, slot_token, left] = cells else { return None };
+        Some(match outcome.integer()? {
+            2 if self.may_repeat => None,
+            0 | 2 => Some(Reply::Busy { retry_after: time_left(left), holder: None }.into()),
+            _ => {
+                let number = number.integer()?.try_into().ok()?;
+                let slot = Some(SlotGrant { number, token: token(slot_token)? });
+                let reply = reply(self.request, &[outcome, shared_token, left])?;
+                Some(PermitReply { reply, slot })
+            }
+        })
+    }
+}
+
+fn statement(
+    lock: &[u8],
+    request: PermitRequest,
+    timeout: Duration,
+) -> Result<Statement<'_>, Trouble> {
+    if lock.len() > NAME_MAX - SUFFIX_LEN {
+        return Err(Trouble::NameTooLong);
+    }
+    let PermitRequest { kind, limit, first, count, holds_queue, .. } = request;
+    let (lock, nonce) = (lock.into(), kind.nonce().into());
+    let slot_nonce = PermitLease::slot_nonce(kind.nonce()).into();
+    let (timeout, number) = (millis(timeout).into(), |it: u32| i64::from(it).into());
+    if let RequestKind::Acquire { term, block: false, .. } = kind {
+        let (ttl, queue) = (micros(term)?.into(), number(holds_queue.into()));
+        let params = [lock, nonce, ttl, timeout, number(limit), number(first), queue, slot_nonce];
+        Ok(Statement::new(ACQUIRE, params))
+    } else if let RequestKind::Renew { term, .. } = kind {
+        let ttl = micros(term)?.into();
+        Ok(Statement::new(RENEW, [lock, nonce, ttl, timeout, number(first), slot_nonce]))
+    } else if let RequestKind::Release { .. } = kind {
+        let [low, high] = if count == 1 { [first; 2] } else { [0, limit.saturating_sub(1)] };
+        Ok(Statement::new(RELEASE, [lock, nonce, timeout, number(low), number(high), slot_nonce]))
+    } else {
+        Err(Trouble::Unsupported)
+    }
+}
