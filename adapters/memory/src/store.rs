@@ -251,6 +251,10 @@ impl Store for MemoryStore {
         Some("this MemoryStore and its clones")
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.shared).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             let fault = self.script().next(call.request.into());

@@ -14,6 +14,7 @@ mod leaders;
 mod name;
 mod nodes;
 mod notices;
+mod permits;
 mod prune;
 mod renewals;
 mod rotating;
@@ -40,6 +41,8 @@ pub use leaders::{Leaders, Looking, Proclaiming, Shown};
 pub use name::{EmptyName, LockName};
 pub use nodes::{Asking, NodeCall, Nodes};
 pub use notices::Notices;
+#[doc(hidden)]
+pub use permits::{PermitFuture, Permits};
 pub use prune::{Pruner, Pruning};
 pub use renewals::{Renewal, Renewals, Renewing};
 pub use rotating::Rotating;

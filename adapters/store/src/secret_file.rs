@@ -27,7 +27,9 @@ impl Rotating<Secret> {
 
 fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, ConnectError> {
     // The password itself may have been written in the place of the path.
-    let is_path = (path.starts_with('/') || path.starts_with("./"))
+    let is_path = (path.starts_with('/')
+        || path.starts_with("./")
+        || std::path::Path::new(path).is_absolute())
         && path.len() <= 200
         && !mentions_secret(path)
         && !path.contains(char::is_control);

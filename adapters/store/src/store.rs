@@ -1,12 +1,12 @@
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
-use std::{fmt, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, pin::Pin, ptr, sync::Arc, time::Duration};
 
 use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Waiting};
 
 use crate::{
-    Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Pruner, Renewals,
-    StoreError, Tickets,
+    Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Permits, Pruner,
+    Renewals, StoreError, Tickets,
 };
 
 /// A lock store, as a driver uses it.
@@ -79,6 +79,20 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
     /// [`Guarantees::sharing`].
     fn shared(&self) -> Option<Arc<dyn Store>> {
         None
+    }
+
+    /// Returns the one-request permits, if the store has them. The default is `None`.
+    #[doc(hidden)]
+    fn permits(&self) -> Option<&dyn Permits> {
+        None
+    }
+
+    /// Returns a number that the clones of this store share, and that no other store has while this
+    /// one exists. Waiters for a semaphore queue locally if their stores have the same number.
+    ///
+    /// The default is the address of `self`, so clones queue separately unless they share an `Arc`.
+    fn instance(&self) -> usize {
+        ptr::from_ref(self).addr()
     }
 
     /// Returns the operations for operators, if the store has any. The default is `None`.
@@ -159,6 +173,14 @@ impl<S: Store + ?Sized> Store for Arc<S> {
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
         (**self).shared()
+    }
+
+    fn permits(&self) -> Option<&dyn Permits> {
+        (**self).permits()
+    }
+
+    fn instance(&self) -> usize {
+        (**self).instance()
     }
 
     fn admin(&self) -> Option<&dyn Admin> {
@@ -244,13 +266,16 @@ pub struct Profile {
     pub quantum: Duration,
     /// The shortest and the longest TTL that the store grants.
     pub terms: (Duration, Duration),
+    /// The most readers that a lock can have at a time, if there is a limit.
+    pub max_readers: Option<u32>,
 }
 
 impl Profile {
     /// Creates the profile of a store that grants any TTL.
     #[must_use]
     pub const fn new(waiting: Waiting, quantum: Duration) -> Self {
-        Self { waiting, quantum, terms: (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM) }
+        let terms = (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM);
+        Self { waiting, quantum, terms, max_readers: None }
     }
 
     /// Sets the range of TTLs that the store grants. A requested TTL is clamped to this range.

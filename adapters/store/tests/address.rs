@@ -8,6 +8,8 @@ use tenure_store::StoreAddress;
 
 fn cases() -> impl Iterator<Item = (String, &'static str)> {
     let lines = include_str!("addresses.tsv").lines();
+    // On Windows, such a path gets the current drive.
+    let lines = lines.filter(|line| !(cfg!(windows) && line.starts_with('/')));
     lines.filter(|line| !line.starts_with('#') && line.contains('\t')).map(|line| {
         let (input, expected) = line.split_once('\t').unwrap();
         let unescape = |part: &str| {
@@ -107,10 +109,39 @@ fn a_path_names_the_same_folder_as_to_the_system() {
     let folder = |text| StoreAddress::parse(text).unwrap().folder().unwrap();
     assert_eq!(folder("./locks"), env::current_dir().unwrap().join("locks"));
     assert_eq!(folder("~/locks"), env::home_dir().unwrap().join("locks"));
-    for path in ["/a/link/../b", "/..", "/../a/..", "/a%2Fb\\c \n", "/ä"] {
+    let unix = ["/a/link/../b", "/..", "/../a/..", "/a%2Fb\\c \n", "/ä"];
+    let windows = [r"C:\a b\#%41", r"C:\", r"\\host\share\a", r"\\?\C:\a", r"d:\ä"];
+    for path in if cfg!(windows) { windows } else { unix } {
         let url = StoreAddress::of_folder(Path::new(path)).unwrap();
         assert_eq!(StoreAddress::parse(url.expose()).unwrap().folder().unwrap(), Path::new(path));
     }
+}
+
+#[cfg(windows)]
+#[test]
+fn windows_paths_are_addresses() {
+    let parse = |text| StoreAddress::parse(text).unwrap();
+    let paths = [r"C:\locks", "C:/locks", r"C:\a\..\locks", r"file:C:\locks"];
+    let urls = ["file:///C:/locks", r"file://C:\locks", "file:///C%3A/../locks"];
+    for text in paths.into_iter().chain(urls) {
+        assert_eq!(parse(text).to_string(), "file:///C:/locks", "{text}");
+        assert_eq!(parse(text).folder().unwrap().as_os_str(), r"C:\locks");
+    }
+    assert_eq!(parse(r".\locks"), parse("./locks"));
+    assert_eq!(parse(r"~\locks"), parse("~/locks"));
+    for text in ["sqlite:///C:/a.db", r"sqlite:C:\a.db"] {
+        assert_eq!(parse(text).sqlite_file().unwrap().as_os_str(), r"C:\a.db");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn windows_paths_are_no_addresses_on_unix() {
+    for text in [r"C:\locks", r".\locks", "file://C:/locks"] {
+        StoreAddress::parse(text).unwrap_err();
+    }
+    let address = StoreAddress::parse("file:///C:/locks").unwrap();
+    assert_eq!(address.expose(), "file:///C%3A/locks");
 }
 
 #[test]

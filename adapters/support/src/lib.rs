@@ -3,6 +3,8 @@
 pub mod admission;
 mod attempts;
 mod connect_gate;
+#[cfg(feature = "events")]
+pub mod events;
 mod fork;
 #[cfg(feature = "http")]
 pub mod http;
@@ -13,6 +15,8 @@ mod reconnect;
 #[cfg(feature = "record")]
 pub mod record;
 mod server_text;
+#[cfg(unix)]
+mod signals;
 #[cfg(feature = "sql")]
 pub mod sql;
 pub mod timeouts;
@@ -28,4 +32,6 @@ pub use pool::{Pool, PoolConnector};
 pub use race::race_connect;
 pub use reconnect::{Connector, Reconnecting};
 pub use server_text::server_text;
+#[cfg(unix)]
+pub use signals::BlockedSignals;
 pub use waiters::{WaiterGuard, Waiters};

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 async fn main() -> Result<(), Box<dyn Error>> {
     let store = tenure::connect(env::temp_dir().join("tenure-nightly").to_string_lossy()).await?;
     let lock = Lock::builder(store, "nightly")
-        .term(Duration::from_secs(10))
+        .ttl(Duration::from_secs(10))
         .on_contended(|contended| println!("waiting: {contended}"))
         .build()?;
     println!("{}", lock.store().guarantees());

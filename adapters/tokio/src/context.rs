@@ -3,7 +3,7 @@
 use std::{
     fmt, io,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -58,6 +58,8 @@ pub(crate) struct Options {
     pub(crate) on_failure: Option<Arc<OnFailure>>,
     pub(crate) on_release_failure: Option<Arc<OnFailure>>,
     pub(crate) identity: Option<Identity>,
+    /// The name and token of the slot, once a permit that is one lease has been granted.
+    pub(crate) slot: OnceLock<(LockName, Token)>,
 }
 
 /// What a holder that identifies itself records, besides its host and process.
@@ -100,6 +102,17 @@ impl LockContext {
 
     pub(crate) fn identity(&self) -> Option<&Identity> {
         self.options.as_ref()?.identity.as_ref()
+    }
+
+    pub(crate) fn slot(&self) -> Option<&(LockName, Token)> {
+        self.options.as_ref()?.slot.get()
+    }
+
+    /// The context must be a derived one, and belong to one acquire.
+    pub(crate) fn set_slot(&self, name: LockName, token: Token) {
+        if let Some(options) = &self.options {
+            options.slot.get_or_init(|| (name, token));
+        }
     }
 
     pub(crate) fn now(&self) -> Instant {

@@ -42,7 +42,8 @@ impl Guard {
     /// Returns the name of the lock.
     #[must_use]
     pub fn name(&self) -> &LockName {
-        &self.view().context().name
+        let context = self.view().context();
+        context.slot().map_or(&context.name, |(slot, _)| slot)
     }
 
     /// Returns the fencing token, which stays the same across renewals.
@@ -61,7 +62,10 @@ impl Guard {
     #[doc(alias("is_held", "is_valid"))]
     #[must_use]
     pub fn held(&self) -> Option<Held> {
-        self.view().held()
+        let mut held = self.view().held()?;
+        // The machine of a permit has the token of the shared hold.
+        held.token = self.token;
+        Some(held)
     }
 
     /// Checks that the lease is still held, for use with `?` between the steps of some work.

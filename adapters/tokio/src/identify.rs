@@ -2,6 +2,8 @@
 
 use std::{process, sync::Arc, time::SystemTime};
 
+use futures_util::future::try_join_all;
+use tenure_core::PermitLease;
 use tenure_store::HolderInfo;
 use tokio::time::timeout;
 
@@ -19,7 +21,11 @@ pub(crate) async fn identify(lease: &LeaseView) {
     let record = async move {
         let Some(admin) = owned.store.admin() else { return Ok(()) };
         let limit = owned.config.attempt_timeout();
-        let recorded = timeout(limit, admin.record_holder(&owned.name, nonce, token, &info)).await;
+        let slot = owned.slot().map(|(name, token)| (name, PermitLease::slot_nonce(nonce), *token));
+        let grants = slot.into_iter().chain([(&owned.name, nonce, token)]);
+        let records =
+            grants.map(|(name, nonce, token)| admin.record_holder(name, nonce, token, &info));
+        let recorded = timeout(limit, try_join_all(records)).await.map(|result| result.map(drop));
         recorded.unwrap_or_else(|_| Err(request::timed_out()))
     };
     let recorded =

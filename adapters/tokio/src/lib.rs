@@ -1,6 +1,6 @@
 // The README's example needs the file store.
-#![cfg_attr(all(unix, feature = "file"), doc = include_str!("../README.md"))]
-#![cfg_attr(not(all(unix, feature = "file")), doc = "Distributed locks and leader election.")]
+#![cfg_attr(feature = "file", doc = include_str!("../README.md"))]
+#![cfg_attr(not(feature = "file"), doc = "Distributed locks and leader election.")]
 
 pub mod admin;
 pub mod blocking;
@@ -62,7 +62,7 @@ pub use tenure_core::{
 pub use tenure_cosmos as cosmos;
 #[cfg(feature = "etcd")]
 pub use tenure_etcd as etcd;
-#[cfg(all(unix, feature = "file"))]
+#[cfg(feature = "file")]
 pub use tenure_file as file;
 #[cfg(feature = "kubernetes-unpinned")]
 pub use tenure_kubernetes as kubernetes;

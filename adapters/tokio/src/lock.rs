@@ -204,13 +204,18 @@ impl LockBuilder {
     ///
     /// A session lock has no TTL. Its holder checks the session at intervals of a third of this
     /// value.
-    #[doc(alias("ttl", "expiry", "lease_duration"))]
-    pub fn term(mut self, term: Duration) -> Self {
+    #[doc(alias("expiry", "lease_duration"))]
+    pub fn ttl(mut self, ttl: Duration) -> Self {
         let (shortest, longest) = self.store.profile().terms;
         let valid = LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM;
-        let granted = if valid.contains(&term) { term.clamp(shortest, longest) } else { term };
+        let granted = if valid.contains(&ttl) { ttl.clamp(shortest, longest) } else { ttl };
         self.config = self.config.term(granted);
         self
+    }
+
+    /// An alias of [`ttl`](Self::ttl). `term` is the name that [`LeaseConfig`] has for the TTL.
+    pub fn term(self, term: Duration) -> Self {
+        self.ttl(term)
     }
 
     /// Sets the grace period: how long before the deadline [`Guard::stopping`] resolves.

@@ -7,7 +7,10 @@ use std::{
 
 use percent_encoding::{percent_decode_str, percent_encode};
 
-use super::parts::{RESERVED_IN_PATH, invalid, shown};
+use super::{
+    parts::{RESERVED_IN_PATH, invalid, shown},
+    windows_path,
+};
 use crate::{ConnectError, url::mentions_secret};
 
 /// Returns the `file:` URL, if `text` is one or is a path.
@@ -23,6 +26,10 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
 
 pub(super) fn to_url(folder: &Path) -> Result<String, ConnectError> {
     match path::absolute(folder) {
+        Ok(folder) if cfg!(windows) => match folder.to_str() {
+            Some(folder) => Ok(encode(windows_path::to_url_path(folder).as_bytes())),
+            None => invalid("the path is not valid Unicode"),
+        },
         Ok(folder) => Ok(encode(folder.as_os_str().as_encoded_bytes())),
         Err(_) => invalid("the file store needs a folder's path"),
     }
@@ -35,11 +42,16 @@ pub(super) fn decode(path: &str) -> PathBuf {
         percent_decode_str(path).collect(),
     )
     .into();
-    #[cfg(not(unix))]
+    #[cfg(windows)]
+    return windows_path::from_url_path(&percent_decode_str(path).decode_utf8_lossy()).into();
+    #[cfg(not(any(unix, windows)))]
     return percent_decode_str(path).decode_utf8_lossy().into_owned().into();
 }
 
 fn is_path(text: &str) -> bool {
+    if cfg!(windows) && windows_path::is_path(text) {
+        return true;
+    }
     // `//host/db` is a URL without its scheme.
     !text.is_empty()
         && !text.starts_with("//")
@@ -50,7 +62,7 @@ fn of_path(path: &str) -> Result<String, ConnectError> {
     if path.contains("://") || mentions_secret(path) {
         return invalid("a folder's path cannot contain a URL or credentials: write one address");
     }
-    let name = path.rsplit('/').next().unwrap_or(path);
+    let name = path.rsplit(path::is_separator).next().unwrap_or(path);
     if name.contains(".sock") || name.starts_with(".s.PGSQL") {
         return invalid(
             "the path looks like a server's socket: write unix:///PATH for Redis, \
@@ -60,7 +72,7 @@ fn of_path(path: &str) -> Result<String, ConnectError> {
     }
     let Some(within_home) = path.strip_prefix('~') else { return to_url(Path::new(path)) };
     match env::home_dir().filter(|home| home.is_absolute()) {
-        Some(home) => to_url(&home.join(within_home.trim_start_matches('/'))),
+        Some(home) => to_url(&home.join(within_home.trim_start_matches(path::is_separator))),
         None => invalid("the path starts with ~, but HOME is not set: write the full path"),
     }
 }
@@ -70,6 +82,8 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
     let rest = rest.replace(['\t', '\r', '\n'], "").replace('\\', "/");
     let (place, extra) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
     let (host, path) = match place.strip_prefix("//") {
+        // `file://C:/locks` has no host.
+        Some(place) if cfg!(windows) && windows_path::is_path(place) => ("", place),
         Some(place) => place.split_at(place.find('/').unwrap_or(place.len())),
         None => ("", place),
     };
@@ -90,7 +104,9 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
         let segment: Vec<u8> = percent_decode_str(segment).collect();
         ends_with_dots = matches!(&*segment, b"." | b"..");
         if segment == b".." {
-            segments.pop();
+            if !matches!(&*segments, [first] if is_drive(first)) {
+                segments.pop();
+            }
         } else if !ends_with_dots {
             segments.push(segment);
         }
@@ -109,8 +125,17 @@ fn encode(path: &[u8]) -> String {
     for (index, segment) in path.trim_start_matches('/').split('/').enumerate() {
         let is_dots = matches!(segment, "." | "..");
         url.push_str(if after_dots || (is_dots && index > 0) { "%2F" } else { "/" });
-        url.push_str(segment);
+        let with_colon = segment.replace("%3A", ":");
+        url.push_str(if index == 0 && is_drive(with_colon.as_bytes()) {
+            &with_colon
+        } else {
+            segment
+        });
         after_dots = is_dots && index == 0;
     }
     if after_dots { url + "%2F" } else { url }
+}
+
+const fn is_drive(segment: &[u8]) -> bool {
+    cfg!(windows) && windows_path::is_drive(segment)
 }

@@ -13,6 +13,7 @@ mod scheme;
 mod sqlite;
 mod stack_exchange;
 mod url_form;
+mod windows_path;
 mod wrapping;
 
 use std::{

@@ -44,7 +44,7 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
     Ok(Some(folder::to_url(&path)?.replacen("file", "sqlite", 1)))
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use crate::StoreAddress;
 

@@ -23,6 +23,10 @@ macro_rules! delegate_record_store {
                     self.0.scope()
                 }
 
+                fn instance(&self) -> usize {
+                    self.0.instance()
+                }
+
                 fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
                     self.0.execute(call)
                 }

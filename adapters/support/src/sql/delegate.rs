@@ -16,6 +16,10 @@ macro_rules! delegate_sql_store {
                 self.0.scope()
             }
 
+            fn instance(&self) -> usize {
+                self.0.instance()
+            }
+
             fn execute<'a>(
                 &'a self,
                 call: ::tenure_store::Call<'a>,
@@ -48,6 +52,10 @@ macro_rules! delegate_sql_store {
 
             fn shared(&self) -> Option<::std::sync::Arc<dyn ::tenure_store::Store>> {
                 self.0.shared()
+            }
+
+            fn permits(&self) -> Option<&dyn ::tenure_store::Permits> {
+                self.0.permits()
             }
 
             fn tickets(&self) -> Option<&dyn ::tenure_store::Tickets> {

@@ -3,11 +3,11 @@ use std::{fmt, future::ready, sync::Arc, time::Duration};
 use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Sight;
-use tenure_dialects::sql::Key;
+use tenure_dialects::{readers::MAX_READERS, sql::Key};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
-    Inspection, Leaders, LockName, LockStatus, Notices, Page, Profile, Pruner, Renewals, Sharing,
-    Store, StoreError, TicketScope, Tickets,
+    Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits, Profile, Pruner, Renewals,
+    Sharing, Store, StoreError, TicketScope, Tickets,
 };
 
 use super::{
@@ -32,6 +32,12 @@ pub trait LeaseBackend: Tables {
         _: Call<'_>,
     ) -> impl Future<Output = Result<Reply, StoreError>> + Send {
         ready(Err(StoreError::unsupported("this store has no shared mode")))
+    }
+
+    /// Returns the one-request permits, if there are any. They are used only with a shared mode.
+    #[doc(hidden)]
+    fn permits(&self) -> Option<&dyn Permits> {
+        None
     }
 
     /// Removes the reader with `token`, if there is one.
@@ -102,7 +108,9 @@ impl<B> LeaseStore<B> {
 
 impl<B: LeaseBackend> Store for LeaseStore<B> {
     fn profile(&self) -> Profile {
-        self.backend().profile()
+        let mut profile = self.backend().profile();
+        profile.max_readers = MAX_READERS.try_into().ok();
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {
@@ -111,6 +119,10 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
 
     fn scope(&self) -> Option<&str> {
         Some(&self.0.scope)
+    }
+
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -154,6 +166,10 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
         (self.0.guarantees.sharing != Sharing::None).then(|| SharedView::of(self))
+    }
+
+    fn permits(&self) -> Option<&dyn Permits> {
+        self.backend().permits().filter(|_| self.0.guarantees.sharing != Sharing::None)
     }
 
     fn tickets(&self) -> Option<&dyn Tickets> {

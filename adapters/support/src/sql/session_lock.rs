@@ -93,6 +93,10 @@ impl<B: SessionLockBackend> Store for SessionLockStore<B> {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move { self.run(call).await.map(Into::into) })
     }

@@ -194,8 +194,13 @@ pub(super) fn run_and_release<G: Scope, T>(
 pub struct LockBuilder(lock::LockBuilder);
 
 impl LockBuilder {
-    /// Sets the [TTL of the lease](crate::LockBuilder::term). The default is 30 s.
-    #[doc(alias("ttl", "expiry", "lease_duration"))]
+    /// Sets the [TTL of the lease](crate::LockBuilder::ttl). The default is 30 s.
+    #[doc(alias("expiry", "lease_duration"))]
+    pub fn ttl(self, ttl: Duration) -> Self {
+        Self(self.0.ttl(ttl))
+    }
+
+    /// An alias of [`ttl`](Self::ttl).
     pub fn term(self, term: Duration) -> Self {
         Self(self.0.term(term))
     }

@@ -1,7 +1,7 @@
 //! Locks and elections for programs without async.
 //!
 //! ```
-//! # #[cfg(all(unix, feature = "file"))] {
+//! # #[cfg(feature = "file")] {
 //! use std::time::Duration;
 //!
 //! use tenure::blocking::{self, Lock};
@@ -9,7 +9,7 @@
 //! # let folder = std::env::temp_dir().join("tenure-example");
 //! # let url = folder.to_str().ok_or("not Unicode")?;
 //! let store = blocking::connect(url)?;
-//! let lock = Lock::builder(store, "report").term(Duration::from_secs(30)).build()?;
+//! let lock = Lock::builder(store, "report").ttl(Duration::from_secs(30)).build()?;
 //! lock.with(|guard| println!("working with fencing token {}", guard.token()))?;
 //! # }
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -65,6 +65,16 @@ impl<'a, T> Pending<'a, T> {
     }
 }
 
+/// Awaits the result instead of blocking a thread.
+impl<'a, T> IntoFuture for Pending<'a, T> {
+    type Output = T;
+    type IntoFuture = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        self.future
+    }
+}
+
 impl<T> fmt::Debug for Pending<'_, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pending").finish_non_exhaustive()

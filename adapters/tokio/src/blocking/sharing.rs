@@ -179,7 +179,7 @@ impl Semaphore {
     ///
     /// # Errors
     ///
-    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 64, and
+    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 128, and
     /// [`LockError::NeedsSlotsOnly`] if the store has no shared mode.
     pub fn from_lock(lock: Lock, limit: u32) -> Result<Self, LockError> {
         sharing::Semaphore::from_lock(lock.inner, limit).map(Self)
@@ -190,7 +190,7 @@ impl Semaphore {
     ///
     /// # Errors
     ///
-    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 64.
+    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 128.
     pub fn slots_only(lock: Lock, limit: u32) -> Result<Self, LockError> {
         sharing::Semaphore::slots_only(lock.inner, limit).map(Self)
     }

@@ -28,6 +28,7 @@ pub(super) struct Description {
     pub(super) has_renewals: bool,
     pub(super) has_pruner: bool,
     pub(super) has_admin: bool,
+    pub(super) has_permits: bool,
     pub(super) ticket_scope: Option<TicketScope>,
     /// The description of the store's shared view, if it has one.
     shared: Option<Box<Self>>,
@@ -103,6 +104,7 @@ impl Description {
             has_renewals: store.renewals().is_some(),
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
+            has_permits: store.permits().is_some(),
             ticket_scope: store.tickets().map(|tickets| tickets.ticket_scope().clone()),
             shared: None,
         }

@@ -7,11 +7,12 @@
 use std::os::fd::OwnedFd;
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Leader, Nonce, ReadToken, Token};
+use tenure_core::{Leader, Nonce, PermitRequest, ReadToken, Token};
 use tenure_store::{
     Admin, AdminFuture, Admitting, Asking, BreakOutcome, Call, Executing, Fences, Guarantees,
     HolderInfo, Inspecting, Leaders, LockName, LockStatus, Looking, NodeCall, Nodes, Page,
-    Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals, Renewing, Store, StoreError,
+    PermitFuture, Permits, Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals, Renewing,
+    Store, StoreError,
 };
 
 use super::connection::Connection;
@@ -69,6 +70,10 @@ impl Store for Connection {
         self.shared_view().map(|view| view as _)
     }
 
+    fn permits(&self) -> Option<&dyn Permits> {
+        self.description.has_permits.then_some(self as _)
+    }
+
     fn tickets(&self) -> Option<&dyn tenure_store::Tickets> {
         self.description.ticket_scope.as_ref().map(|_| self as _)
     }
@@ -117,6 +122,23 @@ impl Nodes for Connection {
         let lock = call.lock.clone();
         Box::pin(self.run(Some(time_left), move |store| async move {
             supported(store.nodes())?.ask(NodeCall { node, lock: &lock, request, time_left }).await
+        }))
+    }
+}
+
+impl Permits for Connection {
+    fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a> {
+        if let Some(store) = self.local_store() {
+            return Box::pin(async move {
+                let permits = supported(store.permits())?;
+                self.link.until_closed(|| permits.execute_permit(call, permit)).await?
+            });
+        }
+        let Call { request, time_left, .. } = call;
+        let (lock, notices) = (call.lock.clone(), call.notices.clone());
+        Box::pin(self.run(time_left, move |store| async move {
+            let call = Call { lock: &lock, request, time_left, notices: &notices };
+            supported(store.permits())?.execute_permit(call, permit).await
         }))
     }
 }

@@ -11,7 +11,7 @@ use std::{fmt, sync::Arc};
 
 use tenure_store::{
     Admin, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Nodes,
-    Profile, Pruner, Renewals, Store, Tickets,
+    Permits, Profile, Pruner, Renewals, Store, Tickets,
 };
 
 use self::connection::Connection;
@@ -77,6 +77,10 @@ impl Store for Client {
         self.connection.scope()
     }
 
+    fn instance(&self) -> usize {
+        self.connection.instance()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         self.connection.execute(call)
     }
@@ -107,6 +111,10 @@ impl Store for Client {
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
         self.connection.shared()
+    }
+
+    fn permits(&self) -> Option<&dyn Permits> {
+        self.connection.permits()
     }
 
     fn tickets(&self) -> Option<&dyn Tickets> {

@@ -77,6 +77,11 @@ impl LeaseView {
         self.with_engine(|engine| engine.publisher().also_cancel(token));
     }
 
+    /// Keeps `value` until the lease is lost or its release has ended.
+    pub(crate) fn keep_until_end(&self, value: Box<dyn Send>) {
+        self.with_engine(|engine| engine.publisher().keep_until_end(value));
+    }
+
     pub(crate) fn is_inherited(&self) -> bool {
         self.0.is_inherited()
     }

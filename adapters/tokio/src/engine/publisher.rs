@@ -21,6 +21,7 @@ struct Subscribers {
     /// The token of the group that this lease belongs to.
     group_stop: Option<CancellationToken>,
     changed: Option<Arc<Notify>>,
+    kept: Option<Box<dyn Send>>,
 }
 
 impl StatusPublisher {
@@ -61,6 +62,13 @@ impl StatusPublisher {
         Arc::clone(self.subscribers.get_or_insert_default().changed.get_or_insert_default())
     }
 
+    /// Keeps `value` until the lease, which has been granted, is lost or its release has ended.
+    pub(crate) fn keep_until_end(&mut self, value: Box<dyn Send>) {
+        if !matches!(self.status, Status::Lost { .. } | Status::Released) {
+            self.subscribers.get_or_insert_default().kept = Some(value);
+        }
+    }
+
     pub(super) fn publish(&mut self, status: Status) {
         if matches!(self.status, Status::Lost { .. }) {
             return;
@@ -71,6 +79,10 @@ impl StatusPublisher {
         }
         if matches!(status, Status::Stopping { .. } | Status::Lost { .. } | Status::Released) {
             self.end_work();
+        }
+        if let (Status::Lost { .. } | Status::Released, Some(it)) = (status, &mut self.subscribers)
+        {
+            it.kept = None;
         }
     }
 

@@ -4,6 +4,4 @@ pub(crate) mod exit;
 pub(crate) mod fork;
 #[cfg(target_os = "linux")]
 mod signal_pipe;
-#[cfg(unix)]
-mod signals;
 pub(crate) mod thread;

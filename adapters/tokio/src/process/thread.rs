@@ -128,7 +128,7 @@ pub(crate) fn forked() -> StoreError {
 fn start() -> io::Result<Handle> {
     let (sender, receiver) = mpsc::channel();
     #[cfg(unix)]
-    let _inherited = super::signals::BlockedSignals::new();
+    let _inherited = tenure_support::BlockedSignals::block();
     // The runtime is built on the new thread: dropping it in an async caller would panic.
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);

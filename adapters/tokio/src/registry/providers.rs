@@ -167,7 +167,7 @@ pub(super) async fn open_existing(
     address: &StoreAddress,
 ) -> Result<Option<Arc<dyn Store>>, ConnectError> {
     match address.scheme() {
-        #[cfg(all(feature = "file", unix))]
+        #[cfg(feature = "file")]
         "file" => {
             let builder = tenure_file::FileStore::builder().read_only(true);
             Ok(Some(Arc::new(builder.open(address.folder().unwrap_or_default())?)))
@@ -180,12 +180,7 @@ pub(super) async fn open_existing(
     }
 }
 
-#[cfg(all(feature = "file", not(unix)))]
-async fn open_folder(_: &str) -> Result<Arc<dyn Store>, ConnectError> {
-    Err(ConnectError::Invalid("the file store needs a Unix system".into()))
-}
-
-#[cfg(all(feature = "file", unix))]
+#[cfg(feature = "file")]
 async fn open_folder(url: &str) -> Result<tenure_file::FileStore, ConnectError> {
     tenure_file::FileStore::open(StoreAddress::parse(url)?.folder().unwrap_or_default())
 }

@@ -16,7 +16,11 @@ pub struct Holding {
     name: LockName,
     slot: Option<u32>,
     pub(super) exclusive: Option<Guard>,
+    /// `None` also for a permit that is one lease.
     pub(super) shared: Option<Guard>,
+    read_token: Option<ReadToken>,
+    /// Dropped when the work gives up the guard.
+    remains: Option<Box<dyn Send + Sync>>,
 }
 
 /// One lease of a holding.
@@ -24,6 +28,30 @@ pub(super) enum Part {
     Exclusive(Guard),
     Shared(Guard),
     Slot(u32, Guard),
+    /// A slot together with the shared hold.
+    Permit {
+        number: u32,
+        guard: Guard,
+        read_token: ReadToken,
+        remains: Box<dyn Send + Sync>,
+    },
+}
+
+impl Part {
+    pub(super) const fn guard(&self) -> &Guard {
+        let (Self::Exclusive(guard)
+        | Self::Shared(guard)
+        | Self::Slot(_, guard)
+        | Self::Permit { guard, .. }) = self;
+        guard
+    }
+
+    pub(super) const fn slot(&self) -> Option<u32> {
+        match self {
+            Self::Slot(number, _) | Self::Permit { number, .. } => Some(*number),
+            Self::Exclusive(_) | Self::Shared(_) => None,
+        }
+    }
 }
 
 impl Holding {
@@ -42,7 +70,7 @@ impl Holding {
     /// Returns the token of the shared hold on the name, if there is one.
     #[must_use]
     pub fn read_token(&self) -> Option<ReadToken> {
-        self.shared.as_ref().map(|guard| ReadToken::from_grant(guard.token()))
+        self.read_token
     }
 
     /// Returns a permit's slot, counted from 0.
@@ -78,7 +106,7 @@ impl Holding {
         if let Some(guard) = &self.exclusive {
             guard.install_fence().await?;
         }
-        let Some((guard, token)) = self.shared.as_ref().zip(self.read_token()) else {
+        let Some((guard, token)) = self.guards().next().zip(self.read_token) else {
             return Ok(());
         };
         self.of_read_fence(guard.fences()?.install_read(self.name.as_bytes(), token).await)
@@ -95,7 +123,7 @@ impl Holding {
         if let Some(guard) = &self.exclusive {
             guard.check_fence().await?;
         }
-        let Some((guard, token)) = self.shared.as_ref().zip(self.read_token()) else {
+        let Some((guard, token)) = self.guards().next().zip(self.read_token) else {
             return Ok(());
         };
         self.of_read_fence(guard.fences()?.admit_read(self.name.as_bytes(), token).await)
@@ -110,15 +138,19 @@ impl Holding {
     }
 
     pub(super) const fn empty(name: LockName) -> Self {
-        Self { name, slot: None, exclusive: None, shared: None }
+        Self { name, slot: None, exclusive: None, shared: None, read_token: None, remains: None }
     }
 
     pub(super) fn add(&mut self, part: Part) -> &Guard {
+        self.slot = part.slot().or(self.slot);
         match part {
-            Part::Exclusive(guard) => self.exclusive.insert(guard),
-            Part::Shared(guard) => self.shared.insert(guard),
-            Part::Slot(number, guard) => {
-                self.slot = Some(number);
+            Part::Exclusive(guard) | Part::Slot(_, guard) => self.exclusive.insert(guard),
+            Part::Shared(guard) => {
+                self.read_token = Some(ReadToken::from_grant(guard.token()));
+                self.shared.insert(guard)
+            }
+            Part::Permit { guard, read_token, remains, .. } => {
+                (self.read_token, self.remains) = (Some(read_token), Some(remains));
                 self.exclusive.insert(guard)
             }
         }

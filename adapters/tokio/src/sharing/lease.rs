@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{LeaseConfig, LeaseConfigBuilder, Role, Wait, Waiting};
+use tenure_core::{Failure, LeaseConfig, LeaseConfigBuilder, Role, Token, Wait, Waiting};
 use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
 use crate::{
-    context::{LockContext, Options},
+    context::{Contended, LockContext, Options},
     driver::Driver,
     error::{AcquireError, LockError},
     guard::Guard,
@@ -15,9 +15,30 @@ use crate::{
 
 /// Acquires one lease. Its holder is not recorded yet.
 pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
-    let span = tracing::debug_span!("acquire", lock = %lock.name);
-    let (driver, token) = Driver::acquire(lock, wait, None).instrument(span).await?;
+    let (driver, token) = grant(lock, wait).await?;
     Ok(Guard::new(driver, token))
+}
+
+/// Like [`acquire`], for a caller that builds the guard itself.
+pub(super) async fn grant(
+    lock: &Arc<LockContext>,
+    wait: Wait,
+) -> Result<(Driver, Token), AcquireError> {
+    let span = tracing::debug_span!("acquire", lock = %lock.name);
+    Driver::acquire(lock, wait, None).instrument(span).await
+}
+
+/// Returns how long a caller waits at the slots before it joins their queue: five shortest polls.
+pub(super) fn brief_wait(lock: &LockContext) -> Duration {
+    lock.config.poll_pause().0.saturating_mul(5)
+}
+
+pub(super) fn busy() -> AcquireError {
+    AcquireError::Busy(Contended::default())
+}
+
+pub(super) const fn is_permanent(error: &StoreError) -> bool {
+    matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }
 
 /// Returns how much of `wait` is left, or `None` if it has no end.

@@ -3,7 +3,9 @@ use std::{fmt, sync::Arc};
 use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait};
 use tenure_store::{LockName, Sharing};
 
-use super::{holding::Part, lease, named::Named, readers, slots::Slots, writer};
+use super::{
+    holding::Part, lease, local_queue::LocalQueue, named::Named, permits::Permits, readers, writer,
+};
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
@@ -24,8 +26,8 @@ pub struct Member {
 pub(super) enum Step {
     Exclusive(Arc<LockContext>),
     Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, when: Turnstile },
-    Shared(Arc<LockContext>),
-    Slot(Slots),
+    Shared { lock: Arc<LockContext>, shared: Arc<LockContext>, queue: Option<LocalQueue> },
+    Slot(Box<Permits>),
 }
 
 impl Member {
@@ -72,11 +74,7 @@ impl Member {
                 let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
                 LockError::InvalidLimit { limit }
             })?;
-        let mut steps = Vec::new();
-        if let Some(slots) = plan.slots {
-            steps.push(Step::Slot(Slots::new(context, slots)?));
-        }
-        steps.extend(match plan.hold {
+        let hold = match plan.hold {
             None => None,
             Some(Hold::Exclusive { turnstile: None }) => Some(Step::Exclusive(Arc::clone(context))),
             Some(Hold::Exclusive { turnstile: Some(when) }) => {
@@ -84,14 +82,21 @@ impl Member {
                 Some(Step::Writer { lock: Arc::clone(context), turnstile, when })
             }
             Some(Hold::Shared { behind_turnstile }) => {
-                let missing = if plan.slots.is_some() {
-                    LockError::NeedsSlotsOnly
+                let (missing, queue) = if plan.slots.is_some() {
+                    (LockError::NeedsSlotsOnly, None)
                 } else {
-                    LockError::NoSharedMode
+                    (LockError::NoSharedMode, readers::local_queue(context))
                 };
-                Some(Step::Shared(readers::shared(context, behind_turnstile).ok_or(missing)??))
+                let options = queue.iter().fold(context.options(), |it, queue| queue.observe(it));
+                let shared =
+                    readers::shared(context, behind_turnstile, options).ok_or(missing)??;
+                Some(Step::Shared { lock: Arc::clone(context), shared, queue })
             }
-        });
+        };
+        let shared =
+            if let Some(Step::Shared { shared, .. }) = &hold { Some(shared) } else { None };
+        let permits = plan.slots.map(|slots| Permits::new(context, slots, shared)).transpose()?;
+        let steps: Vec<_> = permits.map(Box::new).map(Step::Slot).into_iter().chain(hold).collect();
         Ok(Self { lock, steps: steps.into() })
     }
 
@@ -119,7 +124,7 @@ impl Member {
     pub(super) fn remember(&self, token: Token) {
         self.lock.remember(token);
         for step in self.steps.iter() {
-            if let Step::Shared(shared) = step {
+            if let Step::Shared { shared, .. } = step {
                 shared.remember(token);
             }
         }
@@ -133,10 +138,13 @@ impl Step {
             Self::Writer { lock, turnstile, when } => {
                 writer::acquire(lock, turnstile, *when, wait).await.map(Part::Exclusive)
             }
-            Self::Shared(lock) => lease::acquire(lock, wait).await.map(Part::Shared),
-            Self::Slot(slots) => {
-                slots.acquire(wait).await.map(|(number, guard)| Part::Slot(number, guard))
+            Self::Shared { shared, queue: None, .. } => {
+                lease::acquire(shared, wait).await.map(Part::Shared)
             }
+            Self::Shared { lock, shared, queue: Some(queue) } => {
+                readers::acquire(lock, shared, queue, wait).await.map(Part::Shared)
+            }
+            Self::Slot(permits) => permits.acquire(wait).await,
         }
     }
 }
@@ -151,7 +159,7 @@ impl From<Lock> for Member {
 impl fmt::Debug for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mode = match self.steps.first() {
-            Some(Step::Shared(_)) => "shared",
+            Some(Step::Shared { .. }) => "shared",
             Some(Step::Slot(_)) => "permit",
             Some(Step::Exclusive(_) | Step::Writer { .. }) | None => "exclusive",
         };

@@ -6,14 +6,18 @@
 mod forms;
 mod holding;
 mod lease;
+mod local_queue;
 mod member;
 mod multi_guard;
 mod multi_lock;
 mod named;
+mod permits;
 mod readers;
 mod rw_lock;
 mod semaphore;
 mod slots;
+mod whole_permit;
+mod window;
 mod writer;
 
 pub(crate) use self::lease::derived_name;

@@ -124,6 +124,10 @@ impl MultiLock {
     async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
         for &position in self.order.iter() {
             for step in self.members[position].steps.iter() {
+                // A store may have granted a permit's shared hold with its slot.
+                if guard.holdings()[position].read_token().is_some() {
+                    break;
+                }
                 // The time that is spent on waiting for later members is not the work's.
                 if let Some(earlier) = guard.view().0.last() {
                     earlier.adjust_time_limit(TimeLimit::pause);

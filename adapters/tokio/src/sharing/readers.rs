@@ -2,25 +2,32 @@
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
-use tenure_core::{Failure, Reply, RequestKind, Role};
+use tenure_core::{Access, Failure, Reply, RequestKind, Role, Wait};
+#[cfg(unix)]
+use tenure_store::StoreError;
 use tenure_store::{
     Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Sharing, Store,
-    StoreError,
 };
+use tokio::time::sleep;
 
-use super::lease;
-use crate::{context::LockContext, error::LockError};
+use super::{lease, local_queue::LocalQueue};
+use crate::{
+    context::{LockContext, Options},
+    error::{AcquireError, LockError},
+    guard::Guard,
+};
 
 /// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no readers.
 pub(super) fn shared(
     lock: &LockContext,
     behind_turnstile: bool,
+    options: Options,
 ) -> Option<Result<Arc<LockContext>, LockError>> {
     let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None)?;
     let profile = view.profile();
     let turnstile = behind_turnstile.then(|| lease::derived_name(&lock.name, Role::Turnstile));
     let store = Arc::new(Readers { store: Arc::clone(&lock.store), view, turnstile });
-    let mut shared = lock.derive(store, lock.name.clone(), lock.options());
+    let mut shared = lock.derive(store, lock.name.clone(), options);
     if let Some(token) = lock.highest_token() {
         shared.remember(token);
     }
@@ -28,6 +35,34 @@ pub(super) fn shared(
         shared.config = config;
         Arc::new(shared)
     }))
+}
+
+/// Returns the queue for the readers of `lock`, if the store limits their number.
+pub(super) fn local_queue(lock: &LockContext) -> Option<LocalQueue> {
+    let limit = lock.store.shared()?.profile().max_readers?;
+    Some(LocalQueue::new(lock, Access::Shared, limit))
+}
+
+/// Acquires `shared`, once fewer readers of this process than the store's limit hold it or ask for it.
+pub(super) async fn acquire(
+    lock: &LockContext,
+    shared: &Arc<LockContext>,
+    queue: &LocalQueue,
+    wait: Wait,
+) -> Result<Guard, AcquireError> {
+    let place = queue.enter(lock, wait).await?;
+    let guard = if place.waited() {
+        let acquire = async {
+            // Readers have no queue in the store, so this is the turn of other processes (L13).
+            sleep(lock.config.poll_pause().0).await;
+            lease::acquire(shared, Wait::Forever).await
+        };
+        place.within(lock, wait, acquire).await??
+    } else {
+        lease::acquire(shared, wait).await?
+    };
+    place.keep_for(&guard, None);
+    Ok(guard)
 }
 
 /// A store as the readers of one lock use it: its shared view, behind the writers' turnstile.
@@ -57,7 +92,9 @@ impl Store for Readers {
             match lease::is_taken(&*self.store, turnstile).await {
                 Ok(true) => Ok(Reply::Busy { retry_after: None, holder: None }.into()),
                 // The acquire was not sent, whatever became of the inspection.
-                Err(error) if !is_permanent(&error) => Err(error.with_failure(Failure::NotSent)),
+                Err(error) if !lease::is_permanent(&error) => {
+                    Err(error.with_failure(Failure::NotSent))
+                }
                 // A store that refuses the turnstile's name refuses it to writers as well.
                 Ok(false) | Err(_) => self.view.execute(call).await,
             }
@@ -84,8 +121,4 @@ impl Store for Readers {
     fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
         self.view.lock_descriptor(lock)
     }
-}
-
-const fn is_permanent(error: &StoreError) -> bool {
-    matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }

@@ -19,6 +19,9 @@ use crate::{
 /// The limit is not stored. A client uses the slots below its own limit, so if clients disagree,
 /// the largest limit is the bound.
 ///
+/// Waiters with the same name and limit, whose stores are clones of one, queue locally in FIFO order.
+/// Only as many ask the store as it can grant.
+///
 /// ```
 /// # async fn export(_: u32, _: tenure::Token) {}
 /// # async fn example(store: tenure::Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -50,19 +53,19 @@ impl Semaphore {
     ///
     /// # Errors
     ///
-    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 64, and
+    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 128, and
     /// [`LockError::NeedsSlotsOnly`] if the store has no shared mode.
     pub fn from_lock(lock: Lock, limit: u32) -> Result<Self, LockError> {
         Self::create(lock, limit, false)
     }
 
-    /// Like [`from_lock`](Self::from_lock), but a permit is only a slot. It works on every store and
-    /// needs fewer requests. Its permits count towards the same limit as others, but they and an
+    /// Like [`from_lock`](Self::from_lock), but a permit is only a slot. It works on every store.
+    /// Its permits count towards the same limit as others, but they and an
     /// exclusive lock of the same name do **not** exclude each other.
     ///
     /// # Errors
     ///
-    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 64.
+    /// [`LockError::InvalidLimit`] unless the limit is from 1 to 128.
     pub fn slots_only(lock: Lock, limit: u32) -> Result<Self, LockError> {
         Self::create(lock, limit, true)
     }

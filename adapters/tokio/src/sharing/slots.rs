@@ -9,25 +9,22 @@ use std::{
 };
 
 use futures_util::future::select_all;
-use tenure_core::{Arrival, Role, SlotPlan, Wait};
+use tenure_core::{Arrival, LeaseConfig, Role, SlotPlan, Wait};
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
 };
 
-use super::lease;
+use super::{
+    lease::{self, busy},
+    local_queue::{LocalQueue, Place},
+};
 use crate::{
     context::{Contended, LockContext, Options},
     driver::Driver,
-    error::{AcquireError, LockError},
+    error::AcquireError,
     guard::Guard,
-    request,
 };
-
-/// For how many shortest polls a caller waits at the slots before it joins the queue.
-const BRIEF_POLLS: u32 = 5;
-
-const NO_SLOT: u32 = u32::MAX;
 
 /// The slots of a semaphore: one ordinary lock each (S38).
 pub(super) struct Slots {
@@ -35,71 +32,74 @@ pub(super) struct Slots {
     slots: Vec<(u32, Arc<LockContext>)>,
     plan: SlotPlan,
     queue: Arc<LockContext>,
-    /// The slot that was granted last. A caller that acquires in a loop has just freed it.
-    last: AtomicU32,
+    local: LocalQueue,
 }
 
-type Found = Result<(u32, Guard), AcquireError>;
+pub(super) type Found = Result<(u32, Guard), AcquireError>;
 
 impl Slots {
-    pub(super) fn new(lock: &Arc<LockContext>, plan: SlotPlan) -> Result<Self, LockError> {
-        let config = lease::reconfigured(&lock.config, lock.store.profile(), plan.waiting)?;
+    pub(super) fn new(
+        lock: &Arc<LockContext>,
+        plan: SlotPlan,
+        config: LeaseConfig,
+        local: &LocalQueue,
+    ) -> Self {
+        let options = local.observe(Options { on_contended: None, ..lock.options() });
+        let derive = |role, options| {
+            lock.derive(Arc::clone(&lock.store), lease::derived_name(&lock.name, role), options)
+        };
         let slot = |number| {
-            let name = lease::derived_name(&lock.name, Role::Slot(number));
-            let options = Options { on_contended: None, ..lock.options() };
-            let mut slot = lock.derive(Arc::clone(&lock.store), name, options);
+            let mut slot = derive(Role::Slot(number), options.clone());
             slot.config = config;
             (number, Arc::new(slot))
         };
-        Ok(Self {
+        Self {
             lock: Arc::clone(lock),
             slots: (0..plan.limit).map(slot).collect(),
             plan,
-            queue: lease::for_ordering(lock, Role::Queue(plan.limit)),
-            last: AtomicU32::new(NO_SLOT),
-        })
-    }
-
-    /// Acquires any one slot.
-    pub(super) async fn acquire(&self, wait: Wait) -> Found {
-        let first = match self.last.swap(NO_SLOT, Ordering::Relaxed) {
-            NO_SLOT => lease::random_below(&self.lock, self.plan.limit)?,
-            last => last,
-        };
-        // What a slot or the queue says about its holder is not about the semaphore.
-        let found = self
-            .find(first, wait)
-            .await
-            .map_err(|error| if matches!(error, AcquireError::Busy(_)) { busy() } else { error })?;
-        self.last.store(found.0, Ordering::Relaxed);
-        Ok(found)
-    }
-
-    async fn find(&self, first: u32, wait: Wait) -> Found {
-        let time_left = lease::time_left(&self.lock, wait);
-        let once = time_left == Some(Duration::ZERO);
-        if self.plan.arrival == Arrival::WaitBriefly && !once {
-            return match self.wait_briefly(first, wait).await {
-                Some(found) => found,
-                None => self.wait_in_queue(first, wait).await,
-            };
+            queue: Arc::new(derive(
+                Role::Queue(plan.limit),
+                Options { time_limit: None, ..options.clone() },
+            )),
+            local: local.clone(),
         }
-        let mut contended = false;
-        let found = if once {
-            self.try_each(first, &mut contended).await
-        } else {
-            let arrive = self.arrive(first, &mut contended);
-            match timeout(time_left.unwrap_or(Duration::MAX), arrive).await {
-                Ok(found) => found,
-                Err(_) if contended => return Err(busy()),
-                Err(_) => return Err(AcquireError::Failed(request::timed_out())),
+    }
+
+    /// Tries each slot once.
+    pub(super) async fn try_once(&self, first: u32) -> Found {
+        self.notify_if_busy(self.try_each(first).await)
+    }
+
+    /// Does what a caller does before it joins the queue. Returns `None` if it must join.
+    pub(super) async fn arrive(
+        &self,
+        arrival: Arrival,
+        place: &Place,
+        first: u32,
+        wait: Wait,
+    ) -> Option<Found> {
+        if arrival == Arrival::WaitBriefly {
+            return self.wait_briefly(first, wait).await;
+        }
+        let arrive = async {
+            if arrival == Arrival::InspectQueue && self.is_queue_taken().await {
+                self.local.record(Ok(()));
+                return Err(busy());
             }
+            self.try_each(first).await
         };
+        match place.within(&self.lock, wait, arrive).await {
+            // The queue's machine retries after a failure, or reports it if it is permanent.
+            Ok(found) => self.notify_if_busy(found).ok().map(Ok),
+            Err(timed_out) => Some(Err(timed_out)),
+        }
+    }
+
+    fn notify_if_busy(&self, found: Found) -> Found {
         if matches!(found, Err(AcquireError::Busy(_))) {
             self.lock.notify_contended(Contended::default());
         }
-        // The queue's machine retries after a failure, or reports it if it is permanent.
-        if once || found.is_ok() { found } else { self.wait_in_queue(first, wait).await }
+        found
     }
 
     /// Asks for one slot after another, and goes on waiting for those that are taken. Returns `None`
@@ -129,7 +129,7 @@ impl Slots {
         let moment = async {
             full.notified().await;
             self.lock.notify_contended(Contended::default());
-            sleep(self.lock.config.poll_pause().0.saturating_mul(BRIEF_POLLS)).await;
+            sleep(lease::brief_wait(&self.lock)).await;
         };
         tokio::select! {
             biased;
@@ -138,37 +138,46 @@ impl Slots {
         }
     }
 
-    /// Tries the slots, unless that would overtake a waiter who has no chance to compete.
-    async fn arrive(&self, first: u32, contended: &mut bool) -> Found {
-        if self.plan.arrival == Arrival::InspectQueue {
-            let taken = lease::is_taken(&*self.queue.store, &self.queue.name);
-            if matches!(timeout(self.lock.config.attempt_timeout(), taken).await, Ok(Ok(true))) {
-                return Err(busy());
-            }
-        }
-        self.try_each(first, contended).await
+    async fn is_queue_taken(&self) -> bool {
+        let taken = lease::is_taken(&*self.queue.store, &self.queue.name);
+        matches!(timeout(self.lock.config.attempt_timeout(), taken).await, Ok(Ok(true)))
     }
 
-    async fn try_each(&self, first: u32, contended: &mut bool) -> Found {
+    async fn try_each(&self, first: u32) -> Found {
         for (number, slot) in self.starting_at(first) {
             match lease::acquire(slot, Wait::Once).await {
-                Err(AcquireError::Busy(_)) => *contended = true,
+                Err(AcquireError::Busy(_)) => {}
                 result => return result.map(|guard| (*number, guard)),
             }
         }
         Err(busy())
     }
 
+    /// Waits for the queue, and then for a slot. Without the queue others would overtake the caller, so
+    /// it starts again if it loses that (L13).
+    pub(super) async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
+        loop {
+            let turn = tokio::select! {
+                biased;
+                turn = lease::acquire(&self.queue, wait) => turn?,
+                found = self.try_now_and_then(first) => return Ok(found),
+            };
+            let found = tokio::select! {
+                biased;
+                found = self.wait_for_any(first, wait) => found?,
+                _ = turn.lost() => continue,
+            };
+            // Awaited, or the next caller of this process would find the queue taken and join it too.
+            let _ = timeout(self.queue.config.attempt_timeout(), turn.clean_up()).await;
+            return Ok(found);
+        }
+    }
+
     /// Waits for all slots at once, each in the store's own way, so any release wakes the caller.
-    async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
-        let _turn = tokio::select! {
-            biased;
-            turn = lease::acquire(&self.queue, wait) => turn?,
-            found = self.try_now_and_then(first) => return Ok(found),
-        };
+    async fn wait_for_any(&self, first: u32, wait: Wait) -> Found {
         if self.plan.tries_before_waiting {
             let time_left = lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
-            if let Ok(Ok(found)) = timeout(time_left, self.try_each(first, &mut false)).await {
+            if let Ok(Ok(found)) = timeout(time_left, self.try_each(first)).await {
                 return Ok(found);
             }
         }
@@ -183,7 +192,7 @@ impl Slots {
     async fn try_now_and_then(&self, first: u32) -> (u32, Guard) {
         loop {
             sleep(self.lock.config.term()).await;
-            if let Ok(found) = self.try_each(first, &mut false).await {
+            if let Ok(found) = self.try_each(first).await {
                 return found;
             }
         }
@@ -192,8 +201,4 @@ impl Slots {
     fn starting_at(&self, first: u32) -> impl Iterator<Item = &(u32, Arc<LockContext>)> + Send {
         self.slots.iter().cycle().skip(first as usize).take(self.slots.len())
     }
-}
-
-fn busy() -> AcquireError {
-    AcquireError::Busy(Contended::default())
 }

@@ -77,6 +77,6 @@ fn store() -> (MemoryStore, VirtualClock) {
 }
 
 fn election(store: &MemoryStore, clock: &VirtualClock) -> Election {
-    let lock = Lock::builder(store.clone(), "scheduler").term(TERM).clock(clock.clone());
+    let lock = Lock::builder(store.clone(), "scheduler").ttl(TERM).clock(clock.clone());
     Election::new(lock.build().unwrap()).unwrap()
 }

@@ -67,7 +67,7 @@ async fn until(status: &mut StatusReceiver, wanted: impl Fn(Status) -> bool) {
 async fn the_warning_is_on_time() {
     for grace in [3_007, 3_041].map(Duration::from_millis) {
         let (store, clock) = (TestStore::new(), VirtualClock::new());
-        let lock = store.builder(&clock).term(Duration::from_secs(30)).grace(grace);
+        let lock = store.builder(&clock).ttl(Duration::from_secs(30)).grace(grace);
         let guard = lock.build().unwrap().acquire().await.unwrap();
         let remaining = guard.remaining().unwrap();
         store.set_mood(Mood::Deaf);

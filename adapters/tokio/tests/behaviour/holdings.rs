@@ -131,7 +131,7 @@ async fn work_that_outlasts_one_member_is_reported_as_lost() {
     // The store's clock does not jump, so the release finds nothing wrong.
     let clock = VirtualClock::new();
     let brief = world.builder("b").clock(clock.clone()).build().unwrap();
-    let long = world.builder("a").term(10 * TERM).clock(clock.clone()).build().unwrap();
+    let long = world.builder("a").ttl(10 * TERM).clock(clock.clone()).build().unwrap();
     let both = MultiLock::new([long, brief]).unwrap();
     let result = both
         .with(async |guard| {

@@ -14,6 +14,7 @@ mod election;
 mod errors;
 mod holding;
 mod holdings;
+mod local_queue;
 mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;

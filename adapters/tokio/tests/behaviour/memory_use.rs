@@ -27,7 +27,7 @@ async fn a_held_lease_takes_under_1_100_bytes_and_a_released_one_none() {
     let mut guards = Vec::new();
     for number in 0..LEASES {
         let lock = Lock::builder(Arc::clone(&store), format!("orders:{number:08}"));
-        let lock = lock.term(Duration::from_secs(86_400)).build().unwrap();
+        let lock = lock.ttl(Duration::from_secs(86_400)).build().unwrap();
         guards.push(lock.acquire().await.unwrap());
     }
     let each = (ALLOCATED.get() - before) / LEASES;

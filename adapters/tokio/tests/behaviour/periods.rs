@@ -315,7 +315,7 @@ async fn a_store_that_falls_silent_delays_neither_the_timeout_nor_a_recorded_suc
 async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures() {
     let (store, failures) = (Fenced::new(), Arc::new(AtomicU32::new(0)));
     let count = Arc::clone(&failures);
-    let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new()).term(90 * SECOND);
+    let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new()).ttl(90 * SECOND);
     let builder = builder.on_failure(move |_| _ = count.fetch_add(1, Ordering::Relaxed));
     let turn = builder.build().unwrap().once_per(Period::of(HOUR).due(at(7_200))).await;
     // They last for 80 s.

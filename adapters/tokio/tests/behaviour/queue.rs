@@ -82,7 +82,7 @@ fn store() -> (MemoryStore, VirtualClock) {
 
 fn lock(store: &MemoryStore, clock: &VirtualClock) -> Lock {
     Lock::builder(store.clone(), "lock")
-        .term(Duration::from_secs(10))
+        .ttl(Duration::from_secs(10))
         .clock(clock.clone())
         .build()
         .unwrap()

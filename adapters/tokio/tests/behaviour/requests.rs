@@ -91,7 +91,7 @@ async fn no_turnstile_without_readers() {
 async fn a_writer_notices_readers_that_come_after_a_long_wait() {
     let world = World::new(Waiting::Poll);
     let (holder, lock) = (world.lock("a").acquire().await.unwrap(), world.rw_lock());
-    let writer = world.builder("a").poll_pause(4 * TERM, 4 * TERM).term(20 * TERM).build().unwrap();
+    let writer = world.builder("a").poll_pause(4 * TERM, 4 * TERM).ttl(20 * TERM).build().unwrap();
     tokio::select! {
         _ = granted([(writer, Access::Exclusive)], 10 * TERM) => panic!("it has not polled yet"),
         () = async {
@@ -167,7 +167,7 @@ fn what_cannot_work_is_refused_with_its_cause() {
     let refusal = |access| Request::new([(lock(), access)]).unwrap_err();
     assert!(matches!(refusal(Access::Shared), LockError::NoSharedMode));
     assert!(matches!(refusal(permit(2, false)), LockError::NeedsSlotsOnly));
-    assert!(matches!(refusal(permit(65, true)), LockError::InvalidLimit { limit: 65 }));
+    assert!(matches!(refusal(permit(129, true)), LockError::InvalidLimit { limit: 129 }));
     for access in [Access::Shared, permit(2, true)] {
         let request = Request::new([(Lock::new(MemoryStore::new(), "a").unwrap(), access)]);
         let error = request.unwrap().period(Period::of(SECOND)).unwrap_err();

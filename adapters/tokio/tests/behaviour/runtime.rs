@@ -113,7 +113,7 @@ async fn a_clock_that_panics_takes_no_other_lease_with_it() {
     let other = store.lock(&clock).acquire().await.unwrap();
     // At each of the readings in the life of a lease, whoever has it read.
     for reading in 1..100 {
-        let lock = Lock::builder(TestStore::new(), "lock").term(Duration::from_secs(10));
+        let lock = Lock::builder(TestStore::new(), "lock").ttl(Duration::from_secs(10));
         let lock = lock.clock(FaultyClock::panicking_at(reading)).build().unwrap();
         let life = tokio::spawn(async move {
             let _guard = lock.acquire().await;
@@ -158,5 +158,5 @@ fn runtime() -> Runtime {
 
 /// On the host's own clock; the term is longer than any test.
 fn lock(store: &TestStore) -> Lock {
-    Lock::builder(store.clone(), "lock").term(Duration::from_secs(3_600)).build().unwrap()
+    Lock::builder(store.clone(), "lock").ttl(Duration::from_secs(3_600)).build().unwrap()
 }

@@ -13,6 +13,7 @@ use tokio::{task::JoinSet, time::sleep};
 use crate::{
     time::{on_time, soon},
     world::{ALL, MS, SECOND, TERM, WAKING, World, is_busy, name},
+    wrapped::{Wrapped, elsewhere},
 };
 
 #[tokio::test(start_paused = true)]
@@ -93,7 +94,7 @@ async fn a_release_of_any_slot_wakes_the_waiter() {
         }
         // The shortest of these ends before the waiter has joined the queue.
         for hold in [7 * MS, 2 * SECOND, 3 * SECOND] {
-            let (freed, semaphore) = (permits.remove(0), world.semaphore(limit));
+            let (freed, semaphore) = (permits.remove(0), elsewhere(&world, limit));
             let (slot, asked) = (freed.slot(), world.clock.elapsed());
             let (next, _) = tokio::join!(soon(semaphore.acquire()), async {
                 sleep(hold).await;
@@ -115,7 +116,8 @@ async fn a_free_slot_costs_one_request_and_a_short_wait_needs_no_queue() {
     let first = semaphore.acquire().await.unwrap();
     assert_eq!(world.store.requests(Kind::Acquire), 1);
     let _second = semaphore.acquire().await.unwrap();
-    let (third, _) = tokio::join!(soon(semaphore.acquire()), async {
+    let waiter = elsewhere(&world, 2);
+    let (third, _) = tokio::join!(soon(waiter.acquire()), async {
         sleep(50 * MS).await;
         assert!(!world.is_held("a~queue~2"));
         sleep(SECOND).await;
@@ -134,8 +136,8 @@ async fn only_one_waiter_polls_the_slots() {
         permits.push(semaphore.acquire().await.unwrap());
     }
     for _ in 0..20 {
-        let lock = world.builder("a").poll_pause(SECOND, SECOND).build().unwrap();
-        let semaphore = Semaphore::from_lock(lock, LIMIT).unwrap();
+        let lock = Wrapped::new(&world).builder(&world, "a").poll_pause(SECOND, SECOND);
+        let semaphore = Semaphore::from_lock(lock.build().unwrap(), LIMIT).unwrap();
         waiters.spawn(async move { semaphore.with(async |_| ()).await.unwrap() });
     }
     sleep(SECOND / 2).await;
@@ -149,7 +151,7 @@ async fn only_one_waiter_polls_the_slots() {
 #[tokio::test(start_paused = true)]
 async fn a_newcomer_does_not_overtake_a_waiter_that_only_polls() {
     let world = World::new(Waiting::Poll);
-    let (busy, patient) = (world.semaphore(1), world.semaphore(1));
+    let (busy, patient) = (world.semaphore(1), elsewhere(&world, 1));
     let _looping = tokio::spawn(async move {
         loop {
             busy.with(async |_| sleep(SECOND).await).await.unwrap();
@@ -157,6 +159,19 @@ async fn a_newcomer_does_not_overtake_a_waiter_that_only_polls() {
     });
     sleep(MS).await;
     assert!(patient.acquire_timeout(3 * SECOND).await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_takes_a_lost_queue_again() {
+    let world = World::new(Waiting::Poll);
+    let (_held, waiter) = (world.semaphore(1).acquire().await.unwrap(), elsewhere(&world, 1));
+    let (permit, ()) = tokio::join!(waiter.acquire_timeout(2 * TERM), async {
+        sleep(SECOND).await;
+        assert!(world.store.break_lease(&name("a~queue~1")).is_some());
+        sleep(TERM).await;
+        assert!(world.is_held("a~queue~1"));
+    });
+    assert!(is_busy(permit));
 }
 
 #[tokio::test(start_paused = true)]
@@ -246,7 +261,7 @@ async fn a_member_that_is_lost_during_the_wait_is_acquired_again() {
 #[tokio::test(start_paused = true)]
 async fn the_guard_has_the_earliest_deadline_and_ends_with_the_first_loss() {
     let world = World::new(Waiting::Poll);
-    let brief = world.builder("b").term(3 * SECOND).build().unwrap();
+    let brief = world.builder("b").ttl(3 * SECOND).build().unwrap();
     let guard = MultiLock::new([world.lock("a"), brief]).unwrap().acquire().await.unwrap();
     let (mut status, stop, watch) = (guard.status(), guard.cancellation_token(), guard.watch());
     let Some(basis @ Basis::Term { until }) = guard.held() else { panic!("{guard:?}") };
@@ -324,8 +339,8 @@ fn what_cannot_work_is_refused_with_its_cause() {
     let errors: [(LockError, _, _); 6] = [
         (RwLock::new(exclusive.clone(), "a").unwrap_err(), unsupported, "no shared mode"),
         (Semaphore::new(exclusive, "a", 2).unwrap_err(), unsupported, "slots_only"),
-        (Semaphore::from_lock(lock("a"), 0).unwrap_err(), invalid, "between 1 and 64, not 0"),
-        (Semaphore::slots_only(lock("a"), 65).unwrap_err(), invalid, "not 65"),
+        (Semaphore::from_lock(lock("a"), 0).unwrap_err(), invalid, "between 1 and 128, not 0"),
+        (Semaphore::slots_only(lock("a"), 129).unwrap_err(), invalid, "not 129"),
         (MultiLock::new(Vec::<Lock>::new()).unwrap_err(), invalid, "at least one"),
         (MultiLock::new(["a", "b", "a"].map(lock)).unwrap_err(), invalid, "\"a\" is named twice"),
     ];

@@ -111,7 +111,7 @@ impl TestStore {
 
     pub(crate) fn builder(&self, clock: &VirtualClock) -> LockBuilder {
         Lock::builder(self.clone(), "lock")
-            .term(Duration::from_secs(10))
+            .ttl(Duration::from_secs(10))
             .grace(Duration::from_secs(1))
             .clock(clock.clone())
     }

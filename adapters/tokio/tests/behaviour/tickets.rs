@@ -104,7 +104,7 @@ async fn requests_are_retried_and_a_release_whose_answer_is_lost_still_counts() 
 fn a_thread_hands_a_lease_to_another() {
     let memory = MemoryStore::new();
     let store = blocking::connect_with(move || std::future::ready(Ok(memory.clone()))).unwrap();
-    let lock = blocking::Lock::builder(store.clone(), "a").term(100 * TERM).build().unwrap();
+    let lock = blocking::Lock::builder(store.clone(), "a").ttl(100 * TERM).build().unwrap();
     let text = lock.acquire().unwrap().detach().unwrap().expose().to_owned();
     assert_eq!(lock.try_acquire().unwrap_err().kind(), ErrorKind::Busy);
     let other = std::thread::spawn(move || {

@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use futures_util::future::join_all;
 use tenure::{AcquireError, Failure, Lock, LockBuilder, MultiLock, RwLock, Semaphore};
 use tenure_core::Waiting;
 use tenure_memory::{Fault, Gate, Kind};
@@ -16,7 +17,7 @@ use tokio::time::sleep;
 use crate::{
     time::{eventually, on_time, soon},
     world::{ALL, SECOND, TERM, World, is_busy, name},
-    wrapped::Wrapped,
+    wrapped::{Wrapped, elsewhere},
 };
 
 /// Builds a lock whose random choices depend only on `seed`, and whose nonces still differ.
@@ -93,11 +94,16 @@ async fn a_semaphore_reports_contention_once_and_only_when_it_is_full() {
                 permits.push(semaphore.acquire().await.unwrap());
             }
             assert_eq!(reports(), 0, "{waiting:?}, {limit}");
-            // One of the two also has to wait for the queue.
             let wait = || semaphore.acquire_timeout(5 * SECOND);
-            let (first, second) = tokio::join!(wait(), wait());
-            assert!(is_busy(first) && is_busy(second));
-            assert_eq!(reports(), 2, "{waiting:?}, {limit}");
+            assert!(is_busy(wait().await));
+            assert_eq!(reports(), 1, "behind local holders: {waiting:?}, {limit}");
+            let other = elsewhere(&world, limit);
+            for permit in permits {
+                permit.release().await;
+            }
+            let _others = join_all((0..limit).map(|_| other.acquire())).await;
+            assert!(is_busy(wait().await));
+            assert_eq!(reports(), 2, "at the store: {waiting:?}, {limit}");
         }
     }
 }
@@ -110,7 +116,8 @@ async fn a_timeout_after_a_taken_slot_means_busy_and_not_a_failure() {
     let (slow, silent) = (Gate::new(), Gate::new());
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(slow.clone()));
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(silent));
-    let (result, ()) = tokio::join!(semaphore.acquire_timeout(SECOND), async {
+    let waiter = elsewhere(&world, 2);
+    let (result, ()) = tokio::join!(waiter.acquire_timeout(SECOND), async {
         sleep(SECOND / 2).await;
         slow.open();
     });
@@ -154,7 +161,7 @@ async fn a_multi_lock_starts_again_after_one_to_ten_shortest_polls() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_expires_unnoticed_before_the_last_grant_is_acquired_again() {
     let world = World::new(Waiting::PollAndWatch);
-    let long = || world.builder("b").term(10 * TERM).build().unwrap();
+    let long = || world.builder("b").ttl(10 * TERM).build().unwrap();
     let rival = long().acquire().await.unwrap();
     let both = MultiLock::new([world.lock("a"), long()]).unwrap();
     let (guard, _) = tokio::join!(soon(both.acquire()), async {

@@ -32,7 +32,7 @@ impl World {
     }
 
     pub(crate) fn builder(&self, name: &str) -> LockBuilder {
-        Lock::builder(self.store.clone(), name).term(TERM).clock(self.clock.clone())
+        Lock::builder(self.store.clone(), name).ttl(TERM).clock(self.clock.clone())
     }
 
     pub(crate) fn lock(&self, name: &str) -> Lock {
@@ -43,6 +43,7 @@ impl World {
         RwLock::from_lock(self.lock("a")).unwrap()
     }
 
+    /// Returns the semaphore `a`. All that it returns share their local queues.
     pub(crate) fn semaphore(&self, limit: u32) -> Semaphore {
         Semaphore::from_lock(self.lock("a"), limit).unwrap()
     }

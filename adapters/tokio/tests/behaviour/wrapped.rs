@@ -6,10 +6,14 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicU32, Ordering},
     },
+    time::Duration,
 };
 
-use tenure::{Failure, Fences, Guarantees, Lock, LockBuilder, LockName, Store, StoreError, Token};
+use tenure::{
+    Failure, Fences, Guarantees, Lock, LockBuilder, LockName, Semaphore, Store, StoreError, Token,
+};
 use tenure_store::{Admitting, Call, Executing, Inspecting, Profile};
+use tokio::time::sleep;
 
 use crate::world::{TERM, World};
 
@@ -18,19 +22,32 @@ use crate::world::{TERM, World};
 #[derive(Clone, Debug)]
 pub(crate) struct Wrapped {
     store: Arc<dyn Store>,
+    #[cfg_attr(not(unix), expect(dead_code, reason = "only descriptors show it"))]
     mode: &'static str,
     inspections: Arc<AtomicU32>,
     failure: Arc<Mutex<Option<Failure>>>,
+    delay: Duration,
 }
 
 impl Wrapped {
     pub(crate) fn new(world: &World) -> Self {
         let store = Arc::new(world.store.clone());
-        Self { store, mode: "exclusive", inspections: Arc::default(), failure: Arc::default() }
+        Self {
+            store,
+            mode: "exclusive",
+            inspections: Arc::default(),
+            failure: Arc::default(),
+            delay: Duration::ZERO,
+        }
+    }
+
+    /// Makes each request take this long.
+    pub(crate) fn with_delay(self, delay: Duration) -> Self {
+        Self { delay, ..self }
     }
 
     pub(crate) fn builder(&self, world: &World, name: &str) -> LockBuilder {
-        Lock::builder(self.clone(), name).term(TERM).clock(world.clock.clone())
+        Lock::builder(self.clone(), name).ttl(TERM).clock(world.clock.clone())
     }
 
     pub(crate) fn inspections(&self) -> u32 {
@@ -40,6 +57,11 @@ impl Wrapped {
     pub(crate) fn fail_inspections(&self, failure: Option<Failure>) {
         *self.failure.lock().unwrap() = failure;
     }
+}
+
+/// Returns the semaphore `a` as another process has it, with a local queue of its own.
+pub(crate) fn elsewhere(world: &World, limit: u32) -> Semaphore {
+    Semaphore::from_lock(Wrapped::new(world).builder(world, "a").build().unwrap(), limit).unwrap()
 }
 
 impl Store for Wrapped {
@@ -52,7 +74,12 @@ impl Store for Wrapped {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        self.store.execute(call)
+        Box::pin(async move {
+            if !self.delay.is_zero() {
+                sleep(self.delay).await;
+            }
+            self.store.execute(call).await
+        })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {

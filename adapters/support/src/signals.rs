@@ -12,12 +12,15 @@ const FAULTS: [libc::c_int; 6] =
 
 /// Blocks the calling thread's asynchronous signals until it is dropped. A thread that is started
 /// meanwhile inherits the mask, and passes it on to its own threads.
-pub(super) struct BlockedSignals {
+#[derive(Debug)]
+pub struct BlockedSignals {
     previous: MaybeUninit<libc::sigset_t>,
 }
 
 impl BlockedSignals {
-    pub(super) fn new() -> Self {
+    /// Blocks the signals.
+    #[must_use]
+    pub fn block() -> Self {
         let (mut blocked, mut previous) = (MaybeUninit::zeroed(), MaybeUninit::zeroed());
         // SAFETY: both sets are valid for writing. These calls fail only for invalid arguments.
         unsafe {
@@ -33,7 +36,7 @@ impl BlockedSignals {
 
 impl Drop for BlockedSignals {
     fn drop(&mut self) {
-        // SAFETY: `new` has written the set.
+        // SAFETY: `block` has written the set.
         unsafe {
             libc::pthread_sigmask(libc::SIG_SETMASK, self.previous.as_ptr(), ptr::null_mut())
         };

@@ -1,0 +1,310 @@
+//! The waiters of one process for a semaphore, or for a lock that has its most readers.
+
+use std::{
+    collections::HashMap,
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::Waker,
+    time::Duration,
+};
+
+use futures_util::future::poll_immediate;
+use tenure_core::{Access, Wait};
+use tenure_store::{LockName, StoreError};
+use tenure_support::locked;
+use tokio::{sync::Semaphore, time::timeout};
+
+use super::{lease, window::Window};
+use crate::{
+    context::{Contended, LockContext, Options},
+    error::AcquireError,
+    guard::Guard,
+    process::fork::{Generation, PerProcess},
+    request,
+};
+
+/// The queues that have a holder or a waiter.
+static QUEUES: PerProcess<Mutex<HashMap<Key, Weak<Queue>>>> = PerProcess::new();
+
+/// Admits as many callers as the store can grant, in FIFO order. The others send nothing.
+///
+/// It decides only who asks the store. Each caller gets its own grant there.
+#[derive(Clone)]
+pub(super) struct LocalQueue {
+    key: Key,
+    places: u32,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Key {
+    store: usize,
+    name: LockName,
+    access: Access,
+}
+
+struct Queue {
+    key: Key,
+    generation: Generation,
+    places: Semaphore,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// How many places have no grant.
+    ungranted: u32,
+    /// For each slot, how many callers hold it or are asking for it.
+    users: Vec<u32>,
+    /// The slot that was freed last.
+    freed: Option<u32>,
+    /// The outcome of the latest request of an admitted caller.
+    latest: Option<Result<(), StoreError>>,
+    /// How often the store has reported another holder.
+    refusals: u64,
+    window: Window,
+}
+
+/// A caller's admission. Dropping it admits the next caller.
+pub(super) struct Place {
+    queue: Arc<Queue>,
+    /// A caller that cannot wait is admitted beyond the limit.
+    counted: bool,
+    waited: AtomicBool,
+    earlier_refusals: u64,
+    granted: bool,
+    slot: Mutex<Option<u32>>,
+}
+
+/// A caller in the [`Window`].
+pub(super) struct Wanting<'a> {
+    place: &'a Place,
+    id: u64,
+}
+
+impl LocalQueue {
+    pub(super) fn new(lock: &LockContext, access: Access, places: u32) -> Self {
+        Self { key: Key { store: lock.store.instance(), name: lock.name.clone(), access }, places }
+    }
+
+    /// Makes a lock with these `options` report its outcomes. A waiter that times out in the queue can
+    /// then tell a busy lock from a store that fails.
+    pub(super) fn observe(&self, mut options: Options) -> Options {
+        let (queue, callback) = (self.clone(), options.on_contended.take());
+        options.on_contended = Some(Arc::new(move |contended| {
+            queue.record(Ok(()));
+            callback.iter().for_each(|callback| callback(contended));
+        }));
+        let (queue, callback) = (self.clone(), options.on_failure.take());
+        options.on_failure = Some(Arc::new(move |error| {
+            queue.record(Err(copy(error)));
+            callback.iter().for_each(|callback| callback(error));
+        }));
+        options
+    }
+
+    /// Waits for a place. A caller with no time left asks the store even if there is none, because a
+    /// holder may have lost its grant without knowing yet.
+    pub(super) async fn enter(
+        &self,
+        lock: &LockContext,
+        wait: Wait,
+    ) -> Result<Place, AcquireError> {
+        let queue = self.open();
+        let counted = queue.places.try_acquire().map(|place| place.forget()).is_ok();
+        let waits = !counted && lease::time_left(lock, wait) != Some(Duration::ZERO);
+        let (waited, earlier_refusals) = (waits.into(), locked(&queue.state).refusals);
+        let slot = Mutex::new(None);
+        let mut place = Place { queue, counted, waited, earlier_refusals, granted: false, slot };
+        if waits {
+            // Joins the queue before it reports the wait, so that no later caller overtakes it.
+            let mut turn = pin!(place.queue.places.acquire());
+            let admitted = poll_immediate(&mut turn).await;
+            lock.notify_contended(Contended::default());
+            let admitted = match admitted {
+                Some(admitted) => admitted,
+                None => place.within(lock, wait, turn).await?,
+            };
+            place.counted = admitted.map(|place| place.forget()).is_ok();
+        }
+        Ok(place)
+    }
+
+    fn open(&self) -> Arc<Queue> {
+        let mut queues = locked(QUEUES.get());
+        let entry = queues.entry(self.key.clone()).or_default();
+        entry.upgrade().unwrap_or_else(|| {
+            let state = State {
+                ungranted: self.places,
+                users: Vec::new(),
+                freed: None,
+                latest: None,
+                refusals: 0,
+                window: Window::new(),
+            };
+            let queue = Arc::new(Queue {
+                key: self.key.clone(),
+                generation: Generation::current(),
+                places: Semaphore::new(self.places as usize),
+                state: Mutex::new(state),
+            });
+            *entry = Arc::downgrade(&queue);
+            queue
+        })
+    }
+
+    /// Notes that an admitted caller was refused, or that its request failed.
+    pub(super) fn record(&self, outcome: Result<(), StoreError>) {
+        let queue = locked(QUEUES.get()).get(&self.key).and_then(Weak::upgrade);
+        if let Some(queue) = queue {
+            let mut state = locked(&queue.state);
+            state.refusals += u64::from(outcome.is_ok());
+            state.latest = Some(outcome);
+        }
+    }
+}
+
+impl Place {
+    /// Returns whether the caller has waited behind others of its process.
+    pub(super) fn waited(&self) -> bool {
+        self.waited.load(Ordering::Relaxed)
+    }
+
+    /// Makes the caller one of those who want a slot, until the result is dropped.
+    pub(super) fn want_slot(&self) -> Wanting<'_> {
+        Wanting { place: self, id: locked(&self.queue.state).window.join() }
+    }
+
+    /// Runs `work` until the end of `wait`. That is reported as busy if the caller has been behind
+    /// holders or has been refused, unless the store fails.
+    pub(super) async fn within<T>(
+        &self,
+        lock: &LockContext,
+        wait: Wait,
+        work: impl Future<Output = T>,
+    ) -> Result<T, AcquireError> {
+        let Some(time_left) = lease::time_left(lock, wait) else { return Ok(work.await) };
+        timeout(time_left, work).await.map_err(|_| {
+            let state = locked(&self.queue.state);
+            let met_holders = self.waited() || state.refusals != self.earlier_refusals;
+            match &state.latest {
+                _ if state.ungranted == 0 => lease::busy(),
+                Some(Ok(())) if met_holders => lease::busy(),
+                Some(Err(error)) => AcquireError::Failed(copy(error)),
+                Some(Ok(())) | None => AcquireError::Failed(request::timed_out()),
+            }
+        })
+    }
+
+    /// Returns the slot to ask for first: one that no other local caller has or is asking for. It is
+    /// the caller's previous choice, the one that was freed last, or else `preferred`, if possible.
+    pub(super) fn choose_slot(&self, limit: u32, preferred: u32) -> u32 {
+        let mut state = locked(&self.queue.state);
+        let mut chosen = locked(&self.slot);
+        state.users.resize(limit as usize, 0);
+        let first = chosen.or(state.freed).unwrap_or(preferred);
+        state.move_user(&mut chosen, None);
+        let mut slots = (first..limit).chain(0..first);
+        let slot = slots.find(|slot| state.users[*slot as usize] == 0).unwrap_or(first);
+        state.move_user(&mut chosen, Some(slot));
+        slot
+    }
+
+    /// Keeps the place until the lease of `guard` is lost, or its release has been answered.
+    pub(super) fn keep_for(mut self, guard: &Guard, slot: Option<u32>) {
+        let mut state = locked(&self.queue.state);
+        state.move_user(&mut locked(&self.slot), slot);
+        state.ungranted -= u32::from(self.counted);
+        (state.latest, self.granted) = (Some(Ok(())), true);
+        drop(state);
+        guard.view().keep_until_end(Box::new(self));
+    }
+}
+
+impl Wanting<'_> {
+    /// Waits until the caller may ask the store. The first wait is reported to `lock`.
+    pub(super) async fn turn(&self, lock: &LockContext) {
+        poll_fn(|cx| {
+            let turn = locked(&self.place.queue.state).window.poll_turn(self.id, cx);
+            if turn.is_pending() && !self.place.waited.swap(true, Ordering::Relaxed) {
+                lock.notify_contended(Contended::default());
+            }
+            turn
+        })
+        .await;
+    }
+
+    /// Records whether the caller got a slot without waiting. Returns whether it is done with asking:
+    /// it has one, or it is the one who now waits at the store.
+    pub(super) fn asked(&self, granted: bool) -> bool {
+        let window = &mut locked(&self.place.queue.state).window;
+        if granted {
+            window.grant(false);
+        }
+        granted || window.refuse(self.id)
+    }
+
+    /// Runs the first caller's wait at the store.
+    pub(super) async fn wait<T>(
+        &self,
+        wait: impl Future<Output = Result<T, AcquireError>>,
+    ) -> Result<T, AcquireError> {
+        wait.await.inspect(|_| locked(&self.place.queue.state).window.grant(true))
+    }
+}
+
+impl Drop for Wanting<'_> {
+    fn drop(&mut self) {
+        if !self.place.queue.generation.is_inherited() {
+            let next = locked(&self.place.queue.state).window.leave(self.id);
+            next.into_iter().for_each(Waker::wake);
+        }
+    }
+}
+
+impl State {
+    fn move_user(&mut self, from: &mut Option<u32>, to: Option<u32>) {
+        if let Some(users) = from.and_then(|slot| self.users.get_mut(slot as usize)) {
+            *users -= 1;
+        }
+        if let Some(users) = to.and_then(|slot| self.users.get_mut(slot as usize)) {
+            *users += 1;
+        }
+        *from = to;
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        if self.queue.generation.is_inherited() {
+            return;
+        }
+        let mut state = locked(&self.queue.state);
+        let mut next = Vec::new();
+        if self.granted {
+            (state.freed, next) = (*locked(&self.slot), state.window.free());
+            state.ungranted += u32::from(self.counted);
+        }
+        state.move_user(&mut locked(&self.slot), None);
+        drop(state);
+        next.into_iter().for_each(Waker::wake);
+        self.queue.places.add_permits(self.counted.into());
+    }
+}
+
+impl Drop for Queue {
+    fn drop(&mut self) {
+        let mut queues = locked(QUEUES.get());
+        // A new queue may have taken the key already.
+        if queues.get(&self.key).is_some_and(|queue| queue.strong_count() == 0) {
+            queues.remove(&self.key);
+        }
+    }
+}
+
+fn copy(error: &StoreError) -> StoreError {
+    let copy = StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
+    error.code().into_iter().fold(copy, StoreError::with_code)
+}

@@ -1,0 +1,150 @@
+//! How a permit is acquired: first the local queue, then the store in the way that it supports.
+
+use std::{
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use tenure_core::{Access, LeaseConfig, SlotPlan, Wait};
+use tenure_store::ErrorKind;
+
+use super::{
+    holding::Part,
+    lease,
+    local_queue::{LocalQueue, Place},
+    slots::{Found, Slots},
+    whole_permit::WholePermits,
+};
+use crate::{
+    context::LockContext,
+    error::{AcquireError, LockError},
+};
+
+const NO_SLOT: u32 = u32::MAX;
+
+/// The permits of one semaphore.
+pub(super) struct Permits {
+    lock: Arc<LockContext>,
+    plan: SlotPlan,
+    slot_config: LeaseConfig,
+    queue: LocalQueue,
+    /// `None` if the store cannot take a slot and the shared hold in one request.
+    whole: Option<WholePermits>,
+    /// Created on first use, so that a waiter's size does not depend on the limit.
+    slots: OnceLock<Slots>,
+    /// The slot that was granted last. A caller that acquires in a loop has just freed it.
+    last: AtomicU32,
+}
+
+impl Permits {
+    /// `shared` is the lock of the shared hold, unless a permit is only a slot.
+    pub(super) fn new(
+        lock: &Arc<LockContext>,
+        plan: SlotPlan,
+        shared: Option<&Arc<LockContext>>,
+    ) -> Result<Self, LockError> {
+        let access = Access::Permit { limit: plan.limit, slots_only: shared.is_none() };
+        let queue = LocalQueue::new(lock, access, plan.limit);
+        Ok(Self {
+            lock: Arc::clone(lock),
+            plan,
+            slot_config: lease::reconfigured(&lock.config, lock.store.profile(), plan.waiting)?,
+            whole: shared.and_then(|shared| WholePermits::new(lock, shared, plan.limit, &queue)),
+            queue,
+            slots: OnceLock::new(),
+            last: AtomicU32::new(NO_SLOT),
+        })
+    }
+
+    /// Acquires a slot, and with it the shared hold if the store can do that.
+    pub(super) async fn acquire(&self, wait: Wait) -> Result<Part, AcquireError> {
+        let preferred = match self.last.swap(NO_SLOT, Ordering::Relaxed) {
+            NO_SLOT => lease::random_below(&self.lock, self.plan.limit)?,
+            last => last,
+        };
+        let place = self.queue.enter(&self.lock, wait).await?;
+        let first = place.choose_slot(self.plan.limit, preferred);
+        // Boxed, so that those who wait in the local queue stay small.
+        let part = Box::pin(self.ask_store(&place, first, wait)).await.map_err(|error| {
+            // What a slot or the queue says about its holder is not about the semaphore.
+            if matches!(error, AcquireError::Busy(_)) { lease::busy() } else { error }
+        })?;
+        self.last.store(part.slot().unwrap_or(NO_SLOT), Ordering::Relaxed);
+        place.keep_for(part.guard(), part.slot());
+        Ok(part)
+    }
+
+    async fn ask_store(&self, place: &Place, first: u32, wait: Wait) -> Result<Part, AcquireError> {
+        if let Some(whole) = &self.whole {
+            match self.acquire_whole(whole, place, first, wait).await {
+                // The request names every key of the semaphore, which a proxy or an ACL may refuse.
+                Err(AcquireError::Failed(error))
+                    if lease::is_permanent(&error) && error.kind() != ErrorKind::Closed => {}
+                result => return result,
+            }
+        }
+        let (number, guard) = Box::pin(self.acquire_slot(place, first, wait)).await?;
+        Ok(Part::Slot(number, guard))
+    }
+
+    async fn acquire_whole(
+        &self,
+        whole: &WholePermits,
+        place: &Place,
+        first: u32,
+        wait: Wait,
+    ) -> Result<Part, AcquireError> {
+        if self.cannot_wait(wait) {
+            return whole.try_once(first).await;
+        }
+        let wanting = place.want_slot();
+        let acquire = async {
+            loop {
+                wanting.turn(&self.lock).await;
+                let permit = whole.arrive(first).await;
+                match permit {
+                    Err(AcquireError::Failed(ref error)) if lease::is_permanent(error) => {
+                        return permit;
+                    }
+                    _ if !wanting.asked(permit.is_ok()) => {}
+                    Ok(_) => return permit,
+                    Err(_) => return wanting.wait(whole.wait(first)).await,
+                }
+            }
+        };
+        place.within(&self.lock, wait, acquire).await?
+    }
+
+    async fn acquire_slot(&self, place: &Place, first: u32, wait: Wait) -> Found {
+        let slots = self
+            .slots
+            .get_or_init(|| Slots::new(&self.lock, self.plan, self.slot_config, &self.queue));
+        if self.cannot_wait(wait) {
+            return slots.try_once(first).await;
+        }
+        let wanting = place.want_slot();
+        loop {
+            place.within(&self.lock, wait, wanting.turn(&self.lock)).await?;
+            // A local caller that waited for any slot may have been granted the one chosen before.
+            let first = place.choose_slot(self.plan.limit, first);
+            let arrival = if place.waited() {
+                self.plan.arrival_after_local_wait()
+            } else {
+                self.plan.arrival
+            };
+            match slots.arrive(arrival, place, first, wait).await {
+                Some(Err(error)) => return Err(error),
+                ref found if !wanting.asked(found.is_some()) => {}
+                Some(found) => return found,
+                None => return wanting.wait(slots.wait_in_queue(first, wait)).await,
+            }
+        }
+    }
+
+    fn cannot_wait(&self, wait: Wait) -> bool {
+        lease::time_left(&self.lock, wait) == Some(Duration::ZERO)
+    }
+}

@@ -1,0 +1,212 @@
+//! A permit as one lease, on stores that take the slot and the shared hold in one request.
+
+use std::sync::{Arc, Mutex, OnceLock};
+
+use tenure_core::{LeaseConfig, Nonce, PermitLease, ReadToken, Reply, RequestKind, Role, Wait};
+use tenure_store::{
+    Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Notices, Profile, Store,
+    StoreError,
+};
+use tenure_support::locked;
+use tokio::{
+    runtime::Handle,
+    time::{sleep, timeout},
+};
+
+use super::{holding::Part, lease, local_queue::LocalQueue};
+use crate::{
+    context::{LockContext, Options},
+    error::AcquireError,
+    guard::Guard,
+    process::{fork::Generation, thread},
+};
+
+/// Acquires the permits of one semaphore.
+pub(super) struct WholePermits {
+    lock: Arc<LockContext>,
+    /// Has the settings of a permit's lease, and remembers its tokens.
+    shared: Arc<LockContext>,
+    limit: u32,
+    local: LocalQueue,
+}
+
+impl WholePermits {
+    /// Returns `None` if the store has no such request.
+    pub(super) fn new(
+        lock: &Arc<LockContext>,
+        shared: &Arc<LockContext>,
+        limit: u32,
+        local: &LocalQueue,
+    ) -> Option<Self> {
+        lock.store.permits()?;
+        Some(Self {
+            lock: Arc::clone(lock),
+            shared: Arc::clone(shared),
+            limit,
+            local: local.clone(),
+        })
+    }
+
+    /// Asks once, for a caller that cannot wait. It takes any free slot, so that a dead waiter never
+    /// makes it report a free semaphore as busy.
+    pub(super) async fn try_once(&self, first: u32) -> Result<Part, AcquireError> {
+        self.acquire(first, true, Wait::Once).await
+    }
+
+    /// Asks once, for a caller that can wait.
+    pub(super) async fn arrive(&self, first: u32) -> Result<Part, AcquireError> {
+        self.acquire(first, false, Wait::Once).await
+    }
+
+    /// Waits without a limit. A caller that has not won a slot after a moment also waits for the queue,
+    /// whose holder gets the next one (L13).
+    pub(super) async fn wait(&self, first: u32) -> Result<Part, AcquireError> {
+        loop {
+            let join_queue = async {
+                sleep(lease::brief_wait(&self.lock)).await;
+                lease::acquire(&self.queue(), Wait::Forever).await
+            };
+            let turn = tokio::select! {
+                biased;
+                permit = self.acquire(first, false, Wait::Forever) => return permit,
+                turn = join_queue => turn?,
+            };
+            tokio::select! {
+                biased;
+                permit = self.acquire(first, true, Wait::Forever) => return permit,
+                _ = turn.lost() => {}
+            }
+        }
+    }
+
+    /// Returns the semaphore's queue, with a TTL of at most [`PermitLease::QUEUE_TTL`].
+    fn queue(&self) -> Arc<LockContext> {
+        let (lock, profile) = (&self.lock, self.lock.store.profile());
+        let (floor, ceiling) = lock.config.poll_pause();
+        let short = LeaseConfig::builder()
+            .term(PermitLease::QUEUE_TTL)
+            .poll_pause(floor, ceiling)
+            .quantum(profile.quantum)
+            .waiting(profile.waiting);
+        // The permit's own requests report the store's failures.
+        let options =
+            Options { time_limit: None, on_contended: None, on_failure: None, ..lock.options() };
+        let name = lease::derived_name(&lock.name, Role::Queue(self.limit));
+        let mut queue = lock.derive(Arc::clone(&lock.store), name, options);
+        if let Some(short) = short.build().ok().filter(|it| it.term() < lock.config.term()) {
+            queue.config = short;
+        }
+        Arc::new(queue)
+    }
+
+    async fn acquire(
+        &self,
+        first: u32,
+        takes_last_slot: bool,
+        wait: Wait,
+    ) -> Result<Part, AcquireError> {
+        let store = Arc::new(PermitStore {
+            store: Arc::clone(&self.lock.store),
+            permit: Mutex::new(PermitLease::new(self.limit, first, takes_last_slot)),
+            broken: OnceLock::new(),
+        });
+        let mut options = self.local.observe(self.lock.options());
+        let (report, asked) = (options.on_failure.take(), Arc::clone(&store));
+        options.on_failure = Some(Arc::new(move |error| {
+            // After such a refusal the parts are acquired separately, which reports its own failures.
+            if !lease::is_permanent(error) || locked(&asked.permit).slot().is_some() {
+                report.iter().for_each(|report| report(error));
+            }
+        }));
+        let lock = Arc::new(self.shared.derive(store.clone(), self.lock.name.clone(), options));
+        self.shared.highest_token().into_iter().for_each(|token| lock.remember(token));
+
+        let (driver, token) = lease::grant(&lock, wait).await?;
+        self.shared.remember(token);
+        let slot = locked(&store.permit).slot().unwrap_or_else(|| unreachable!("it was granted"));
+        lock.set_slot(lease::derived_name(&lock.name, Role::Slot(slot.number)), slot.token);
+        Ok(Part::Permit {
+            number: slot.number,
+            guard: Guard::new(driver, slot.token),
+            read_token: ReadToken::from_grant(token),
+            remains: Box::new(Remains { lock, store, generation: Generation::current() }),
+        })
+    }
+}
+
+/// A store as the lease of one permit uses it.
+#[derive(Debug)]
+struct PermitStore {
+    store: Arc<dyn Store>,
+    permit: Mutex<PermitLease>,
+    /// The lease's nonce, if a renewal has found a part of it gone.
+    broken: OnceLock<Nonce>,
+}
+
+impl Store for PermitStore {
+    fn profile(&self) -> Profile {
+        self.store.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.store.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        let request = locked(&self.permit).request(call.request);
+        Box::pin(async move {
+            let unsupported = || StoreError::unsupported("the store no longer has permits");
+            let permits = self.store.permits().ok_or_else(unsupported)?;
+            let reply = permits.execute_permit(call, request).await?;
+            let reply = locked(&self.permit).reply(reply);
+            if let (RequestKind::Renew { nonce, .. }, Reply::Gone) = (call.request, reply) {
+                self.broken.get_or_init(|| nonce);
+            }
+            Ok(reply.into())
+        })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.store.inspect(lock)
+    }
+
+    fn fences(&self) -> Option<&dyn Fences> {
+        self.store.fences()
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        self.store.admin()
+    }
+
+    fn is_closed(&self) -> bool {
+        self.store.is_closed()
+    }
+}
+
+/// Releases what is left of a permit of which one part was broken, once the work has dropped its
+/// guard (S39). The machine does not release a lease that the store reported gone.
+struct Remains {
+    lock: Arc<LockContext>,
+    store: Arc<PermitStore>,
+    generation: Generation,
+}
+
+impl Drop for Remains {
+    fn drop(&mut self) {
+        let broken = self.store.broken.get().filter(|_| !self.generation.is_inherited());
+        let Some(&nonce) = broken else { return };
+        let lock = Arc::clone(&self.lock);
+        let release = async move {
+            let (request, limit) = (RequestKind::Release { nonce }, lock.config.attempt_timeout());
+            let notices = &Notices::new(drop);
+            let call = Call { lock: &lock.name, request, time_left: Some(limit), notices };
+            // If it fails, the rest expires.
+            drop(timeout(limit, lock.store.execute(call)).await);
+        };
+        if self.lock.background {
+            drop(thread::run_to_end(release));
+        } else if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(release);
+        }
+    }
+}
