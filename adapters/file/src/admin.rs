@@ -30,7 +30,7 @@ impl Admin for FileStore {
     ) -> AdminFuture<'a, ()> {
         let inner = Arc::clone(&self.inner);
         let (key, holder) = (Key { lock: lock.clone(), nonce }, inner.holder(Some(info.clone())));
-        Box::pin(self.workers.run(move || {
+        Box::pin(self.workers.others.run(move || {
             let holding = inner.holdings.get(&key).filter(|holding| holding.token == token);
             Ok(holding.map_or(Ok(()), |holding| holding.describe(&key.lock, holder))?)
         }))
@@ -38,7 +38,7 @@ impl Admin for FileStore {
 
     fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
         let (inner, lock) = (Arc::clone(&self.inner), lock.clone());
-        Box::pin(self.workers.run(move || {
+        Box::pin(self.workers.others.run(move || {
             let holders = inner.holders(&lock)?;
             Ok(lock_status(lock, holders))
         }))
@@ -47,7 +47,7 @@ impl Admin for FileStore {
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
         let inner = Arc::clone(&self.inner);
         let (prefix, after) = (prefix.to_vec(), cursor.unwrap_or_default().to_vec());
-        Box::pin(self.workers.run(move || match inner.open_to_read()? {
+        Box::pin(self.workers.others.run(move || match inner.open_to_read()? {
             Some(folder) => Ok(page(&folder, &prefix, &after, PAGE)?),
             None => Ok(Page::new(Vec::new(), None)),
         }))

@@ -4,7 +4,6 @@ use std::{
     path::Path,
 };
 
-use rustix::fs::OFlags;
 use tenure_core::Token;
 use tenure_store::LockName;
 
@@ -12,11 +11,17 @@ use crate::{
     failure::{Doing, Failure, attempt},
     file_name::{FileName, temporary},
     folder::Folder,
+    guard::Guard,
     lock_file::{LastGrant, LockFile},
+    open_mode::OpenMode,
 };
 
 /// The file that holds the highest token of any lock that was pruned. No name's file ends like it.
 const FLOOR: &str = "tokens.floor";
+
+/// On Windows, this file is locked while the floor is replaced. NTFS can report a file as missing
+/// during that rename, and a missing floor would let the tokens of a pruned lock start again.
+const FLOOR_RENAME: &str = "tokens.floor.rename";
 
 /// Returns the next fencing token, which is durable (S15) and above both `seen` and the floor. The
 /// caller must hold the lock.
@@ -82,17 +87,25 @@ pub(crate) fn current(folder: &Folder, name: &FileName) -> Result<Option<Token>,
 
 /// Returns the floor, or `None` if the folder was never pruned.
 pub(crate) fn floor(folder: &Folder) -> Result<Option<Token>, Failure> {
-    read(folder, FLOOR, "any lock in this folder")
+    let read = || read(folder, FLOOR, "any lock in this folder");
+    match read()? {
+        None if cfg!(windows) && folder.open_existing(FLOOR_RENAME, OpenMode::Read)?.is_some() => {
+            let _guard = Guard::lock(folder, FLOOR_RENAME)?;
+            read()
+        }
+        floor => Ok(floor),
+    }
 }
 
 /// Sets the floor durably. The caller must exclude other pruners.
 pub(crate) fn set_floor(folder: &Folder, floor: Token) -> Result<(), Failure> {
+    let _guard = cfg!(windows).then(|| Guard::lock(folder, FLOOR_RENAME)).transpose()?;
     write(folder, FLOOR, floor)
 }
 
 /// `subject` tells a person whose tokens the file counts.
 fn read(folder: &Folder, file_name: &str, subject: &str) -> Result<Option<Token>, Failure> {
-    let Some(file) = folder.open_existing(file_name, OFlags::RDONLY)? else { return Ok(None) };
+    let Some(file) = folder.open_existing(file_name, OpenMode::Read)? else { return Ok(None) };
     let path = &folder.path_of(file_name);
     let bytes = read_short(file, path)?;
     match decode(&bytes) {
@@ -112,10 +125,10 @@ fn read(folder: &Folder, file_name: &str, subject: &str) -> Result<Option<Token>
 fn write(folder: &Folder, file_name: &str, token: Token) -> Result<(), Failure> {
     let new = temporary(file_name);
     let path = folder.path_of(&new);
-    let mut file = folder.open_file(&new, OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC)?;
+    let mut file = folder.open_file(&new, OpenMode::Truncate)?;
     attempt(Doing::Write, &path, || file.write_all(encode(token).as_bytes()))?;
     attempt(Doing::Sync, &path, || file.sync_all())?;
-    folder.replace(&new, file_name)
+    folder.replace(&file, &new, file_name)
 }
 
 /// What a counter's file holds, as far as it can be one.
@@ -135,6 +148,9 @@ pub(crate) fn encode(token: Token) -> String {
 
 pub(crate) fn decode(bytes: &[u8]) -> Option<Token> {
     let digits = bytes.strip_suffix(b"\n")?;
+    // What `echo TOKEN > FILE` writes there, for a repair.
+    #[cfg(windows)]
+    let digits = digits.strip_suffix(b"\r").map_or(digits, <[u8]>::trim_ascii_end);
     // `parse` would take a sign.
     if !digits.iter().all(u8::is_ascii_digit) {
         return None;
@@ -171,7 +187,6 @@ mod tests {
             b"-7\n",
             b" 7\n",
             b"7\n\n",
-            b"7\r\n",
             b"0x7\n",
             b"\0\0\0\0",
             b"9223372036854775808\n",
@@ -180,6 +195,32 @@ mod tests {
             assert_eq!(decode(bad), None, "{}", bad.escape_ascii());
         }
         assert_eq!(decode(b"9223372036854775807\n"), Some(Token::MAX));
+        for echoed in [&b"7\r\n"[..], b"7 \r\n"] {
+            assert_eq!(decode(echoed).map(Token::get), cfg!(windows).then_some(7));
+        }
+    }
+
+    #[test]
+    #[cfg(windows)]
+    fn a_floor_that_is_being_replaced_is_not_taken_for_missing() {
+        use std::{fs, thread, time::Duration};
+
+        let temp = tempfile::tempdir().unwrap();
+        let folder = Folder::open(temp.path()).unwrap();
+        set_floor(&folder, Token::MAX).unwrap();
+        assert!(temp.path().join(FLOOR_RENAME).exists());
+
+        let (path, aside) = (temp.path().join(FLOOR), temp.path().join("aside"));
+        let pruner = Guard::lock(&folder, FLOOR_RENAME).unwrap();
+        fs::rename(&path, &aside).unwrap();
+        let found = thread::scope(|scope| {
+            let reader = scope.spawn(|| floor(&folder).unwrap());
+            thread::sleep(Duration::from_millis(300));
+            fs::rename(&aside, &path).unwrap();
+            drop(pruner);
+            reader.join().unwrap()
+        });
+        assert_eq!(found, Some(Token::MAX));
     }
 
     proptest! {

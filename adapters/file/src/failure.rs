@@ -1,11 +1,11 @@
 use std::{error::Error, fmt, io, path::Path};
 
-use rustix::io::Errno;
 use tenure_store::{ConnectError, ErrorKind, FenceError, StoreError};
 
-/// Ends each message about a folder that another user has or may use.
-pub(crate) const SEVERAL_USERS: &str = "for one lock between several Unix users, use an SQLite \
-    database that all of them can write (sqlite:///PATH), or a server such as Redis";
+use crate::{
+    cause::Cause,
+    platform::{CAUSES, SEVERAL_USERS},
+};
 
 /// Why the file system kept a lock from being given. Nothing is held when it is told.
 #[derive(Debug)]
@@ -13,7 +13,7 @@ pub(crate) struct Failure {
     text: String,
     permanent: bool,
     kind: ErrorKind,
-    errno: Option<Errno>,
+    errno: Option<i32>,
 }
 
 impl Failure {
@@ -37,15 +37,10 @@ impl Failure {
     }
 
     fn io(doing: Doing, path: &Path, error: &io::Error) -> Self {
-        let errno = Errno::from_io_error(error);
-        let text =
-            format!("cannot {doing} {}: {error}; {}", path.display(), errno.map_or(ELSE, remedy));
-        Self {
-            text,
-            permanent: !errno.is_some_and(may_pass),
-            kind: errno.map_or(ErrorKind::Other, kind),
-            errno,
-        }
+        let errno = error.raw_os_error();
+        let cause = cause(errno);
+        let text = format!("cannot {doing} {}: {error}; {}", path.display(), cause.remedy());
+        Self { text, permanent: !cause.may_pass(), kind: cause.kind(), errno }
     }
 }
 
@@ -56,8 +51,8 @@ pub(crate) fn attempt<T, E: Into<io::Error>>(
     call: impl FnOnce() -> Result<T, E>,
 ) -> Result<T, Failure> {
     #[cfg(test)]
-    if let Some(errno) = fault::due(doing) {
-        return Err(Failure::io(doing, path, &errno.into()));
+    if let Some(error) = fault::due(doing) {
+        return Err(Failure::io(doing, path, &error));
     }
     call().map_err(|error| Failure::io(doing, path, &error.into()))
 }
@@ -93,50 +88,10 @@ impl fmt::Display for Doing {
     }
 }
 
-/// Whether the error may go away without a person, so that a waiter may go on waiting.
-fn may_pass(errno: Errno) -> bool {
-    [
-        Errno::NOSPC,
-        Errno::DQUOT,
-        Errno::MFILE,
-        Errno::NFILE,
-        Errno::NOMEM,
-        Errno::NOLCK,
-        Errno::INTR,
-        Errno::AGAIN,
-    ]
-    .contains(&errno)
+fn cause(errno: Option<i32>) -> Cause {
+    let known = CAUSES.iter().find(|(number, _)| Some(*number) == errno);
+    known.map_or(Cause::Other, |(_, cause)| *cause)
 }
-
-fn kind(errno: Errno) -> ErrorKind {
-    match errno {
-        Errno::ACCESS | Errno::PERM | Errno::ROFS => ErrorKind::Permission,
-        Errno::LOOP | Errno::NOTDIR | Errno::NAMETOOLONG => ErrorKind::InvalidAddress,
-        Errno::IO | Errno::NOENT | Errno::STALE => ErrorKind::Unreachable,
-        _ if may_pass(errno) => ErrorKind::Overloaded,
-        _ => ErrorKind::Other,
-    }
-}
-
-fn remedy(errno: Errno) -> &'static str {
-    match errno {
-        Errno::NOSPC => "free some space there",
-        Errno::DQUOT => "free some space there, or raise the quota",
-        Errno::FBIG => "raise the limit of a file's size (ulimit -f)",
-        Errno::MFILE | Errno::NFILE => "raise the limit of open files (ulimit -n)",
-        Errno::ROFS => "the file system is read-only: use another folder",
-        Errno::ACCESS | Errno::PERM => "give this user access, or use another folder",
-        Errno::IO => "the disk has failed: check it, or use another folder",
-        Errno::LOOP => "symbolic links are not followed: use the real path",
-        Errno::NOTDIR => {
-            "it is not a folder, or a symbolic link to one: use the real path of a folder"
-        }
-        Errno::NOENT => "it was removed while in use: open the store again",
-        _ => ELSE,
-    }
-}
-
-const ELSE: &str = "use another folder";
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -152,7 +107,7 @@ impl From<Failure> for StoreError {
         let error =
             if failure.permanent { Self::refused(failure) } else { Self::refused_for_now(failure) };
         match errno {
-            Some(errno) => error.with_kind(kind).with_code(errno.raw_os_error()),
+            Some(errno) => error.with_kind(kind).with_code(errno),
             None => error.with_kind(kind),
         }
     }
@@ -164,7 +119,7 @@ impl From<Failure> for ConnectError {
         if failure.kind == ErrorKind::UnsafeSettings {
             return Self::Unsafe(failure.text);
         }
-        if failure.errno == Some(Errno::ACCESS) {
+        if cause(failure.errno) == Cause::AccessDenied {
             failure.text = format!("{}; {SEVERAL_USERS}", failure.text);
         }
         Self::Unreachable(failure.into())
@@ -180,17 +135,18 @@ impl From<Failure> for FenceError {
 /// Makes the file system fail, for the thread of one test.
 #[cfg(test)]
 pub(crate) mod fault {
-    use std::cell::Cell;
+    use std::{cell::Cell, io};
 
-    use super::{Doing, Errno};
+    use super::{CAUSES, Cause, Doing};
 
     thread_local! {
-        static NEXT: Cell<Option<(Doing, Errno)>> = const { Cell::new(None) };
+        static NEXT: Cell<Option<(Doing, i32)>> = const { Cell::new(None) };
     }
 
     /// The next time that this is done, it fails.
-    pub(crate) fn inject(doing: Doing, errno: Errno) {
-        NEXT.set(Some((doing, errno)));
+    pub(crate) fn inject(doing: Doing, cause: Cause) {
+        let (errno, _) = CAUSES.iter().find(|(_, known)| *known == cause).unwrap();
+        NEXT.set(Some((doing, *errno)));
     }
 
     /// Whether an injected fault has not happened yet.
@@ -198,17 +154,18 @@ pub(crate) mod fault {
         NEXT.get().is_some()
     }
 
-    pub(super) fn due(doing: Doing) -> Option<Errno> {
+    pub(super) fn due(doing: Doing) -> Option<io::Error> {
         let (at, errno) = NEXT.get()?;
         (at == doing).then(|| {
             NEXT.set(None);
-            errno
+            io::Error::from_raw_os_error(errno)
         })
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
+    use rustix::io::Errno;
     use tenure_core::Failure as Class;
 
     use super::*;

@@ -1,13 +1,11 @@
 use std::{
     fs::{self, File},
     io::{self, Read as _, Write},
-    os::unix::fs::{MetadataExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
     process,
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use rustix::fs::OFlags;
 use tenure_core::{Fence, ReadNote, ReadToken, SharedFence, Token};
 use tenure_store::{ConnectError, FenceError, StoreError};
 
@@ -17,6 +15,8 @@ use crate::{
     folder::Folder,
     guard::Guard,
     medium::Medium,
+    open_mode::OpenMode,
+    platform, windows_name,
 };
 
 /// A fence for a file that is replaced by rename. Once a newer holder has installed its token, no
@@ -42,15 +42,19 @@ impl FileFence {
     ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`] if `path` has no file name in UTF-8, [`ConnectError::Unreachable`]
-    /// if its folder cannot be opened, and [`ConnectError::Unsafe`] if the folder is on a network
-    /// file system.
+    /// [`ConnectError::Invalid`] if `path` has no file name in UTF-8, or on Windows names a device,
+    /// a stream or an alias. [`ConnectError::Unreachable`] if its folder cannot be opened, and
+    /// [`ConnectError::Unsafe`] if the folder is on a network file system.
     pub fn beside(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
         let path = path.as_ref();
         let Some(file) = path.file_name().and_then(|name| name.to_str()) else {
             let text = format!("{} is no path of a file with a name in UTF-8", path.display());
             return Err(ConnectError::Invalid(text));
         };
+        if let Some(flaw) = windows_name::flaw(file).filter(|_| cfg!(windows)) {
+            let text = format!("the name of {} {flaw}: use another name", path.display());
+            return Err(ConnectError::Invalid(text));
+        }
         let above = path.parent().filter(|above| !above.as_os_str().is_empty());
         let above = above.unwrap_or_else(|| Path::new("."));
         let unreachable = |failure: Failure| ConnectError::Unreachable(failure.into());
@@ -89,6 +93,7 @@ impl FileFence {
     ///
     /// The file keeps its mode, group and owner as far as this process may set them. If the group
     /// cannot be kept, the new group gets the permissions of other users. A new file has mode 0600.
+    /// On Windows, the file keeps its access control list, and a new file inherits the folder's.
     ///
     /// # Errors
     ///
@@ -134,7 +139,7 @@ impl FileFence {
         let folder = Folder::open(&self.folder)?;
         let bar = self.enter(&folder)?;
         bar.shared_fence()?.admit_read(token)?;
-        Ok(folder.open_existing(&self.file, OFlags::RDONLY)?)
+        Ok(folder.open_existing(&self.file, OpenMode::Read)?)
     }
 
     /// Checks a reader's token, for a resource that has no file.
@@ -195,7 +200,7 @@ impl Bar<'_> {
         const LIMIT: u64 = 64;
         let name = format!("{}.fence.read", self.file);
         let mut bytes = Vec::new();
-        if let Some(file) = self.folder.open_existing(&name, OFlags::RDONLY)? {
+        if let Some(file) = self.folder.open_existing(&name, OpenMode::Read)? {
             let path = self.folder.path_of(&name);
             attempt(Doing::Read, &path, || file.take(LIMIT).read_to_end(&mut bytes))?;
         }
@@ -211,7 +216,7 @@ impl Bar<'_> {
     fn highest(&self) -> Result<Option<Token>, Failure> {
         let name = format!("{}.fence", self.file);
         let path = self.folder.path_of(&name);
-        let Some(file) = self.folder.open_existing(&name, OFlags::RDONLY)? else {
+        let Some(file) = self.folder.open_existing(&name, OpenMode::Read)? else {
             return Ok(None);
         };
         let bytes = read_short(file, &path)?;
@@ -229,12 +234,11 @@ impl Bar<'_> {
     fn replace(&self, extension: &str, text: &str) -> Result<(), Failure> {
         let (new, old) = (format!("{}.fence.new", self.file), format!("{}.{extension}", self.file));
         let path = self.folder.path_of(&new);
-        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC;
-        let mut file = self.folder.open_file(&new, flags)?;
+        let mut file = self.folder.open_file(&new, OpenMode::Truncate)?;
         keep_access(self.folder, &format!("{}.fence", self.file), &file, &path)?;
         attempt(Doing::Write, &path, || file.write_all(text.as_bytes()))?;
         attempt(Doing::Sync, &path, || file.sync_all())?;
-        self.folder.replace(&new, &old)
+        self.folder.replace(&file, &new, &old)
     }
 }
 
@@ -254,8 +258,7 @@ impl<'a> Version<'a> {
         // The token, so that the next holder can see that it was abandoned.
         let name = format!("{place}.{token}-{}-{number}.new", process::id());
         let path = folder.path_of(&name);
-        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC;
-        let file = folder.open_file(&name, flags)?;
+        let file = folder.open_file(&name, OpenMode::Truncate)?;
         Ok(Self { folder, name, path, place, file })
     }
 
@@ -267,7 +270,7 @@ impl<'a> Version<'a> {
     }
 
     fn publish(self) -> Result<(), Failure> {
-        self.folder.replace(&self.name, self.place)
+        self.folder.replace(&self.file, &self.name, self.place)
     }
 }
 
@@ -278,19 +281,9 @@ impl Drop for Version<'_> {
     }
 }
 
-/// Gives `file`, which is at `path`, the mode, the group and the owner of the file that it will replace, as far as
-/// this process may. Where the group cannot be kept, the new one may do what everybody may.
+/// Gives `file`, which is at `path`, the permissions of the file that it will replace.
 fn keep_access(folder: &Folder, replaced: &str, file: &File, path: &Path) -> Result<(), Failure> {
-    let old = fs::symlink_metadata(folder.path_of(replaced));
-    let Some(old) = old.ok().filter(fs::Metadata::is_file) else { return Ok(()) };
-    let group = attempt(Doing::Write, path, || fchown(file, None, Some(old.gid())));
-    let everybody = old.mode() & (old.mode() << 3) & 0o070;
-    let mode = if group.is_ok() { old.mode() } else { old.mode() & !0o070 | everybody };
-    let mode = fs::Permissions::from_mode(mode);
-    attempt(Doing::Write, path, || file.set_permissions(mode))?;
-    // Last: who gives a file away may not be allowed to change its mode.
-    let _ = fchown(file, Some(old.uid()), None);
-    Ok(())
+    attempt(Doing::Write, path, || platform::keep_access(&folder.path_of(replaced), file, path))
 }
 
 /// Removes the versions that holders of tokens below `token` had begun: none can be published any more.
@@ -305,28 +298,6 @@ fn remove_abandoned(folder: &Folder, place: &str, token: Token) {
         if begun.is_some_and(|begun: u64| begun < token.get()) {
             // It is in nobody's way.
             let _ = fs::remove_file(entry.path());
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rustix::io::Errno;
-
-    use super::*;
-    use crate::failure::fault;
-
-    #[test]
-    fn a_group_that_replaces_another_may_do_what_everybody_may() {
-        for (before, after) in [(0o640, 0o600), (0o664, 0o644), (0o604, 0o604)] {
-            let folder = tempfile::tempdir().unwrap();
-            let path = folder.path().join("orders.json");
-            fs::write(&path, "one").unwrap();
-            fs::set_permissions(&path, fs::Permissions::from_mode(before)).unwrap();
-            fault::inject(Doing::Write, Errno::PERM);
-            let fence = FileFence::beside(&path).unwrap();
-            fence.write(Token::MAX, |file| file.write_all(b"two")).unwrap();
-            assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, after, "{before:o}");
         }
     }
 }

@@ -1,11 +1,14 @@
 use sha2::{Digest, Sha256};
 use tenure_store::LockName;
 
+use crate::windows_name;
+
 /// The names of one lock's files.
 ///
 /// A short name in small letters is its own file name. Any other is a readable part, a `~`, and the
 /// SHA-256 of the whole name: `~` is in no short name, so the two kinds never meet, and nothing
-/// depends on case, so a file system that ignores it keeps them apart too.
+/// depends on case, so a file system that ignores it keeps them apart too. On Windows, the name of
+/// a device is hashed as well.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FileName {
     stem: String,
@@ -13,10 +16,15 @@ pub(crate) struct FileName {
 
 impl FileName {
     pub(crate) fn of(name: &LockName) -> Self {
+        Self::on(cfg!(windows), name)
+    }
+
+    fn on(windows: bool, name: &LockName) -> Self {
         let bytes = name.as_bytes();
         if bytes.len() <= LONGEST_READABLE
             && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
             && bytes.iter().all(|byte| is_plain(*byte))
+            && !(windows && windows_name::is_device(bytes))
         {
             return Self { stem: bytes.iter().copied().map(char::from).collect() };
         }
@@ -42,7 +50,8 @@ impl FileName {
         let readable = readable.unwrap_or(stem);
         let is_valid = (1..=LONGEST_READABLE).contains(&readable.len())
             && readable.bytes().all(is_plain)
-            && hash.is_none_or(is_hash);
+            && hash.is_none_or(is_hash)
+            && !(cfg!(windows) && windows_name::is_device(stem.as_bytes()));
         is_valid.then(|| Self { stem: stem.to_owned() })
     }
 
@@ -142,6 +151,30 @@ mod tests {
         }
     }
 
+    #[test]
+    fn the_name_of_a_device_is_hashed_only_on_windows() {
+        for name in ["con", "nul.txt", "com1", "lpt9.a.b", "aux."] {
+            let lock = LockName::new(name).unwrap();
+            assert_eq!(FileName::on(false, &lock).stem, name);
+            assert!(FileName::on(true, &lock).stem.contains('~'), "{name}");
+        }
+        assert_eq!(FileName::on(true, &LockName::new("console").unwrap()).stem, "console");
+    }
+
+    fn files_on_windows(name: &str) -> Vec<String> {
+        let name = FileName::on(true, &LockName::new(name).unwrap());
+        let mut files = vec![name.lock(), name.counter(), name.next_counter(), name.leader()];
+        files.extend([name.readers_guard(), name.reader(1)]);
+        for fenced in [name.leader(), name.resource()] {
+            files.extend([".fence", ".fence.guard"].map(|end| format!("{fenced}{end}")));
+        }
+        files
+    }
+
+    /// Devices, streams, short aliases, and endings that Windows drops.
+    const AWKWARD_ON_WINDOWS: &str =
+        r"(con|CON|nul|com1|lpt¹|a|A|a{64})(\.| |:a|~1|\.txt|\*|\\){0,2}";
+
     /// Names that are likely to meet: few letters, both cases, and what the mapping itself writes.
     fn similar_name() -> impl Strategy<Value = Vec<u8>> {
         let piece = prop_oneof![
@@ -163,6 +196,19 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn on_windows_every_file_is_ordinary_and_belongs_to_one_lock(
+            a in AWKWARD_ON_WINDOWS,
+            b in AWKWARD_ON_WINDOWS,
+        ) {
+            let of_b = files_on_windows(&b);
+            for file in files_on_windows(&a) {
+                prop_assert_eq!(windows_name::flaw(&file), None, "{}", file);
+                prop_assert!(file.len() <= 255);
+                prop_assert!(a == b || !of_b.iter().any(|other| other.eq_ignore_ascii_case(&file)));
+            }
+        }
+
         #[test]
         fn different_names_have_different_files(a in similar_name(), b in similar_name()) {
             prop_assume!(a != b);

@@ -1,18 +1,14 @@
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::File,
     io,
-    os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{AtFlags, Dir, Mode, OFlags},
-    process::geteuid,
-};
-
 use crate::{
-    failure::{Doing, Failure, SEVERAL_USERS, attempt},
+    failure::{Doing, Failure, attempt},
     medium::Medium,
+    open_mode::OpenMode,
+    platform::{self, Directory, Identity},
 };
 
 /// The folder that the locks lie in, open: what is done by one `Folder` is done in one folder, even
@@ -20,16 +16,16 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Folder {
     path: PathBuf,
-    fd: File,
+    directory: Directory,
 }
 
 impl Folder {
     /// Makes the folder and those above it, durably, where they are missing.
     pub(crate) fn create(path: &Path) -> Result<(), Failure> {
-        let make = || DirBuilder::new().mode(0o700).create(path);
+        let make = || Directory::create(path);
         let above = path.parent().unwrap_or(path);
         let made = match make() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && above != path => {
                 Self::create(above)?;
                 make()
             }
@@ -40,15 +36,13 @@ impl Folder {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
             made => {
                 attempt(Doing::Create, path, || made)?;
-                attempt(Doing::SyncFolder, above, || File::open(above)?.sync_all())
+                attempt(Doing::SyncFolder, above, || Directory::sync_parent(above))
             }
         }
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
-        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let fd = attempt(Doing::Open, path, || rustix::fs::open(path, flags, Mode::empty()))?;
-        Ok(Self::from_open(path, fd.into()))
+        Ok(Self::from_open(path, attempt(Doing::Open, path, || Directory::open(path))?))
     }
 
     /// Like [`open`](Self::open), but fails if the folder is [unfit](Self::unfit).
@@ -57,56 +51,36 @@ impl Folder {
         folder.unfit()?.map_or(Ok(folder), |why| Err(Failure::unsafe_folder(why)))
     }
 
-    pub(crate) fn from_open(path: &Path, fd: File) -> Self {
-        Self { path: path.to_owned(), fd }
+    pub(crate) fn from_open(path: &Path, directory: Directory) -> Self {
+        Self { path: path.to_owned(), directory }
     }
 
     /// Returns why the folder is unfit to hold this user's locks, and what to do about it. Any user
     /// who can write to the folder can take its locks away.
     pub(crate) fn unfit(&self) -> Result<Option<String>, Failure> {
-        let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstat(&self.fd))?;
-        let (owner, user) = (stat.st_uid, geteuid().as_raw());
-        if owner == user {
-            return self.writable_by_others();
+        let owner = || platform::foreign_owner(&self.directory, &self.path);
+        match attempt(Doing::Look, &self.path, owner)? {
+            None => self.writable_by_others(),
+            why => Ok(why),
         }
-        Ok(Some(format!(
-            "{} belongs to user {owner}, who could take any lock in it away; run as that user \
-             (sudo -u '#{owner}'), or use a folder that belongs to this user ({user}), which has \
-             separate locks; {SEVERAL_USERS}",
-            self.path.display()
-        )))
     }
 
     /// Like [`unfit`](Self::unfit), for any owner.
     pub(crate) fn writable_by_others(&self) -> Result<Option<String>, Failure> {
-        let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstat(&self.fd))?;
-        let path = self.path.display();
-        let (user, mode) = (geteuid().as_raw(), Mode::from_raw_mode(stat.st_mode));
-        Ok(mode.intersects(Mode::WGRP | Mode::WOTH).then(|| {
-            // Never `chmod`: other programs may depend on a folder such as /run/lock.
-            let advice = if mode.contains(Mode::SVTX) {
-                format!("use a folder of your own inside it, such as {path}/tenure-{user}")
-            } else {
-                "use a folder that only this user can write to".to_owned()
-            };
-            format!(
-                "others may write to {path} and take any lock in it away; {advice}; {SEVERAL_USERS}"
-            )
-        }))
+        attempt(Doing::Look, &self.path, || platform::foreign_writer(&self.directory, &self.path))
     }
 
     pub(crate) fn medium(&self) -> Result<Medium, Failure> {
-        let stat = attempt(Doing::Look, &self.path, || rustix::fs::fstatfs(&self.fd))?;
-        Ok(Medium::of(&stat))
+        attempt(Doing::Look, &self.path, || platform::medium(&self.directory))
     }
 
     pub(crate) fn path_of(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// Opens a regular file of the folder; one that `flags` create gets mode 0600.
-    pub(crate) fn open_file(&self, name: &str, flags: OFlags) -> Result<File, Failure> {
-        self.open_existing(name, flags)?.ok_or_else(|| {
+    /// Opens a regular file of the folder.
+    pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> Result<File, Failure> {
+        self.open_existing(name, mode)?.ok_or_else(|| {
             let path = self.path_of(name);
             Failure::for_now(format!(
                 "{} was removed while it was opened; try again",
@@ -116,17 +90,14 @@ impl Folder {
     }
 
     /// The same; `None` if there is no such file.
-    pub(crate) fn open_existing(&self, name: &str, flags: OFlags) -> Result<Option<File>, Failure> {
+    pub(crate) fn open_existing(
+        &self,
+        name: &str,
+        mode: OpenMode,
+    ) -> Result<Option<File>, Failure> {
         let path = self.path_of(name);
-        // A pipe that somebody put there must not hang the opening.
-        let flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
-        let mode = Mode::RUSR | Mode::WUSR;
-        let opened = attempt(Doing::Open, &path, || {
-            match rustix::fs::openat(&self.fd, name, flags, mode) {
-                Err(rustix::io::Errno::NOENT) => Ok(None),
-                opened => opened.map(|fd| Some(File::from(fd))),
-            }
-        })?;
+        let opened =
+            attempt(Doing::Open, &path, || if_present(self.directory.open_file(name, mode)))?;
         let Some(file) = opened else { return Ok(None) };
         if attempt(Doing::Look, &path, || file.metadata())?.is_file() {
             Ok(Some(file))
@@ -140,29 +111,40 @@ impl Folder {
     pub(crate) fn file_names(
         &self,
     ) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
-        let entries = attempt(Doing::Read, &self.path, || Dir::read_from(&self.fd))?;
-        Ok(entries.map(|entry| {
-            let entry = attempt(Doing::Read, &self.path, || entry)?;
-            Ok(entry.file_name().to_string_lossy().into_owned())
-        }))
+        let names = attempt(Doing::Read, &self.path, || self.directory.file_names())?;
+        Ok(names.map(|name| attempt(Doing::Read, &self.path, || name)))
     }
 
     /// Removes a file if it exists. The removal need not survive a power cut.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Failure> {
-        attempt(Doing::Remove, &self.path_of(name), || {
-            match rustix::fs::unlinkat(&self.fd, name, AtFlags::empty()) {
-                Err(rustix::io::Errno::NOENT) => Ok(()),
-                removed => removed,
-            }
-        })
+        let remove = || if_present(self.directory.remove(name));
+        attempt(Doing::Remove, &self.path_of(name), remove).map(drop)
     }
 
-    /// Puts one file in the place of another, durably.
-    pub(crate) fn replace(&self, new: &str, old: &str) -> Result<(), Failure> {
+    /// Durably puts `file`, whose name is `new`, in the place of `old`.
+    pub(crate) fn replace(&self, file: &File, new: &str, old: &str) -> Result<(), Failure> {
         let path = self.path_of(old);
-        attempt(Doing::Replace, &path, || rustix::fs::renameat(&self.fd, new, &self.fd, old))?;
-        // Not `fsync`, which on macOS leaves it in the disk's own memory.
-        attempt(Doing::SyncFolder, &self.path, || self.fd.sync_all())
+        attempt(Doing::Replace, &path, || self.directory.replace(file, new, old))?;
+        attempt(Doing::SyncFolder, &self.path, || self.directory.sync())
+    }
+}
+
+impl Medium {
+    /// Returns the kind of file system that `folder` is on.
+    ///
+    /// # Errors
+    ///
+    /// The folder cannot be examined.
+    pub fn of_folder(folder: &Path) -> io::Result<Self> {
+        platform::medium_at(folder)
+    }
+}
+
+/// Turns the error for a missing file into `None`.
+pub(crate) fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 
@@ -181,22 +163,22 @@ pub(crate) fn names(path: &Path, file: &File) -> Result<bool, Failure> {
 #[derive(Debug)]
 pub(crate) struct FileId {
     path: PathBuf,
-    device_and_inode: (u64, u64),
+    identity: Identity,
 }
 
 impl FileId {
     pub(crate) fn of(path: &Path, file: &File) -> Result<Self, Failure> {
-        let metadata = attempt(Doing::Look, path, || file.metadata())?;
-        Ok(Self { path: path.to_owned(), device_and_inode: (metadata.dev(), metadata.ino()) })
+        let identity = attempt(Doing::Look, path, || platform::identity(file))?;
+        Ok(Self { path: path.to_owned(), identity })
     }
 
     pub(crate) fn is_at_its_path(&self) -> Result<bool, Failure> {
         use io::ErrorKind::{NotADirectory, NotFound};
 
-        let there = match fs::symlink_metadata(&self.path) {
+        let there = match platform::identity_at(&self.path) {
             Err(error) if matches!(error.kind(), NotFound | NotADirectory) => return Ok(false),
             there => attempt(Doing::Look, &self.path, || there)?,
         };
-        Ok((there.dev(), there.ino()) == self.device_and_inode)
+        Ok(there == self.identity)
     }
 }

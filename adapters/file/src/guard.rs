@@ -1,10 +1,10 @@
 use std::fs::File;
 
-use rustix::fs::OFlags;
-
 use crate::{
     failure::{Doing, Failure, attempt},
     folder::{Folder, names},
+    open_mode::OpenMode,
+    platform,
 };
 
 /// A brief exclusive lock on an empty file, which keeps processes from changing other files at the
@@ -17,7 +17,7 @@ impl Guard {
         let path = folder.path_of(name);
         loop {
             let guard = Self::open(folder, name)?;
-            attempt(Doing::Lock, &path, || guard.0.lock())?;
+            attempt(Doing::Lock, &path, || platform::lock(&guard.0))?;
             // If it was replaced during the wait, others lock the new one.
             if names(&path, &guard.0)? {
                 return Ok(guard);
@@ -28,23 +28,24 @@ impl Guard {
     /// Like [`lock`](Self::lock), but returns `None` instead of waiting.
     pub(crate) fn try_lock(folder: &Folder, name: &str) -> Result<Option<Self>, Failure> {
         let guard = Self::open(folder, name)?;
-        let locked = guard.0.try_lock().is_ok() && names(&folder.path_of(name), &guard.0)?;
+        let locked = platform::try_lock(&guard.0).unwrap_or(false)
+            && names(&folder.path_of(name), &guard.0)?;
         Ok(locked.then_some(guard))
     }
 
     fn open(folder: &Folder, name: &str) -> Result<Self, Failure> {
-        folder.open_file(name, OFlags::RDWR | OFlags::CREATE).map(Self)
+        folder.open_file(name, OpenMode::Create).map(Self)
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
         // Closing is not enough: a process that was forked meanwhile has the descriptor too.
-        let _ = self.0.unlock();
+        let _ = platform::unlock(&self.0);
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use super::*;
 

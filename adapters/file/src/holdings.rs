@@ -1,13 +1,10 @@
 use std::{
     collections::{HashMap, hash_map::Entry},
-    io, mem,
-    os::fd::OwnedFd,
-    process,
-    sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    mem, process,
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, atomic::AtomicBool},
 };
+#[cfg(unix)]
+use std::{io, os::fd::OwnedFd, sync::atomic::Ordering};
 
 use tenure_core::{Nonce, Token};
 use tenure_store::{LockName, Notices};
@@ -58,6 +55,7 @@ impl Holding {
     }
 
     /// Returns a descriptor that keeps the lock until it is closed, or the lock is released.
+    #[cfg(unix)]
     pub(crate) fn lend_descriptor(&self) -> io::Result<OwnedFd> {
         self.file.descriptor().inspect(|_| self.lent.store(true, Ordering::Relaxed))
     }
@@ -168,6 +166,7 @@ impl Holdings {
     }
 
     /// What any attempt holds of `lock`.
+    #[cfg(unix)]
     pub(crate) fn of(&self, lock: &LockName) -> Option<Arc<Holding>> {
         self.slots().iter().find_map(|(key, slot)| match slot {
             Slot::Held(holding, _) if key.lock == *lock => Some(Arc::clone(holding)),

@@ -3,7 +3,6 @@ use std::{
     sync::{Arc, PoisonError},
 };
 
-use rustix::fs::OFlags;
 use tenure_core::{Leader, Nonce, Token};
 use tenure_store::{
     FenceError, Inspection, Leaders, LockName, Looking, Proclaiming, Shown, StoreError,
@@ -14,6 +13,7 @@ use crate::{
     fence::FileFence,
     file_name::FileName,
     holdings::Key,
+    open_mode::OpenMode,
     store::{FileStore, Inner},
 };
 
@@ -28,13 +28,13 @@ impl Leaders for FileStore {
         let inner = Arc::clone(&self.inner);
         let key = Key { lock: lock.clone(), nonce: leader.nonce };
         let value = value.to_vec();
-        Box::pin(self.workers.run(move || inner.proclaim(&key, leader, &value)))
+        Box::pin(self.workers.others.run(move || inner.proclaim(&key, leader, &value)))
     }
 
     fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
         let inner = Arc::clone(&self.inner);
         let lock = lock.clone();
-        Box::pin(async move { Ok(self.workers.run(move || inner.look(&lock)).await?) })
+        Box::pin(async move { Ok(self.workers.locks.run(move || inner.look(&lock)).await?) })
     }
 }
 
@@ -65,7 +65,7 @@ impl Inner {
         };
         let Some(folder) = self.open_to_read()? else { return Ok(None) };
         let name = FileName::of(lock).leader();
-        let Some(mut file) = folder.open_existing(&name, OFlags::RDONLY)? else { return Ok(None) };
+        let Some(mut file) = folder.open_existing(&name, OpenMode::Read)? else { return Ok(None) };
         let path = folder.path_of(&name);
         let mut bytes = Vec::new();
         attempt(Doing::Read, &path, || file.read_to_end(&mut bytes))?;

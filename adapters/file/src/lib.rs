@@ -1,9 +1,10 @@
 #![doc = include_str!("../README.md")]
 
-#[cfg(not(unix))]
-compile_error!("tenure-file rests on the file locks, modes and folder syncs of Unix");
+#[cfg(not(any(unix, windows)))]
+compile_error!("tenure-file needs the file locks of Unix or Windows");
 
 mod admin;
+mod cause;
 mod counter;
 mod failure;
 mod fence;
@@ -15,6 +16,8 @@ mod leaders;
 mod lock_file;
 mod medium;
 mod monitor;
+mod open_mode;
+mod platform;
 mod prune;
 mod read_only;
 mod readers;
@@ -22,6 +25,7 @@ mod record;
 mod seen;
 mod status;
 mod store;
+mod windows_name;
 mod workers;
 
 pub use fence::FileFence;

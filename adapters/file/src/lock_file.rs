@@ -1,16 +1,13 @@
+#[cfg(unix)]
+use std::os::fd::{AsFd, OwnedFd};
 use std::{
-    fs::{File, TryLockError},
+    fs::File,
     io::{self, Read as _},
-    os::{
-        fd::{AsFd, OwnedFd},
-        unix::fs::FileExt,
-    },
     path::PathBuf,
     thread,
     time::Duration,
 };
 
-use rustix::fs::OFlags;
 use tenure_core::Token;
 use tenure_store::LockName;
 
@@ -18,6 +15,8 @@ use crate::{
     failure::{Doing, Failure, attempt},
     file_name::FileName,
     folder::{FileId, Folder, names},
+    open_mode::OpenMode,
+    platform,
     record::Record,
 };
 
@@ -53,7 +52,7 @@ impl LockFile {
 
     /// Opens a file that is locked and written like a lock file, such as a reader's entry.
     pub(crate) fn open_named(folder: &Folder, name: &str) -> Result<Self, Failure> {
-        let file = folder.open_file(name, OFlags::RDWR | OFlags::CREATE)?;
+        let file = folder.open_file(name, OpenMode::Create)?;
         Ok(Self { file, path: folder.path_of(name) })
     }
 
@@ -63,7 +62,7 @@ impl LockFile {
     }
 
     pub(crate) fn look_named(folder: &Folder, name: &str) -> Result<Option<Self>, Failure> {
-        let file = folder.open_existing(name, OFlags::RDONLY)?;
+        let file = folder.open_existing(name, OpenMode::Read)?;
         Ok(file.map(|file| Self { file, path: folder.path_of(name) }))
     }
 
@@ -92,23 +91,31 @@ impl LockFile {
         Ok(false)
     }
 
-    /// Takes the lock exclusively, unless it is locked in any way. A shared lock on this opening is
-    /// given up in either case.
+    /// Takes the lock exclusively, unless it is locked in any way.
     pub(crate) fn try_lock_once(&self) -> Result<bool, Failure> {
-        attempt(Doing::Lock, &self.path, || granted(self.file.try_lock()))
+        attempt(Doing::Lock, &self.path, || platform::try_lock(&self.file))
     }
 
     /// Takes a shared lock unless the lock is held. Acquirers wait briefly for it to end.
     pub(crate) fn try_lock_shared(&self) -> Result<bool, Failure> {
-        attempt(Doing::Lock, &self.path, || granted(self.file.try_lock_shared()))
+        attempt(Doing::Lock, &self.path, || platform::try_lock_shared(&self.file))
+    }
+
+    /// Returns whether this opening's shared lock is the only lock on the file, by making it exclusive
+    /// for an instant. After `false`, the shared lock may be gone.
+    pub(crate) fn is_only_sharer(&self) -> Result<bool, Failure> {
+        attempt(Doing::Lock, &self.path, || {
+            let alone = platform::try_upgrade(&self.file)? && platform::try_downgrade(&self.file)?;
+            Ok::<_, io::Error>(alone)
+        })
     }
 
     /// Whether somebody has the lock. If nobody has, this takes a shared lock for an instant.
     pub(crate) fn is_locked(&self) -> Result<bool, Failure> {
         attempt(Doing::Lock, &self.path, || {
-            let free = granted(self.file.try_lock_shared())?;
+            let free = platform::try_lock_shared(&self.file)?;
             if free {
-                self.file.unlock()?;
+                platform::unlock(&self.file)?;
             }
             Ok::<_, io::Error>(!free)
         })
@@ -117,7 +124,7 @@ impl LockFile {
     /// Whether the lock is still worth something: others lock the file that the path names, and a
     /// network file system that lost the lock fails to read.
     pub(crate) fn is_in_force(&self) -> Result<bool, Failure> {
-        attempt(Doing::Read, &self.path, || self.file.read_at(&mut [0], 0))?;
+        attempt(Doing::Read, &self.path, || platform::read_start(&self.file, &mut [0]))?;
         names(&self.path, &self.file)
     }
 
@@ -127,7 +134,8 @@ impl LockFile {
 
     pub(crate) fn last_grant(&self) -> Result<LastGrant, Failure> {
         let mut bytes = [0; Record::MAX_LEN];
-        let len = attempt(Doing::Read, &self.path, || self.file.read_at(&mut bytes, 0))?;
+        let len =
+            attempt(Doing::Read, &self.path, || platform::read_start(&self.file, &mut bytes))?;
         Ok(match bytes.get(..len) {
             None | Some([]) => LastGrant::Never,
             Some(bytes) => Record::decode(bytes).map_or(LastGrant::Unreadable, LastGrant::Known),
@@ -150,7 +158,7 @@ impl LockFile {
     pub(crate) fn write(&self, record: &Record, lock: &LockName) -> Result<(), Failure> {
         let text = record.encode(lock);
         attempt(Doing::Write, &self.path, || {
-            self.file.write_all_at(text.as_bytes(), 0)?;
+            platform::write_start(&self.file, text.as_bytes())?;
             self.file.set_len(text.len() as u64)
         })
     }
@@ -162,20 +170,13 @@ impl LockFile {
 
     /// Lets go of the lock, also for those who inherited it.
     pub(crate) fn unlock(&self) -> Result<(), Failure> {
-        attempt(Doing::Lock, &self.path, || self.file.unlock())
+        attempt(Doing::Lock, &self.path, || platform::unlock(&self.file))
     }
 
     /// Another descriptor of the same opening: while it is open, the lock is held.
+    #[cfg(unix)]
     pub(crate) fn descriptor(&self) -> io::Result<OwnedFd> {
         self.file.as_fd().try_clone_to_owned()
-    }
-}
-
-fn granted(outcome: Result<(), TryLockError>) -> io::Result<bool> {
-    match outcome {
-        Ok(()) => Ok(true),
-        Err(TryLockError::WouldBlock) => Ok(false),
-        Err(TryLockError::Error(error)) => Err(error),
     }
 }
 
@@ -192,9 +193,9 @@ mod tests {
         let file = LockFile::open(&folder, &name).unwrap();
 
         let look = File::open(folder.path_of(&name.lock())).unwrap();
-        look.lock_shared().unwrap();
+        assert!(platform::try_lock_shared(&look).unwrap());
         let end_look = || {
-            look.unlock().unwrap();
+            platform::unlock(&look).unwrap();
             Ok(false)
         };
         assert!(file.retry_unless(LockFile::try_lock_once, end_look).unwrap());

@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use rustix::fs::OFlags;
 use tenure_core::Token;
 use tenure_store::{Pruner, Pruning};
 
@@ -19,6 +18,7 @@ use crate::{
     folder::Folder,
     guard::Guard,
     lock_file::{LastGrant, LockFile},
+    open_mode::OpenMode,
     readers,
     store::FileStore,
 };
@@ -32,7 +32,9 @@ const MAX_FLOOR: u64 = Token::MAX.get() / 2;
 impl Pruner for FileStore {
     fn prune(&self) -> Pruning<'_> {
         let inner = Arc::clone(&self.inner);
-        Box::pin(async move { Ok(self.workers.run(move || prune(&inner.open_folder()?)).await?) })
+        Box::pin(
+            async move { Ok(self.workers.others.run(move || prune(&inner.open_folder()?)).await?) },
+        )
     }
 }
 
@@ -119,8 +121,7 @@ fn remove_unless_shared(
     // Only the lock file knows of a reader whose descriptor another process has inherited. A reader
     // may also have come and gone since the counter was read. The lock is made shared again at once,
     // because an exclusive one without the guard is a writer's.
-    let is_free = (!readers::were_there(folder, name)?
-        || (file.try_lock_once()? && file.try_lock_shared()?))
+    let is_free = (!readers::were_there(folder, name)? || file.is_only_sharer()?)
         && counter::current(folder, name)? <= Some(floor);
     let removed = is_free && remove(folder, name)?;
     folder.remove(&guard_name)?;
@@ -131,7 +132,7 @@ fn remove_unless_shared(
 fn remove(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
     let leader = name.leader();
     let leader_guard = format!("{leader}.fence.guard");
-    if folder.open_existing(&leader_guard, OFlags::RDWR)?.is_some() {
+    if folder.open_existing(&leader_guard, OpenMode::Update)?.is_some() {
         let Some(_guard) = Guard::try_lock(folder, &leader_guard)? else { return Ok(false) };
         for file in [format!("{leader}.fence"), leader, leader_guard] {
             folder.remove(&file)?;
@@ -148,10 +149,11 @@ fn remove(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
 mod tests {
     use std::fs;
 
-    use rustix::io::Errno;
-
     use super::*;
-    use crate::failure::{Doing, fault};
+    use crate::{
+        cause::Cause,
+        failure::{Doing, fault},
+    };
 
     #[test]
     fn no_exclusive_lock_outlasts_the_readers_guard() {
@@ -177,7 +179,7 @@ mod tests {
         for step in
             [Doing::Write, Doing::Sync, Doing::Replace, Doing::SyncFolder, Doing::SyncFolder]
         {
-            fault::inject(step, Errno::IO);
+            fault::inject(step, Cause::DiskFailure);
             prune(&folder).unwrap_err();
             assert!(temp.path().join("a.token").exists(), "{step:?}");
         }

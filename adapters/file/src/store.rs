@@ -1,6 +1,7 @@
+#[cfg(unix)]
+use std::os::fd::OwnedFd;
 use std::{
     fmt,
-    os::fd::OwnedFd,
     path::{Path, PathBuf},
     pin::Pin,
     sync::Arc,
@@ -25,11 +26,11 @@ use crate::{
     lock_file::{LastGrant, LockFile},
     medium::Medium,
     monitor::Monitor,
-    read_only, readers,
+    platform, read_only, readers,
     record::{Holder, Record},
     seen::SeenTokens,
     status::{self, Holders},
-    workers::Workers,
+    workers::{self, Pools},
 };
 
 /// How often one acquire opens a lock file that turns out to have been removed.
@@ -38,7 +39,7 @@ const MAX_REOPENS: usize = 8;
 /// A store that keeps its locks as files in one folder. It is cheap to clone, and clones share
 /// their locks.
 ///
-/// Every lock is released when the last clone is dropped, unless its [`descriptor`](Self::descriptor)
+/// Every lock is released when the last clone is dropped, unless its `descriptor` (Unix only)
 /// is open elsewhere. It also ends with the process and the children that were forked meanwhile.
 ///
 /// While the store holds a lock, a background thread checks every 100 ms that the lock file has not
@@ -46,7 +47,7 @@ const MAX_REOPENS: usize = 8;
 #[derive(Clone)]
 pub struct FileStore {
     pub(crate) inner: Arc<Inner>,
-    pub(crate) workers: Arc<Workers>,
+    pub(crate) workers: Arc<Pools>,
     mode: Mode,
 }
 
@@ -58,8 +59,8 @@ enum Mode {
 }
 
 impl FileStore {
-    /// Opens the store in `folder`, and creates the folder with mode 0700 if it is missing. Blocks
-    /// briefly on disk I/O.
+    /// Opens the store in `folder`, and creates the folder for this user alone (mode 0700 on Unix)
+    /// if it is missing. Blocks briefly on disk I/O.
     ///
     /// # Errors
     ///
@@ -86,6 +87,7 @@ impl FileStore {
     /// The lock stays held while the descriptor, or a copy of it in another process, is open, even
     /// if this process is killed. An explicit release ends it for all copies. The descriptor is
     /// closed on exec.
+    #[cfg(unix)]
     #[must_use]
     pub fn descriptor(&self, lock: &LockName) -> Option<OwnedFd> {
         self.inner.holdings.of(lock)?.lend_descriptor().ok()
@@ -111,7 +113,7 @@ impl FileStoreBuilder {
     /// Opens the store only to ask who holds its locks. It then writes nothing, refuses to grant a
     /// lock, and treats a missing folder as empty. The default is `false`.
     ///
-    /// Root may ask about any user's folder, and follows only its own symbolic links to it.
+    /// On Unix, root may ask about any user's folder, and follows only its own symbolic links to it.
     pub const fn read_only(mut self, read_only: bool) -> Self {
         self.read_only = read_only;
         self
@@ -138,7 +140,7 @@ impl FileStoreBuilder {
             None => attempt(Doing::Look, existing, || Medium::of_folder(existing))?,
         };
         let guarantees = self.guarantees(&path, medium)?;
-        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let host = platform::host_name();
         let mut resolved = attempt(Doing::Look, existing, || existing.canonicalize())?;
         resolved.extend(path.iter().skip(existing.iter().count()));
         let scope = format!("folder {} on {host}", resolved.display());
@@ -194,6 +196,7 @@ impl fmt::Debug for FileStore {
 }
 
 impl Store for FileStore {
+    #[cfg(unix)]
     fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
         self.descriptor(lock).map(Some).ok_or_else(|| {
             StoreError::refused("cannot duplicate the lock file's descriptor: too many open files?")
@@ -210,6 +213,10 @@ impl Store for FileStore {
 
     fn scope(&self) -> Option<&str> {
         Some(&self.inner.scope)
+    }
+
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.inner).addr()
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -234,16 +241,16 @@ impl Store for FileStore {
                     // Known from the first poll on, so that a release that overtakes it waits for it.
                     let taking = inner.holdings.begin(&key);
                     let notices = call.notices.clone();
-                    self.workers.run(move || inner.acquire(&key, mode, taking, notices)).await
+                    self.workers.locks.run(move || inner.acquire(&key, mode, taking, notices)).await
                 }
                 RequestKind::Renew { term, .. } => {
-                    self.workers.run(move || inner.renew(&key, term)).await
+                    self.workers.renewals.run(move || inner.renew(&key, term)).await
                 }
                 RequestKind::Release { .. } => {
-                    self.workers.run(move || Ok(inner.release(&key))).await
+                    self.workers.locks.run(move || Ok(inner.release(&key))).await
                 }
                 RequestKind::Disconnect { .. } => {
-                    self.workers.run(move || Ok(inner.disconnect(&key))).await
+                    self.workers.locks.run(move || Ok(inner.disconnect(&key))).await
                 }
                 RequestKind::Enqueue { .. }
                 | RequestKind::Claim { .. }
@@ -281,7 +288,7 @@ impl Store for FileStore {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         let inner = Arc::clone(&self.inner);
         let lock = lock.clone();
-        Box::pin(async move { Ok(self.workers.run(move || inner.inspect(&lock)).await?) })
+        Box::pin(async move { Ok(self.workers.locks.run(move || inner.inspect(&lock)).await?) })
     }
 }
 
@@ -321,6 +328,7 @@ impl FileStore {
         Box::pin(async move {
             let resource = resource.map_err(StoreError::refused)?;
             self.workers
+                .others
                 .run(move || {
                     inner.open_folder()?;
                     check(FileFence::alone(
@@ -469,6 +477,7 @@ impl Inner {
         name: &FileName,
         file: LockFile,
     ) -> Result<Option<Holding>, Failure> {
+        workers::expect_a_long_job();
         let token = self.record_grant(lock, mode, folder, name, &file);
         if !matches!(token, Ok(Some(_))) {
             // Closing is not enough: a process that another thread is starting has every descriptor
@@ -542,11 +551,10 @@ fn in_force(holding: &Holding) -> Result<bool, StoreError> {
 #[cfg(test)]
 mod tests {
     use futures_lite::future::{block_on, poll_once};
-    use rustix::io::Errno;
     use tenure_core::Failure as Class;
 
     use super::*;
-    use crate::failure::fault;
+    use crate::{cause::Cause, failure::fault};
 
     fn grant(store: &FileStore, lock: &LockName) -> u64 {
         match store.inner.take(lock, Mode::Exclusive) {
@@ -570,16 +578,17 @@ mod tests {
             Doing::Replace,
             Doing::SyncFolder,
         ];
-        let errors = [(Errno::NOSPC, false, "free some space"), (Errno::ROFS, true, "read-only")];
+        let errors =
+            [(Cause::NoSpace, false, "free some space"), (Cause::ReadOnly, true, "read-only")];
         let folder = tempfile::tempdir().unwrap();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let mut last = grant(&store, &lock);
         for step in steps {
-            for (errno, permanent, remedy) in errors {
-                fault::inject(step, errno);
+            for (cause, permanent, remedy) in errors {
+                fault::inject(step, cause);
                 let Err(failure) = store.inner.take(&lock, Mode::Exclusive) else {
-                    panic!("{step:?} failed with {errno:?}, and the lock was granted")
+                    panic!("{step:?} failed with {cause:?}, and the lock was granted")
                 };
                 assert!(!fault::is_pending());
                 let error = StoreError::from(failure);
@@ -589,7 +598,7 @@ mod tests {
                 assert!(text.contains(&*folder.path().to_string_lossy()), "{text}");
 
                 let next = grant(&store, &lock);
-                assert!(next > last, "{step:?} {errno:?}: {next} after {last}");
+                assert!(next > last, "{step:?} {cause:?}: {next} after {last}");
                 last = next;
             }
         }
@@ -602,7 +611,7 @@ mod tests {
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         assert_eq!(grant(&store, &lock), 1);
-        fault::inject(Doing::SyncFolder, Errno::IO);
+        fault::inject(Doing::SyncFolder, Cause::DiskFailure);
         assert!(store.inner.take(&lock, Mode::Exclusive).is_err());
         assert_eq!(grant(&store, &lock), 3, "2 may be on the disk, or not: it is skipped");
     }
@@ -610,7 +619,7 @@ mod tests {
     #[test]
     fn a_folder_that_cannot_be_made_is_unreachable() {
         let parent = tempfile::tempdir().unwrap();
-        fault::inject(Doing::Create, Errno::ROFS);
+        fault::inject(Doing::Create, Cause::ReadOnly);
         let error = FileStore::open(parent.path().join("locks")).unwrap_err();
         assert!(matches!(error, ConnectError::Unreachable(_)), "{error:?}");
         assert!(error.to_string().contains("read-only"), "{error}");
@@ -625,12 +634,13 @@ mod tests {
         let name = FileName::of(&lock);
         let folder = store.inner.open_folder().unwrap();
         let old = LockFile::open(&folder, &name).unwrap();
-        std::fs::remove_file(folder.path_of(&name.lock())).unwrap();
+        folder.remove(&name.lock()).unwrap();
         assert!(old.try_lock().unwrap());
         assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, old).unwrap().is_none());
         assert_eq!(grant(&store, &lock), 1);
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_grant_that_fails_leaves_no_lock_with_a_process_that_is_being_started() {
         let store_folder = tempfile::tempdir().unwrap();
@@ -640,11 +650,12 @@ mod tests {
         let file = LockFile::open(&folder, &name).unwrap();
         let _inherited = file.descriptor().unwrap();
         assert!(file.try_lock().unwrap());
-        fault::inject(Doing::Write, Errno::NOSPC);
+        fault::inject(Doing::Write, Cause::NoSpace);
         assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, file).is_err());
         assert_eq!(grant(&store, &lock), 1);
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_forked_child_keeps_no_lock_that_is_given_up_without_a_release() {
         for mode in [Mode::Exclusive, Mode::Shared] {
@@ -671,12 +682,12 @@ mod tests {
         let Ok(Taken::Granted(_holding)) = store.inner.take(&lock, Mode::Exclusive) else {
             panic!("not granted")
         };
-        fault::inject(Doing::Read, Errno::ACCESS);
+        fault::inject(Doing::Read, Cause::AccessDenied);
         assert!(matches!(
             store.inner.take(&lock, Mode::Exclusive),
             Ok(Taken::Busy { last: LastGrant::Unreadable })
         ));
-        fault::inject(Doing::Read, Errno::ACCESS);
+        fault::inject(Doing::Read, Cause::AccessDenied);
         let held = Inspection::Held { token: None, remaining: None, holder: None };
         assert_eq!(store.inner.inspect(&lock).unwrap(), held);
     }
@@ -708,6 +719,38 @@ mod tests {
         assert!(matches!(block_on(ask(acquire)).unwrap().reply, Reply::Granted { .. }));
     }
 
+    #[test]
+    fn a_renewal_does_not_wait_for_other_requests() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = FileStore::open(folder.path()).unwrap();
+        let (lock, notices) = (LockName::new("nightly").unwrap(), Notices::new(|_| {}));
+        let ask = |request| {
+            let call = Call { lock: &lock, request, time_left: None, notices: &notices };
+            block_on(store.execute(call)).unwrap().reply
+        };
+        let (nonce, term) = (tenure_core::Nonce::from_bytes([7; 16]), Duration::from_secs(1));
+        assert!(matches!(
+            ask(RequestKind::Acquire { nonce, term, block: false }),
+            Reply::Granted { .. }
+        ));
+
+        // More than a pool can have threads. They give up after a minute, so that the test fails.
+        let gate = Arc::new((std::sync::Mutex::new(false), std::sync::Condvar::new()));
+        let pools = [&store.workers.locks, &store.workers.others];
+        let hang = |pool: &Arc<workers::Workers>| {
+            let gate = Arc::clone(&gate);
+            pool.run(move || {
+                let open = gate.0.lock().unwrap();
+                *gate.1.wait_timeout_while(open, Duration::from_secs(60), |open| !*open).unwrap().0
+            })
+        };
+        let hung: Vec<_> = pools.into_iter().cycle().take(1002).map(hang).collect();
+        assert_eq!(ask(RequestKind::Renew { nonce, term }), Reply::Renewed { term });
+        *gate.0.lock().unwrap() = true;
+        gate.1.notify_all();
+        assert!(hung.into_iter().all(block_on));
+    }
+
     /// A check that fails must not pass for a loss, nor for a renewal.
     #[test]
     fn a_renewal_that_cannot_be_checked_is_unknown() {
@@ -720,7 +763,7 @@ mod tests {
         let taking = store.inner.holdings.begin(&key);
         let reply = store.inner.acquire(&key, Mode::Exclusive, taking, Notices::new(|_| {}));
         assert!(matches!(reply, Ok(Reply::Granted { .. })));
-        fault::inject(Doing::Read, Errno::IO);
+        fault::inject(Doing::Read, Cause::DiskFailure);
         let error = store.inner.renew(&key, Duration::from_secs(1)).unwrap_err();
         assert_eq!(error.failure(), Class::Unknown);
     }

@@ -5,14 +5,12 @@
 use std::{
     env, fs,
     io::{self, Write},
-    os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use crate::support::*;
 use futures_lite::future::block_on;
-use rustix::process::{Gid, getgroups};
 use tenure_core::{Failure, Token};
 use tenure_file::FileFence;
 use tenure_store::{ConnectError, FenceError, Store as _};
@@ -47,7 +45,7 @@ struct Data {
 
 impl Data {
     fn new() -> Self {
-        let folder = tempfile::TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let folder = temp_folder();
         let path = folder.path().join("orders.json");
         let fence = FileFence::beside(&path).unwrap();
         Self { folder, path, fence }
@@ -105,8 +103,13 @@ fn a_write_that_fails_changes_nothing() {
     assert_eq!(names(data.folder.path()).len(), 3);
 }
 
+#[cfg(unix)]
 #[test]
 fn permissions_stay_and_links_are_replaced() {
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+
+    use rustix::process::{Gid, getgroups};
+
     let data = Data::new();
     write(&data.fence, 1, "one").unwrap();
     assert_eq!(fs::metadata(&data.path).unwrap().mode() & 0o777, 0o600);
@@ -147,6 +150,7 @@ fn a_fence_that_makes_no_sense_lets_nothing_through() {
         let data = Data::new();
         let fence = data.folder.path().join("orders.json.fence");
         fs::write(&fence, content).unwrap();
+        let fence = fence.canonicalize().unwrap();
         for refused in [write(&data.fence, 35, "35"), data.fence.install(token(35))] {
             let Err(FenceError::Store(error)) = refused else { panic!("{content}: {refused:?}") };
             assert!(
@@ -203,6 +207,10 @@ fn child(data: &Data, number: u64) -> std::process::Child {
 
 /// The token of the version that is there, which must be whole.
 fn whole(data: &Data) -> Option<u64> {
+    if cfg!(windows) {
+        // Wine cannot replace a file that is open, so leave the writer some time.
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
     let text = fs::read_to_string(&data.path).ok()?;
     let first = text.lines().next()?;
     assert_eq!(text, format!("{first}\n").repeat(2_000), "a torn version");

@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
+use std::fs;
+#[cfg(unix)]
 use std::{
-    fs,
     os::unix::fs::{MetadataExt, PermissionsExt, symlink},
     path::Path,
     process::Command,
@@ -16,10 +17,12 @@ use tenure_store::ConnectError;
 
 const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
 
+#[cfg(unix)]
 fn mode(path: impl AsRef<Path>) -> u32 {
     fs::symlink_metadata(path).unwrap().mode() & 0o7777
 }
 
+#[cfg(unix)]
 #[test]
 fn folder_and_files_are_their_owners_alone() {
     let fixture = Fixture::new();
@@ -31,6 +34,7 @@ fn folder_and_files_are_their_owners_alone() {
     assert_eq!(mode(folder.join("nightly.token")), 0o600);
 }
 
+#[cfg(unix)]
 #[test]
 fn the_lock_file_stays_the_same_file() {
     let fixture = Fixture::new();
@@ -136,6 +140,7 @@ fn a_lock_record_that_makes_no_sense_is_written_anew() {
     assert_eq!(token(acquire(&fixture.store, "nightly", 2), 2), 2);
 }
 
+#[cfg(unix)]
 #[test]
 fn symbolic_links_are_not_followed() {
     let fixture = Fixture::new();
@@ -159,6 +164,7 @@ fn symbolic_links_are_not_followed() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn only_regular_files_are_locked() {
     let fixture = Fixture::new();
@@ -174,6 +180,7 @@ fn only_regular_files_are_locked() {
     token(acquire(&fixture.store, "nightly", 1), 1);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_folder_that_others_can_write_to_is_refused() {
     let fixture = Fixture::new();
@@ -191,6 +198,7 @@ fn a_folder_that_others_can_write_to_is_refused() {
     token(acquire(&store, "nightly", 1), 1);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_folder_of_somebody_else_is_refused() {
     // One that is not ours, whoever we are: root's, or one given away by root.
@@ -234,6 +242,7 @@ fn a_file_in_place_of_the_folder_is_refused() {
     assert!(matches!(FileStore::open(""), Err(ConnectError::Invalid(_))));
 }
 
+#[cfg(unix)]
 #[test]
 fn the_scope_is_the_resolved_folder() {
     use tenure_store::Store as _;

@@ -8,3 +8,5 @@ mod removal;
 mod requests;
 mod sharing;
 mod support;
+#[cfg(windows)]
+mod windows;

@@ -10,8 +10,9 @@ use std::{
 };
 
 use crate::support::*;
+#[cfg(unix)]
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
-use tenure_core::{Failure, Reply};
+use tenure_core::Reply;
 use tenure_file::FileStore;
 use tenure_store::Inspection;
 
@@ -46,6 +47,7 @@ impl Holder {
         Self { child, stdin, stdout, token }
     }
 
+    #[cfg(unix)]
     fn pid(&self) -> Pid {
         Pid::from_child(&self.child)
     }
@@ -155,6 +157,7 @@ fn a_killed_holder_frees_at_once() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn a_stopped_holder_keeps_it() {
     let fixture = Fixture::new();
@@ -169,6 +172,7 @@ fn a_stopped_holder_keeps_it() {
 }
 
 /// What `tenure run` rests on: the lock outlives its holder in whoever was handed its descriptor.
+#[cfg(unix)]
 #[test]
 fn a_descriptor_in_another_process_holds_the_lock() {
     let Fixture { store, folder } = Fixture::new();
@@ -186,6 +190,7 @@ fn a_descriptor_in_another_process_holds_the_lock() {
     while !matches!(acquire(&store, "nightly", 2), Ok(Reply::Granted { .. })) {}
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn flock_1_on_the_lock_file_excludes_and_is_excluded() {
     let fixture = Fixture::new();
@@ -213,12 +218,16 @@ fn flock_1_on_the_lock_file_excludes_and_is_excluded() {
 }
 
 /// Not a test of its own: run with no room for a single byte.
+#[cfg(unix)]
 #[test]
 fn child_without_room() {
     let Ok(folder) = env::var("TENURE_FILE_TEST_NO_ROOM") else { return };
     let store = FileStore::open(folder).unwrap();
     let error = acquire(&store, "nightly", 1).unwrap_err();
-    assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    assert_eq!(
+        error.failure(),
+        tenure_core::Failure::Refused { permanent: true, retry_after: None }
+    );
     assert!(error.to_string().contains("nightly.token"), "{error}");
     assert!(error.to_string().contains("ulimit -f"), "{error}");
     assert_reply(release(&store, "nightly", 1), Reply::Gone);
@@ -226,6 +235,7 @@ fn child_without_room() {
 
 /// A real failing write, by the limit on a file's size; every other failure is injected, next to the
 /// store's code.
+#[cfg(unix)]
 #[test]
 fn without_room_nothing_is_granted() {
     let fixture = Fixture::new();

@@ -76,6 +76,7 @@ fn foreign_and_damaged_files_stay() {
     write("yarn.lock", "# dependencies\n");
     write("flock.lock", "");
     fs::create_dir(folder.join("folder.lock")).unwrap();
+    #[cfg(unix)]
     std::os::unix::fs::symlink("yarn.lock", folder.join("link.lock")).unwrap();
     let before = files(folder);
     use_once(folder, "intact");
@@ -109,7 +110,9 @@ fn lock_stays_while_a_deposed_leader_writes_its_value() {
     let guard = File::create(folder.path().join("election~leader.fence.guard")).unwrap();
     guard.lock().unwrap();
     assert_eq!(prune(&store), 0);
+    #[cfg(unix)]
     guard.unlock().unwrap();
+    drop(guard);
     assert_eq!(prune(&store), 1);
 }
 

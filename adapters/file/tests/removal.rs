@@ -30,7 +30,7 @@ fn hold(store: &FileStore, lock: &str, number: u8) -> Receiver<Input> {
 
 fn remove_lock_and_counter(fixture: &Fixture) {
     fs::remove_file(fixture.path("nightly.token")).unwrap();
-    fs::remove_file(fixture.path("nightly.lock")).unwrap();
+    remove_open(&fixture.path("nightly.lock"));
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn a_release_finds_a_deleted_lock_file_gone() {
     let fixture = Fixture::new();
     let store = FileStore::open(fixture.path("")).unwrap();
     let _notices = hold(&store, "nightly", 1);
-    fs::remove_file(fixture.path("nightly.lock")).unwrap();
+    remove_open(&fixture.path("nightly.lock"));
     let (request, notices) = (RequestKind::Release { nonce: nonce(1) }, Notices::new(|_| {}));
     let call = Call { lock: &name("nightly"), request, time_left: None, notices: &notices };
     assert_eq!(block_on(store.execute(call)).unwrap().reply, Reply::Gone);
@@ -47,7 +47,7 @@ fn a_release_finds_a_deleted_lock_file_gone() {
 #[test]
 fn the_holder_is_told_without_a_renewal() {
     let changes: [fn(&Path); 7] = [
-        |folder| fs::remove_file(folder.join("nightly.lock")).unwrap(),
+        |folder| remove_open(&folder.join("nightly.lock")),
         |folder| fs::rename(folder.join("nightly.lock"), folder.join("moved")).unwrap(),
         |folder| {
             fs::copy(folder.join("nightly.lock"), folder.join("copy")).unwrap();
@@ -64,13 +64,16 @@ fn the_holder_is_told_without_a_renewal() {
             fs::rename(parent, parent.with_file_name("moved")).unwrap();
         },
     ];
-    for (index, change) in changes.into_iter().enumerate() {
+    // Windows refuses the others, or some of its versions do.
+    let possible = if cfg!(windows) { 2 } else { changes.len() };
+    for (index, change) in changes.into_iter().take(possible).enumerate() {
         let fixture = Fixture::new();
         let store = FileStore::open(fixture.path("state/locks")).unwrap();
         let notices = hold(&store, "nightly", 1);
         change(store.folder());
         let lost = Input::SessionLost { nonce: nonce(1) };
         assert_eq!(notices.recv_timeout(TIMEOUT), Ok(lost), "change {index}");
+        #[cfg(unix)]
         assert!(store.descriptor(&name("nightly")).is_none(), "change {index}");
     }
 }
@@ -83,7 +86,7 @@ fn only_the_affected_holder_is_told_also_after_an_idle_time() {
     // Lets the monitor's thread end.
     thread::sleep(Duration::from_millis(300));
     let (weekly, nightly) = (hold(&fixture.store, "weekly", 2), hold(&fixture.store, "nightly", 3));
-    fs::remove_file(fixture.path("nightly.lock")).unwrap();
+    remove_open(&fixture.path("nightly.lock"));
     nightly.recv_timeout(TIMEOUT).unwrap();
     assert_reply(renew(&fixture.store, "weekly", 2), Reply::Renewed { term: TERM });
     assert!(weekly.try_recv().is_err());

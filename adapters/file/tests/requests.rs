@@ -69,7 +69,7 @@ fn a_lock_file_that_was_replaced_or_removed_is_gone() {
             fs::rename(&file, fixture.path("elsewhere")).unwrap();
             fs::write(&file, record).unwrap();
         } else {
-            fs::remove_file(&file).unwrap();
+            remove_open(&file);
             fs::write(&file, "").unwrap();
         }
         assert!(token(acquire(store, "nightly", 2), 2) > first, "the new file is not locked");
@@ -79,6 +79,7 @@ fn a_lock_file_that_was_replaced_or_removed_is_gone() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn a_folder_that_was_replaced_is_gone_with_its_locks() {
     let fixture = Fixture::new();
@@ -96,11 +97,12 @@ fn a_grant_whose_file_was_replaced_is_not_granted_again() {
     let fixture = Fixture::new();
     let store = &fixture.store;
     let first = token(acquire(store, "nightly", 1), 1);
-    fs::remove_file(fixture.path("nightly.lock")).unwrap();
+    remove_open(&fixture.path("nightly.lock"));
     assert!(token(acquire(store, "nightly", 1), 1) > first, "it is a new grant");
     assert_busy(acquire(store, "nightly", 2));
 }
 
+#[cfg(unix)]
 #[test]
 fn disconnect_closes_and_release_also_unlocks_what_was_inherited() {
     let Fixture { store, folder: _folder } = Fixture::new();

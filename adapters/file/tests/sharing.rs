@@ -44,6 +44,12 @@ fn readers_share_with_flock_s_and_exclude_flock() {
         assert_reply(release(store, "a", number), Reply::Released);
     }
     assert_busy(acquire(store, "a", 3));
+    #[cfg(windows)]
+    let flock = {
+        // Windows does not convert a lock.
+        drop(flock);
+        File::open(fixture.path("a.lock")).unwrap()
+    };
     flock.try_lock().unwrap();
     assert_busy(read(store, "a", 4));
 }
@@ -75,14 +81,18 @@ fn entries_are_reused_and_pruned_only_without_readers() {
     assert_eq!(block_on(store.prune()).unwrap(), 0);
 
     // Another process keeps the reader's lock, but not its entry.
+    #[cfg(unix)]
     let inherited = store.shared().unwrap().lock_descriptor(&name("a")).unwrap();
+    #[cfg(windows)]
+    let inherited = File::open(fixture.path("a.lock")).inspect(|it| it.lock_shared().unwrap());
     disconnect(store, "a", 4).unwrap();
     assert_eq!(block_on(store.prune()).unwrap(), 0);
     assert_busy(acquire(store, "a", 5));
 
     drop(inherited);
     assert_eq!(block_on(store.prune()).unwrap(), 1);
-    assert!(files(&fixture).iter().eq(["tokens.floor", "tokens.floor.guard"]));
+    let left = ["tokens.floor", "tokens.floor.guard"].into_iter();
+    assert!(files(&fixture).iter().eq(left.chain(cfg!(windows).then_some("tokens.floor.rename"))));
     assert_eq!(token(read(store, "a", 6), 6), 5);
 }
 

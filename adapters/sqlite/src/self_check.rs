@@ -1,5 +1,6 @@
 use std::{fs, path::Path};
 
+use tenure_file::Medium;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 
 use crate::database::Database;
@@ -28,10 +29,7 @@ pub(crate) fn self_check(database: &Database) -> Result<Guarantees, ConnectError
 }
 
 /// Fails for a network file system.
-#[cfg(unix)]
 fn is_in_memory(database: &Database, folder: &Path) -> Result<bool, ConnectError> {
-    use tenure_file::Medium;
-
     match Medium::of_folder(folder) {
         Ok(Medium::Network(name)) => Err(ConnectError::Unsafe(format!(
             "{database} is on {name}, where SQLite's locks are unreliable and the clients' clocks \
@@ -40,9 +38,4 @@ fn is_in_memory(database: &Database, folder: &Path) -> Result<bool, ConnectError
         Ok(medium) => Ok(medium == Medium::Memory),
         Err(error) => Err(ConnectError::Invalid(format!("cannot examine {database}: {error}"))),
     }
-}
-
-#[cfg(not(unix))]
-fn is_in_memory(_: &Database, _: &Path) -> Result<bool, ConnectError> {
-    Ok(false)
 }

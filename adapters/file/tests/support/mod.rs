@@ -3,7 +3,11 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use tempfile::TempDir;
 use tenure_core::{Nonce, Promise, Reply, RequestKind};
@@ -19,12 +23,26 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) fn new() -> Self {
-        let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let folder = temp_folder();
         Self { store: FileStore::open(folder.path()).unwrap(), folder }
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
         self.folder.path().join(file)
+    }
+}
+
+/// Returns a folder that is on a disk, and that no other user may write to.
+pub(crate) fn temp_folder() -> TempDir {
+    if cfg!(windows) { TempDir::new() } else { TempDir::new_in(env!("CARGO_TARGET_TMPDIR")) }
+        .unwrap()
+}
+
+/// Deletes a file that is open. Wine, like older versions of Windows, keeps the name of such a file.
+pub(crate) fn remove_open(file: &Path) {
+    fs::remove_file(file).unwrap();
+    if cfg!(windows) && file.exists() {
+        fs::rename(file, file.with_extension("deleted")).unwrap();
     }
 }
 
