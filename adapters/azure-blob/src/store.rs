@@ -144,6 +144,10 @@ impl Store for AzureBlobStore {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             self.container().run(call.lock.as_bytes(), call.request).await.map(Into::into)

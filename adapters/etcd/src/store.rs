@@ -220,6 +220,10 @@ impl Store for EtcdStore {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(self.0.execute_as(self.1, call, deadline(call.time_left)))
     }

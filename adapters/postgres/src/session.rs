@@ -21,7 +21,7 @@ use tenure_support::{
     timeouts,
 };
 use tokio::{
-    sync::{Mutex, watch},
+    sync::{Mutex, OnceCell, watch},
     task::AbortHandle,
     time::{Instant, sleep, timeout, timeout_at},
 };
@@ -56,7 +56,7 @@ pub(crate) struct Session {
     address: Address,
     client: Client,
     server: Arc<Server>,
-    prepared: Vec<(&'static str, tokio_postgres::Statement)>,
+    prepared: Vec<(&'static str, OnceCell<tokio_postgres::Statement>)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
     io_task: AbortHandle,
@@ -126,11 +126,16 @@ impl Session {
     pub(crate) async fn prepare(&mut self, statements: &[&'static str]) -> Result<(), StoreError> {
         let prepare = |text: &&'static str| {
             let (text, client) = (*text, &self.client);
-            async move { Ok((text, client.prepare(text).await?)) }
+            async move { Ok((text, client.prepare(text).await?.into())) }
         };
         let prepared = try_join_all(statements.iter().map(prepare)).await;
         self.prepared = prepared.map_err(|error| not_connected(&self.address, &error))?;
         Ok(())
+    }
+
+    /// Has more statements prepared when they are first used. An older schema cannot prepare them.
+    pub(crate) fn prepare_on_first_use(&mut self, statements: &[&'static str]) {
+        self.prepared.extend(statements.iter().map(|text| (*text, OnceCell::new())));
     }
 
     /// Sends one statement at a time from now on. A pooler that sees the reply to one statement
@@ -240,6 +245,7 @@ impl Session {
         let Some((_, prepared)) = known else {
             return self.client.ask(statement).await;
         };
+        let prepared = prepared.get_or_try_init(|| self.client.prepare(statement.text())).await?;
         let values = statement.values().map(Parameter);
         self.client.query_raw(prepared, values).await?.try_collect().await
     }

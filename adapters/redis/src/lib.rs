@@ -13,6 +13,7 @@ mod io_task;
 mod key_options;
 mod leaders;
 mod nodes;
+mod permits;
 mod queue;
 mod redlock;
 mod renewals;

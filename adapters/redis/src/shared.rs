@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Reply, RequestKind, Waiting};
-use tenure_dialects::redis::shared;
+use tenure_dialects::{readers::MAX_READERS, redis::shared};
 use tenure_store::{
     Admin, Answer, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Store,
     StoreError,
@@ -38,7 +38,9 @@ impl SharedView {
 
 impl Store for SharedView {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::PollAndWatch, Duration::from_millis(1))
+        let mut profile = Profile::new(Waiting::PollAndWatch, Duration::from_millis(1));
+        profile.max_readers = MAX_READERS.try_into().ok();
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {

@@ -4,7 +4,7 @@ use tenure_core::Waiting;
 use tenure_dialects::redis::{self as dialect, Layout, Script, Sight, Trouble};
 use tenure_store::{
     Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
-    Leaders, LockName, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
+    Leaders, LockName, Permits, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
 };
 use tenure_support::{race_connect, timeouts};
 use tokio::time::timeout;
@@ -186,6 +186,10 @@ impl Store for RedisStore {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         let client = self.client();
         match self.0.queue_id {
@@ -209,6 +213,12 @@ impl Store for RedisStore {
     fn shared(&self) -> Option<Arc<dyn Store>> {
         let (base, client) = (Arc::new(self.clone()), Arc::clone(&self.0.client));
         Some(Arc::new(SharedView { base, client }))
+    }
+
+    /// A fair queue keeps its order only if waiters join the queues of the slots.
+    fn permits(&self) -> Option<&dyn Permits> {
+        let client = self.client();
+        (client.layout == Layout::Standalone && self.0.queue_id.is_none()).then_some(client as _)
     }
 
     fn tickets(&self) -> Option<&dyn Tickets> {

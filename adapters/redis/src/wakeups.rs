@@ -1,6 +1,6 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tenure_core::{Instant, Nonce, Token};
+use tenure_core::{Instant, Nonce, Role, Token};
 use tenure_dialects::redis::{
     CHANNEL, RESERVED, Word,
     queue::{Client, Turn},
@@ -13,7 +13,8 @@ use crate::key_options::KeyOptions;
 /// Passes the messages of the store's channels to its waiters.
 #[derive(Default)]
 pub(crate) struct Wakeups {
-    /// By lock name, or with a queue by nonce in hexadecimal. Readers have a key of their own.
+    /// By lock name, or with a queue by nonce in hexadecimal. Readers and permits have keys of their
+    /// own.
     pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
     channel: Vec<u8>,
     /// The channel of releases. Without a queue it is the same as `channel`.
@@ -22,6 +23,8 @@ pub(crate) struct Wakeups {
     queued: bool,
     /// A reader has waited.
     readers: AtomicBool,
+    /// A permit has been waited for.
+    permits: AtomicBool,
 }
 
 pub(crate) struct Waiter {
@@ -43,6 +46,12 @@ impl Wakeups {
     pub(crate) fn expect_readers(&self, lock: &[u8]) -> Vec<u8> {
         self.readers.store(true, Ordering::Relaxed);
         readers_key(lock)
+    }
+
+    /// Starts passing releases to permits, and returns the key for those of the semaphore `lock`.
+    pub(crate) fn expect_permits(&self, lock: &[u8]) -> Vec<u8> {
+        self.permits.store(true, Ordering::Relaxed);
+        permits_key(lock)
     }
 
     /// Returns the second channel that a store with a queue needs once a reader has waited.
@@ -68,6 +77,10 @@ impl Wakeups {
             if self.readers.load(Ordering::Relaxed) {
                 self.waiters.wake_with(readers_key(lock).as_slice(), |_| {});
             }
+            // The driver lets one caller wait for each limit, so all of them are woken.
+            if self.permits.load(Ordering::Relaxed) {
+                self.waiters.wake_with(permits_key(Role::split(lock).0).as_slice(), |_| {});
+            }
         }
     }
 
@@ -82,6 +95,10 @@ impl Wakeups {
 /// No lock has such a name.
 fn readers_key(lock: &[u8]) -> Vec<u8> {
     [RESERVED.as_bytes(), lock].concat()
+}
+
+fn permits_key(lock: &[u8]) -> Vec<u8> {
+    readers_key(&readers_key(lock))
 }
 
 impl Default for Waiter {

@@ -229,6 +229,10 @@ impl Store for ZooKeeperStore {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(self.0.execute(self.1, call))
     }

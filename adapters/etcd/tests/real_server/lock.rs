@@ -185,7 +185,7 @@ async fn a_thousand_are_held_over_one_connection() {
     let acquiring: Vec<_> = (0..1_000)
         .map(|number| {
             let lock = Lock::builder(store.clone(), format!("lock-{number}"));
-            let lock = lock.term(Duration::from_secs(60)).build().unwrap();
+            let lock = lock.ttl(Duration::from_secs(60)).build().unwrap();
             tokio::spawn(async move { lock.acquire().await.unwrap() })
         })
         .collect();
@@ -209,7 +209,7 @@ async fn a_thousand_are_held_over_one_connection() {
 #[tokio::test]
 async fn a_holder_whose_key_vanished_is_told() {
     let server = server();
-    let lock = Lock::builder(store(&server).await, "nightly").term(Duration::from_secs(3));
+    let lock = Lock::builder(store(&server).await, "nightly").ttl(Duration::from_secs(3));
     let guard = lock.build().unwrap().acquire().await.unwrap();
     etcdctl(server.port(), &["del", "--prefix", "nightly/"]);
     assert_eq!(guard.lost().await, LossReason::Gone);

@@ -77,6 +77,10 @@ impl Store for PostgresAdvisoryStore {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move { self.backend().execute(call, false).await.map(Into::into) })
     }

@@ -1,19 +1,23 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Leader, ReadToken, Reply, RequestKind, StaleToken, Token, Waiting};
+use tenure_core::{
+    Leader, PermitRequest, ReadToken, Reply, RequestKind, Role, StaleToken, Token, Waiting,
+};
 use tenure_dialects::{
     postgres::{
         admin, fence,
         leader::{self, Kind},
         lease::{self, Sight},
-        prune, shared,
+        permit, prune, shared,
     },
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
 use tenure_store::{
-    BreakOutcome, Call, LockName, Profile, Renewals, Shown, StoreError, Unanswered,
+    BreakOutcome, Call, LockName, PermitFuture, Permits, Profile, Renewals, Shown, StoreError,
+    Unanswered,
 };
 use tenure_support::{
+    WaiterGuard,
     admission::{ROW_TIMEOUT, Scheduler},
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
@@ -62,21 +66,24 @@ impl Backend {
     }
 
     async fn execute_as(&self, waiter: Waiter, call: Call<'_>) -> Result<Reply, StoreError> {
-        let key = || (Key::of(call.lock.as_bytes()), waiter);
-        if let RequestKind::Unwatch { nonce } = call.request {
-            self.connector().waiters.remove(&key(), nonce);
-            Ok(Reply::Released)
-        } else if matches!(call.request, RequestKind::Watch { .. }) && !self.connector().pooled {
-            self.watch(key(), call).await
+        let lock = call.lock.as_bytes();
+        // These futures are boxed, so that they do not enlarge that of an exclusive request.
+        if self.is_watch(call.request) {
+            Box::pin(self.watch(&[(Key::of(lock), waiter)], call)).await
         } else if waiter == Waiter::Reader {
-            // Boxed, so that it does not enlarge the future of an exclusive request.
-            Box::pin(self.send_shared(call)).await
+            let start = |row_timeout| shared::start(lock, call.request, row_timeout);
+            Box::pin(self.send_shared(call, start)).await
         } else {
             self.scheduler.execute(call).await
         }
     }
 
-    async fn send_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+    /// Sends a request that locks the row of a reader list.
+    async fn send_shared<'a, C: Conversation<'a>>(
+        &self,
+        call: Call<'_>,
+        start: impl FnOnce(Duration) -> (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
         let _permit = if let RequestKind::Acquire { .. } = call.request {
             let permit = timeout(time_left.mul_f32(0.75), self.joins.acquire()).await;
@@ -87,20 +94,30 @@ impl Backend {
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let unanswered = Unanswered::new(time_left, || connection.session.discard());
         let row_timeout = time_left.mul_f32(0.8).min(ROW_TIMEOUT);
-        let operation = shared::start(call.lock.as_bytes(), call.request, row_timeout);
-        let reply = connection.session.converse(operation).await;
+        let reply = connection.session.converse(start(row_timeout)).await;
         unanswered.over();
         reply
     }
 
-    async fn watch(&self, key: (Key, Waiter), call: Call<'_>) -> Result<Reply, StoreError> {
-        let waiter = self.connector().waiters.add(&key, call.request.nonce(), call.notices);
+    fn is_watch(&self, request: RequestKind) -> bool {
+        matches!(request, RequestKind::Unwatch { .. })
+            || matches!(request, RequestKind::Watch { .. }) && !self.connector().pooled
+    }
+
+    /// Executes a `Watch` or an `Unwatch` for a waiter that the release of any of `keys` wakes.
+    async fn watch(&self, keys: &[(Key, Waiter)], call: Call<'_>) -> Result<Reply, StoreError> {
+        let (waiters, nonce) = (&self.connector().waiters, call.request.nonce());
+        if let RequestKind::Unwatch { .. } = call.request {
+            keys.iter().for_each(|key| waiters.remove(key, nonce));
+            return Ok(Reply::Released);
+        }
+        let added: Vec<_> = keys.iter().map(|key| waiters.add(key, nonce, call.notices)).collect();
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
         let unanswered = Unanswered::new(time_left, || connection.session.discard());
         connection.listen().await?;
         unanswered.over();
-        waiter.keep();
+        added.into_iter().for_each(WaiterGuard::keep);
         Ok(Reply::Watching)
     }
 }
@@ -119,6 +136,10 @@ impl LeaseBackend for Backend {
         self.execute_as(Waiter::Reader, call).await
     }
 
+    fn permits(&self) -> Option<&dyn Permits> {
+        Some(self)
+    }
+
     async fn break_reader(
         &self,
         lock: &LockName,
@@ -134,6 +155,29 @@ impl LeaseBackend for Backend {
 
     fn renewals(self: &Arc<Self>) -> Option<Arc<dyn Renewals>> {
         Some(Arc::clone(&self.scheduler) as _)
+    }
+}
+
+impl Permits for Backend {
+    fn execute_permit<'a>(&'a self, call: Call<'a>, request: PermitRequest) -> PermitFuture<'a> {
+        Box::pin(async move {
+            let lock = call.lock.as_bytes();
+            if self.is_watch(call.request) {
+                let others = [Role::Lock, Role::Turnstile, Role::Queue(request.limit)];
+                let roles = (0..request.limit).map(Role::Slot).chain(others);
+                let key = |role: Role| Key::of(&[lock, role.to_string().as_bytes()].concat());
+                let keys: Vec<_> = roles.map(|role| (key(role), Waiter::Reader)).collect();
+                return self.watch(&keys, call).await.map(Into::into);
+            }
+            let mut repeats = 0;
+            loop {
+                let start = |timeout| permit::start(lock, request, timeout, repeats);
+                match self.send_shared(call, start).await? {
+                    Some(reply) => return Ok(reply),
+                    None => repeats += 1,
+                }
+            }
+        })
     }
 }
 

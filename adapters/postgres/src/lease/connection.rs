@@ -2,7 +2,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::Reply;
 use tenure_dialects::{
-    postgres::{CHANNEL, batches, lease},
+    postgres::{CHANNEL, batches, lease, permit},
     sql::Key,
 };
 use tenure_store::StoreError;
@@ -60,6 +60,7 @@ impl LeaseConnector {
         let pinned = !self.pooled && is_soon_pinned(&session).await?;
         if pinned {
             session.prepare(&[&lease::STATEMENTS, batches::STATEMENTS].concat()).await?;
+            session.prepare_on_first_use(&permit::STATEMENTS);
             let set = session.client().batch_execute(SETTINGS).await;
             set.map_err(|error| not_connected(&self.address, &error))?;
         } else {

@@ -12,6 +12,7 @@ mod fence;
 mod leaders;
 mod lease;
 mod migrations;
+mod permits;
 mod pooler;
 mod prune;
 mod readers;

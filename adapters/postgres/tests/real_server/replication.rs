@@ -20,6 +20,7 @@ use crate::{
     asking::*,
     batches::together,
     database::{client, url},
+    permits,
 };
 
 struct Cluster {
@@ -153,6 +154,16 @@ async fn readers_wait_for_the_standby() {
     cluster.standby.kill();
     for request in [acquire(1), acquire(1), renew(1)] {
         cluster.assert_unknown(ask(&readers, &lock, request)).await;
+    }
+}
+
+#[tokio::test]
+async fn permits_wait_for_the_standby() {
+    let mut cluster = Cluster::start().await;
+    let store = cluster.store().await;
+    cluster.standby.kill();
+    for request in [acquire(1), acquire(1), renew(1)] {
+        cluster.assert_unknown(permits::send(&store, (1, 0, false), request)).await;
     }
 }
 

@@ -320,6 +320,10 @@ impl Store for Redlock {
         Some(&self.0.scope)
     }
 
+    fn instance(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     fn execute<'a>(&'a self, _: Call<'a>) -> Executing<'a> {
         let text = "a quorum is asked node by node: drive it by a Quorum and its nodes";
         Box::pin(std::future::ready(Err(StoreError::refused(text))))

@@ -74,10 +74,10 @@ pub(crate) async fn hinted(hints: &mut UnboundedReceiver<()>) {
     hint.expect("a hint must come").unwrap();
 }
 
-/// Where a user finds the server who may do there what the README says, for locks under `lock:`.
+/// Where a user finds the server who may do there what the store page says, for locks under `lock:`.
 pub(crate) async fn url_with_the_rights_of_the_readme(server: &Server) -> String {
-    let readme = include_str!("../../README.md");
-    for line in readme.lines().filter(|line| line.starts_with("ACL SETUSER app ")) {
+    let page = include_str!("../../../../docs/stores/redis.md");
+    for line in page.lines().filter(|line| line.starts_with("ACL SETUSER app ")) {
         server.raw::<()>(&line.split_whitespace().collect::<Vec<_>>()).await;
     }
     format!("redis://app:password@127.0.0.1:{}", server.port())

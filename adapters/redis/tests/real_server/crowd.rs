@@ -50,7 +50,7 @@ impl Room {
 
 async fn lock(server: &Server) -> Lock {
     let store = RedisStore::connect(&format!("{}?queue=fair", server.url())).await.unwrap();
-    Lock::builder(store, "room").term(Duration::from_secs(6)).build().unwrap()
+    Lock::builder(store, "room").ttl(Duration::from_secs(6)).build().unwrap()
 }
 
 async fn waiting(server: &Server) -> usize {
@@ -110,7 +110,7 @@ async fn who_is_killed_holds_nobody_up_for_long_and_leaves_nothing() {
         let store = lock.await.unwrap();
         for _ in 0..WAITERS_PER_CLIENT {
             let lock =
-                Lock::builder(store.clone(), "room").term(Duration::from_secs(6)).build().unwrap();
+                Lock::builder(store.clone(), "room").ttl(Duration::from_secs(6)).build().unwrap();
             victim.spawn(async move {
                 loop {
                     // Killed in the middle of whatever it does.

@@ -12,6 +12,7 @@ mod errors;
 mod fence;
 mod leaders;
 mod lease;
+mod permits;
 mod prefix;
 mod queue;
 mod renewals;

@@ -245,8 +245,8 @@ async fn a_waiter_that_may_not_subscribe_gets_the_lock_by_polling() {
 #[tokio::test]
 async fn the_rights_that_the_readme_names_are_enough() {
     let server = Server::start(&[]);
-    let readme = include_str!("../../README.md");
-    let named = readme.split(['`', ' ', '\n']).filter(|word| word.starts_with('+'));
+    let page = include_str!("../../../../docs/stores/redis.md");
+    let named = page.split(['`', ' ', '\n']).filter(|word| word.starts_with('+'));
     // The rest is for the Sentinels' own user.
     let named = named.take_while(|rule| !rule.starts_with("+sentinel"));
     let user = ["ACL", "SETUSER", "app", "on", ">pw", "resetchannels", "&__tenure:*", "resetkeys"];

@@ -13,7 +13,7 @@ async fn a_lease_is_taken_kept_and_freed_and_leaves_nothing_behind() {
     let servers = Servers::start(5);
     let term = Duration::from_secs(6);
     let lock = lock(servers.store().await)
-        .term(term)
+        .ttl(term)
         .attempt_timeout(Duration::from_secs(1))
         .build()
         .unwrap();

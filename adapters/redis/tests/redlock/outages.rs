@@ -54,7 +54,7 @@ async fn without_a_majority_nothing_is_granted_and_nothing_stays_locked() {
 /// Every two seconds.
 async fn soon_renewed(servers: &Servers) -> Guard {
     let ours = lock(servers.store().await)
-        .term(Duration::from_secs(6))
+        .ttl(Duration::from_secs(6))
         .attempt_timeout(Duration::from_secs(1));
     ours.build().unwrap().acquire().await.unwrap()
 }

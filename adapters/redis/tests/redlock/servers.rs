@@ -75,7 +75,7 @@ impl std::ops::DerefMut for Servers {
 }
 
 pub(crate) fn lock(store: Redlock) -> LockBuilder {
-    Lock::builder(store, "nightly").term(TERM).attempt_timeout(Duration::from_secs(2))
+    Lock::builder(store, "nightly").ttl(TERM).attempt_timeout(Duration::from_secs(2))
 }
 
 pub(crate) async fn eventually(what: &str, mut check: impl AsyncFnMut() -> bool) {

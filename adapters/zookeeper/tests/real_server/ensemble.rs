@@ -98,7 +98,7 @@ async fn who_loses_its_server_stops_before_another_is_granted() {
     let other = servers.iter().find(|server| server.port() != follower.port()).unwrap();
     let lock_at = async |port| {
         let store = Arc::new(store(port).await);
-        let lock = Lock::builder(store, "nightly").term(Duration::from_secs(8));
+        let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(8));
         lock.build().unwrap()
     };
     let (holder, waiter) = (lock_at(follower.port()).await, lock_at(other.port()).await);

@@ -23,7 +23,7 @@ async fn many_take_turns_each_with_a_higher_token() {
         .map(|_| {
             let (store, highest, held) =
                 (Arc::clone(&store), Arc::clone(&highest), Arc::clone(&held));
-            let lock = Lock::builder(store, "nightly").term(TERM).build().unwrap();
+            let lock = Lock::builder(store, "nightly").ttl(TERM).build().unwrap();
             tokio::spawn(async move {
                 for _ in 0..TURNS {
                     let guard = lock.acquire().await.unwrap();
@@ -52,7 +52,7 @@ async fn many_take_turns_each_with_a_higher_token() {
 async fn a_guard_holds_beyond_its_first_term() {
     let server = server(&[]);
     let store = Arc::new(store(server.port()).await);
-    let lock = Lock::builder(store, "nightly").term(Duration::from_secs(6)).build().unwrap();
+    let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(6)).build().unwrap();
     let guard = lock.acquire().await.unwrap();
     tokio::time::sleep(Duration::from_secs(7)).await;
     assert!(guard.held().is_some());

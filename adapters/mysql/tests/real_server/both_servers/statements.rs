@@ -64,6 +64,8 @@ async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
     assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
     assert!(matches!(ask(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert_eq!(expiry("a").await, before + 1);
+    // The first repeat has not raised the stored token.
+    assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 
     for reader in [1, 2] {
         ask(&readers, &name("b"), acquire(reader)).await.unwrap();

@@ -1,0 +1,69 @@
+//! A semaphore's permit in one script.
+
+use futures_util::future::join3;
+use redis::Cmd;
+use tenure_core::{PermitLease, PermitReply, PermitRequest, RequestKind, Role};
+use tenure_dialects::redis::{Trouble, permit::Conversation};
+use tenure_store::{Call, PermitFuture, Permits, StoreError};
+
+use crate::{
+    client::Client,
+    conversation::{Route as _, answer},
+    failure::trouble_error,
+};
+
+impl Permits for Client {
+    fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a> {
+        Box::pin(async move {
+            if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
+                let key = self.wakeups.expect_permits(call.lock.as_bytes());
+                return Ok(self.watch(&key, call).await?.reply.into());
+            }
+            let RequestKind::Release { nonce } = call.request else {
+                return self.run_permit(call, permit).await;
+            };
+            let lock = call.lock.as_bytes();
+            let forget_slot = async {
+                let nonce = PermitLease::slot_nonce(nonce);
+                if self.holders.stop(nonce) {
+                    let slot = [lock, Role::Slot(permit.first).to_string().as_bytes()].concat();
+                    self.holders.forget(&slot, nonce).await;
+                }
+            };
+            let forget_name = async {
+                if self.holders.stop(nonce) {
+                    self.holders.forget(lock, nonce).await;
+                }
+            };
+            join3(forget_slot, forget_name, self.run_permit(call, permit)).await.2
+        })
+    }
+}
+
+impl Client {
+    async fn run_permit(
+        &self,
+        call: Call<'_>,
+        permit: PermitRequest,
+    ) -> Result<PermitReply, StoreError> {
+        let not_sent = |trouble| trouble_error(self.nodes.address(), trouble, None);
+        let namespace = self.keys.namespace().map_err(not_sent)?;
+        let mut conversation =
+            Conversation::new(namespace, call.lock.as_bytes(), permit).map_err(not_sent)?;
+        loop {
+            let (mut buffer, mut command) = (vec![0; conversation.buffer_len()], Cmd::new());
+            let mut add = |arg: &[u8]| {
+                command.arg(arg);
+            };
+            conversation
+                .command(&mut buffer, &mut add)
+                .ok_or(Trouble::Unsupported)
+                .map_err(not_sent)?;
+            let reply = self.nodes.send(&command, call.time_left).await?;
+            if let Some(outcome) = conversation.next(answer(&reply, &mut String::new())) {
+                return outcome
+                    .map_err(|trouble| trouble_error(self.nodes.address(), trouble, Some(&reply)));
+            }
+        }
+    }
+}
