@@ -104,13 +104,13 @@ impl Ground {
 
     /// The same, for this client.
     pub(crate) fn brief_lock_of(&self, client: Client) -> Result<Lock> {
-        Ok(self.builder(client, self.name()).term(self.traits().term).build()?)
+        Ok(self.builder(client, self.name()).ttl(self.traits().term).build()?)
     }
 
     /// Any lock, with the term of [`lock`](Self::lock).
     pub(crate) fn builder(&self, client: Client, name: impl AsRef<[u8]>) -> LockBuilder {
         let pause = (Duration::from_millis(10), Duration::from_millis(100));
-        Lock::builder(client, name).term(TERM).poll_pause(pause.0, pause.1)
+        Lock::builder(client, name).ttl(TERM).poll_pause(pause.0, pause.1)
     }
 
     /// For how long to hold what is to be held for long, if `cargo xtask soak` says it.

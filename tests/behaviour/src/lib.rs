@@ -7,6 +7,7 @@ mod other_process;
 mod rig;
 mod subject;
 mod suite;
+mod suspend;
 mod traits;
 
 pub use rig::{Error, Rig};

@@ -3,7 +3,6 @@
 use std::{env, future::pending, process::ExitCode, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::process::{Pid, Signal, kill_process};
 use tenure::{Election, Lock, RwLock, Semaphore, Token, Watch};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
@@ -11,7 +10,7 @@ use tokio::{
     runtime,
 };
 
-use crate::subject::Subject;
+use crate::{subject::Subject, suspend};
 
 /// Tells this program to be one: the store, its place, the lock and the role, a line each.
 const VARIABLE: &str = "TENURE_BEHAVIOUR_HOLD";
@@ -60,20 +59,14 @@ impl OtherProcess {
         self.token
     }
 
-    /// Stops it where it is (SIGSTOP).
+    /// Stops it where it is.
     pub(crate) fn freeze(&self) -> Result<()> {
-        self.signal(Signal::STOP)
+        suspend::set(&self.process, true)
     }
 
     /// Lets it go on after `freeze`.
     pub(crate) fn thaw(&self) -> Result<()> {
-        self.signal(Signal::CONT)
-    }
-
-    fn signal(&self, signal: Signal) -> Result<()> {
-        let pid = self.process.id().context("the other process ended")?;
-        let pid = Pid::from_raw(pid.try_into()?).context("no number of a process")?;
-        Ok(kill_process(pid, signal)?)
+        suspend::set(&self.process, false)
     }
 
     /// Kills it (SIGKILL).
@@ -105,7 +98,7 @@ fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
     let subject = subjects.iter().find(|subject| subject.name == name).context("no such store")?;
     runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         let client = subject.connect(place).await?;
-        let lock = Lock::builder(client, lock).term(subject.traits.term).build()?;
+        let lock = Lock::builder(client, lock).ttl(subject.traits.term).build()?;
         match role {
             Role::Holder => {
                 let guard = lock.acquire().await?;

@@ -31,7 +31,9 @@ impl Entry {
         let on_disk = exe.parent().context("no folder")?;
         // All cases write to one SQLite file in turn, and would wait for whatever else uses the disk.
         let parent = if self.name == "sqlite" { Path::new("/dev/shm") } else { on_disk };
-        let folder = tempfile::tempdir_in(parent)?;
+        // On Windows, other users can often write to the folder of a build.
+        let folder =
+            if cfg!(windows) { tempfile::tempdir() } else { tempfile::tempdir_in(parent) }?;
         Ok(Deployment { entry: self, servers: (self.start)()?, folder })
     }
 

@@ -15,6 +15,9 @@ const CASE_COUNTS: &str = include_str!("case_counts.txt");
 /// The URL of a real SQL Server database, which is then tested instead of the stand-in.
 const SQL_SERVER: &str = "TENURE_SQLSERVER_URL";
 
+/// The URL of a running Redis with a password, for a system on which the tests cannot start one.
+const REDIS: &str = "TENURE_TEST_REDIS_URL";
+
 fn main() -> Result<ExitCode> {
     #[cfg(feature = "sqlserver")]
     if tenure_mock_sqlserver::served() {
@@ -27,8 +30,11 @@ fn main() -> Result<ExitCode> {
     for entry in STORES.iter().filter(|entry| entry.enabled) {
         if is_selected(entry.name, entry.feature) {
             let subject = counted(entry.name, subject(entry))?;
-            subjects.push(match env::var(SQL_SERVER) {
-                Ok(url) if entry.feature == "sqlserver" => on_real_server(subject, entry, &url),
+            subjects.push(match (env::var(SQL_SERVER), env::var(REDIS)) {
+                (Ok(url), _) if entry.feature == "sqlserver" => {
+                    on_real_server(subject, entry, &url)
+                }
+                (_, Ok(url)) if entry.name == "redis" => on_real_server(subject, entry, &url),
                 _ => subject,
             });
         }

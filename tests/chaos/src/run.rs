@@ -293,7 +293,7 @@ impl Scene {
     async fn end(&mut self) -> Result<Duration> {
         let killed = self.crew.dismiss().await?;
         let client = connect(self.store, &self.place()).await?;
-        let lock = Lock::builder(client, LOCK).term(pace(self.store).0).build()?;
+        let lock = Lock::builder(client, LOCK).ttl(pace(self.store).0).build()?;
         let guard = lock.acquire_timeout(Duration::from_secs(60)).await?;
         let free_after = Duration::from_micros(now() - killed);
         guard.release().await;

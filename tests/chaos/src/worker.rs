@@ -57,7 +57,7 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
         let client = retry(async || stores::connect(store, &place).await).await;
         let register = retry(async || stores::register(store, &place).await).await;
         let (term, [shortest, longest]) = stores::pace(store);
-        let lock = Lock::builder(client, LOCK).term(term).poll_pause(shortest, longest).build()?;
+        let lock = Lock::builder(client, LOCK).ttl(term).poll_pause(shortest, longest).build()?;
         let mut desk = desk(store, register, resource);
         for turn in 0_u64.. {
             // Whoever is told that the store is not there tries again.

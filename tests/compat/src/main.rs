@@ -4,6 +4,7 @@
 use std::{
     process::ExitCode,
     sync::{Arc, OnceLock},
+    thread,
 };
 
 use anyhow::{Result, anyhow, ensure};
@@ -148,7 +149,22 @@ fn count_permits(first: &Tenure, second: &Tenure, name: &str, options: &[&str]) 
     second.exits(BUSY, &third)?;
     holders.remove(0).release()?;
     second.exits(0, &third)?;
-    holders.remove(0).release()
+    holders.remove(0).release()?;
+    race_for_permits([first, second], name, options)
+}
+
+/// Runs commands of both builds at once. A job fails if its slot is in use or beyond the limit.
+fn race_for_permits(builds: [&Tenure; 2], name: &str, options: &[&str]) -> Result<()> {
+    const JOB: &str = r#"[ "$TENURE_SLOT" -lt 2 ] && mkdir "$0/$TENURE_SLOT" && sleep 0.05 && rmdir "$0/$TENURE_SLOT""#;
+    let slots = tempfile::tempdir()?;
+    let folder = slots.path().display().to_string();
+    let run = [&["run"], options, &[name, "--", "sh", "-c", JOB, &folder]].concat();
+    let take_turns = |build: &Tenure| (0..3).try_for_each(|_| build.exits(0, &run).map(drop));
+    thread::scope(|scope| {
+        let racers = builds.repeat(3).into_iter().map(|build| scope.spawn(|| take_turns(build)));
+        let racers: Vec<_> = racers.collect();
+        racers.into_iter().try_for_each(|racer| racer.join().map_err(|_| anyhow!("a panic"))?)
+    })
 }
 
 /// A job that one build has run is skipped by the other.

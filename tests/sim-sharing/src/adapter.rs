@@ -7,7 +7,7 @@ use std::{
 };
 
 use tenure::StoreError;
-use tenure_core::{Nonce, Reply, RequestKind};
+use tenure_core::{Nonce, PermitReply, PermitRequest, Reply, RequestKind};
 use tenure_dialects::{
     etcd::{self, LeaseId, Seat},
     zookeeper::{self, Attempt, Layout, LockPath, Session},
@@ -48,7 +48,10 @@ impl Adapter {
 
     pub(crate) async fn execute(&self, sent: Sent) -> Result<Reply, StoreError> {
         let reply = match self.server {
-            ServerKind::ReaderList => self.on_list(&sent).await,
+            ServerKind::ReaderList => {
+                let request = sent.clone();
+                self.on_list(&sent.name, move |state| at_table(state, &request)).await
+            }
             ServerKind::Etcd => self.on_etcd(&sent).await,
             ServerKind::ZooKeeper(layout) => self.on_zookeeper(layout, &sent).await,
         };
@@ -59,18 +62,39 @@ impl Adapter {
         reply
     }
 
-    async fn on_list(&self, sent: &Sent) -> Result<Reply, StoreError> {
+    pub(crate) async fn execute_permit(
+        &self,
+        name: String,
+        request: PermitRequest,
+    ) -> Result<PermitReply, StoreError> {
+        let lock = name.clone();
+        let execute =
+            move |state: &mut State| state.servers.list.permit(&lock, request, &mut state.report);
+        let reply = self.on_list(&name, execute).await;
+        let (client, shown) = (self.network.host.id, reply.as_ref().ok());
+        self.network
+            .world
+            .note(format_args!("client {client}: permit {name} {request:?}: {shown:?}"));
+        reply
+    }
+
+    /// Sends a request to the lease table, where it may arrive a second time.
+    async fn on_list<T>(
+        &self,
+        name: &str,
+        execute: impl Fn(&mut State) -> T + Clone + Send + 'static,
+    ) -> Result<T, StoreError> {
         if self.network.strikes() {
-            let (network, sent) = (self.network.clone(), sent.clone());
+            let (network, execute) = (self.network.clone(), execute.clone());
             tokio::spawn(async move {
                 network.host.time.sleep(network.host.plan.term / 2).await;
                 network.world.step(|state, _| {
                     state.report.count_if(true, Seen::Duplicate);
-                    at_table(state, &sent)
+                    execute(state);
                 });
             });
         }
-        self.network.round_trip(&sent.name, |state, _| at_table(state, sent)).await
+        self.network.round_trip(name, move |state, _| execute(state)).await
     }
 
     async fn on_etcd(&self, sent: &Sent) -> Result<Reply, StoreError> {

@@ -15,7 +15,7 @@ use crate::{
     link::Link,
     network::Network,
     report::Seen,
-    scenario::{CALM, DRIFT, Mode, ServerKind},
+    scenario::{CALM, Company, DRIFT, Mode, ServerKind},
     time::{MILLIS, Micros},
 };
 
@@ -57,8 +57,9 @@ impl Client {
         let mut calm_rounds = 0;
         while calm_rounds < CALM_ROUNDS || goes_on() {
             // Readers that hardly pause would starve a writer without the turnstile.
-            let reads = matches!(self.target, Target::Reader(_));
-            host.idle(if reads { 10 * MILLIS } else { host.plan.term }).await;
+            let eager =
+                matches!(self.target, Target::Reader(_)) || host.plan.company == Company::InCrowd;
+            host.idle(if eager { 10 * MILLIS } else { host.plan.term }).await;
             let began = host.time.now();
             let guard = self.acquire(began >= CALM).await;
             host.running().await;
@@ -91,6 +92,9 @@ impl Client {
         let went_back = guard.holdings().iter().find_map(Holding::token_went_back);
         let index = world.step(|state, acquired| {
             state.report.require(went_back.is_none(), "S36", format_args!("{went_back:?}"));
+            if host.plan.company == Company::BesideCrowd {
+                state.ledger.check_turn(began, &mut state.report);
+            }
             let multi = host.plan.members.len() > 1;
             let holder = Holder { client: host.id, parts, multi, began, acquired, until };
             state.ledger.acquired(holder, &mut state.report)

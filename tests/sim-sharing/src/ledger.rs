@@ -6,9 +6,13 @@ use tenure::Token;
 
 use crate::{
     report::{Report, Seen},
+    scenario::SETTLED,
     servers::Servers,
     time::Micros,
 };
+
+/// How often each slot can change hands before a waiter has joined the queue and is seen there.
+const MOST_OVERTAKEN: usize = 5;
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
@@ -116,6 +120,16 @@ impl Ledger {
                 report.count_if(new && permits == self.largest_limit, Seen::SemaphoreFull);
             }
         }
+    }
+
+    /// Checks that a waiter beside a crowd, which began at `began` and has got its permit, was not
+    /// overtaken for long once the faults had no more effect (L13).
+    pub(crate) fn check_turn(&self, began: Micros, report: &mut Report) {
+        let since = began.max(SETTLED);
+        let overtaken = self.holders.iter().filter(|holder| holder.acquired > since).count();
+        let why = format_args!("{overtaken} permits were granted while one waiter waited");
+        report.require(overtaken <= MOST_OVERTAKEN * self.largest_limit as usize, "L13", why);
+        report.count_if(began >= SETTLED, Seen::TurnBesideCrowd);
     }
 
     /// Records that the client's work has stopped.

@@ -6,15 +6,17 @@ use tenure::{
     Failover, Fairness, Fences, Fencing, Guarantees, Inspection, LockName, ReadToken, Sharing,
     Store, StoreError, Tenancy, Token,
 };
-use tenure_core::Waiting;
-use tenure_store::{Admitting, Answer, Call, Executing, Inspecting, Profile};
+use tenure_core::{PermitRequest, Waiting};
+use tenure_store::{
+    Admitting, Answer, Call, Executing, Inspecting, PermitFuture, Permits, Profile,
+};
 use tenure_support::locked;
 
 use crate::{
     adapter::{Adapter, Sent},
     report::Seen,
     resource::Access,
-    scenario::ServerKind,
+    scenario::{Company, ServerKind},
     world::State,
 };
 
@@ -108,6 +110,28 @@ impl Store for Link {
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
         Some(Arc::new(Self { shared: true, ..self.clone() }))
+    }
+
+    fn permits(&self) -> Option<&dyn Permits> {
+        self.adapter.network.host.plan.whole_permits.then_some(self as _)
+    }
+
+    fn instance(&self) -> usize {
+        let network = &self.adapter.network;
+        match network.host.plan.company {
+            Company::InCrowd => network.world.address(),
+            Company::Alone | Company::BesideCrowd => Arc::as_ptr(&self.adapter).addr(),
+        }
+    }
+}
+
+impl Permits for Link {
+    fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a> {
+        let (adapter, name) = (Arc::clone(&self.adapter), text(call.lock.as_bytes()));
+        Box::pin(async move {
+            let reply = tokio::spawn(async move { adapter.execute_permit(name, permit).await });
+            reply.await.map_err(StoreError::unknown)?
+        })
     }
 }
 

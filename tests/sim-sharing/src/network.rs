@@ -5,7 +5,7 @@ use tenure::StoreError;
 use crate::{
     host::Host,
     report::Seen,
-    scenario::CALM,
+    scenario::{CALM, LARGEST_LIMIT},
     time::{MILLIS, Micros},
     world::{State, World},
 };
@@ -40,6 +40,10 @@ impl Network {
                 state.report.note(format_args!("client {}: {fault:?} for {name}", host.id));
                 state.report.count_if(fault == Fault::ReplyLost, Seen::LostReply);
                 state.ledger.troubled(host.id, name, now);
+                // One request is for a slot and the name.
+                for slot in (0..LARGEST_LIMIT).filter(|_| host.plan.whole_permits) {
+                    state.ledger.troubled(host.id, &format!("{name}~slot~{slot}"), now);
+                }
             });
         }
         let delay = |late: [Fault; 2]| {

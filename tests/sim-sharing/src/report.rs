@@ -61,11 +61,14 @@ pub enum Seen {
     MemberOutlivesAnother,
     TurnstileSeen,
     ReaderPassedEarlier,
+    PermitRepeated,
+    SlotLeftToQueue,
+    TurnBesideCrowd,
 }
 
 impl Seen {
     /// Every scenario.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 16] = [
         Self::ReadersTogether,
         Self::OldClientAfterReader,
         Self::LostReply,
@@ -79,6 +82,9 @@ impl Seen {
         Self::MemberOutlivesAnother,
         Self::TurnstileSeen,
         Self::ReaderPassedEarlier,
+        Self::PermitRepeated,
+        Self::SlotLeftToQueue,
+        Self::TurnBesideCrowd,
     ];
 
     /// Returns the scenario in words.
@@ -98,6 +104,9 @@ impl Seen {
             Self::MemberOutlivesAnother => "a multi-lock keeps a member after it lost another",
             Self::TurnstileSeen => "a reader finds the turnstile taken",
             Self::ReaderPassedEarlier => "a reader that passed earlier joins behind the turnstile",
+            Self::PermitRepeated => "a repeated acquire of a permit finds its own slot",
+            Self::SlotLeftToQueue => "a permit leaves the last free slot to the queue's holder",
+            Self::TurnBesideCrowd => "a waiter gets a permit beside another process's crowd",
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One seed's run, and the oracle for liveness (L10, L11).
+//! One seed's run, and the oracle for liveness (L10, L11, L13).
 
 use std::mem;
 
@@ -11,7 +11,7 @@ use crate::{
     network::Network,
     report::Report,
     resource::Resource,
-    scenario::{CALM, DRIFT, Mode, Plan, Scenario},
+    scenario::{CALM, Company, DRIFT, Mode, Plan, SETTLED, Scenario},
     servers::Servers,
     time::{Micros, RealTime, SECONDS},
     world::{State, World},
@@ -50,17 +50,23 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
         State { servers: Servers::default(), resource: Resource::default(), ledger, report };
     let world = World::new(time, state);
 
-    // Readers keep coming for as long as a writer has a receiver of this channel.
-    let writers = watch::Sender::new(());
+    // Readers and crowds keep coming for as long as a client that they could starve has a receiver.
+    let exposed = watch::Sender::new(());
     let mut tasks = Vec::new();
     for (id, plan) in scenario.clients.iter().enumerate() {
         let network = Network { host: Host::new(id, plan.clone(), time), world: world.clone() };
         let client = Client::new(network, scenario.server);
-        let writing = is_only(plan, Mode::Write).then(|| writers.subscribe());
-        let (reads, writers) = (is_only(plan, Mode::Read), writers.clone());
+        let beside_crowd = plan.company == Company::BesideCrowd;
+        let waiting = (is_only(plan, Mode::Write) || beside_crowd).then(|| exposed.subscribe());
+        let keeps_coming = is_only(plan, Mode::Read) || plan.company == Company::InCrowd;
+        let exposed = exposed.clone();
         tasks.push(tokio::spawn(async move {
-            client.run(|| reads && writers.receiver_count() > 0).await;
-            drop(writing);
+            let goes_on = || {
+                keeps_coming && exposed.receiver_count() > 0
+                    || beside_crowd && time.now() < SETTLED + 5 * SECONDS
+            };
+            client.run(goes_on).await;
+            drop(waiting);
         }));
     }
     while time.now() < END && !tasks.iter().all(|task| task.is_finished()) {
@@ -72,6 +78,7 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
         let invariant = match plan.members.len() {
             _ if error.is_panic() => "panic",
             1 if is_only(plan, Mode::Write) => "L10",
+            1 if plan.company == Company::BesideCrowd => "L13",
             1 => "L1",
             _ => "L11",
         };

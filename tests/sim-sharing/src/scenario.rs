@@ -13,6 +13,12 @@ pub(crate) const DRIFT: Ppm = 50_000;
 /// When the faults end.
 pub(crate) const CALM: Micros = 12 * SECONDS;
 
+/// When the leases that the faults left behind have expired.
+pub(crate) const SETTLED: Micros = CALM + 5 * SECONDS;
+
+/// No semaphore has more slots.
+pub(crate) const LARGEST_LIMIT: u32 = 3;
+
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
 #[derive(Debug)]
@@ -40,10 +46,23 @@ pub(crate) enum Mode {
     },
 }
 
+/// Whether a client shares its local queues with others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Company {
+    Alone,
+    /// It shares them with the rest of the crowd, and never pauses between two permits.
+    InCrowd,
+    /// It is alone, and must get its turn beside a crowd.
+    BesideCrowd,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     /// More than one make a multi-lock, in the order in which the client names them.
     pub(crate) members: Vec<(&'static str, Mode)>,
+    pub(crate) company: Company,
+    /// Whether it takes a permit in one request. Otherwise it is like a client of an earlier release.
+    pub(crate) whole_permits: bool,
     pub(crate) term: Micros,
     /// The clock's rate, in parts per million of real time.
     pub(crate) speed: u64,
@@ -63,10 +82,21 @@ impl Scenario {
         let zookeeper = ServerKind::ZooKeeper(random.pick(&[Layout::Curator, Layout::Kazoo]));
         let list = ServerKind::ReaderList;
         let server = random.pick(&[list, list, ServerKind::Etcd, zookeeper]);
-        let workload = random.pick(&[readers_and_writers, permits, multi_locks]);
+        let workloads: [(fn(&mut Random) -> _, _); 4] =
+            [(readers_and_writers, false), (permits, false), (multi_locks, false), (crowd, true)];
+        let (workload, is_crowd) = random.pick(&workloads);
         let fault_rate = random.pick(&[0, 10_000, 50_000, 200_000]);
-        let clients = workload(random).into_iter();
-        Self { server, clients: clients.map(|members| plan(random, members, fault_rate)).collect() }
+        let clients: Vec<Members> = workload(random);
+        let client = |(index, members)| {
+            let company = match index {
+                _ if !is_crowd => Company::Alone,
+                0 => Company::BesideCrowd,
+                _ => Company::InCrowd,
+            };
+            let whole_permits = server == list && random.coin();
+            Plan { company, whole_permits, ..plan(random, members, fault_rate) }
+        };
+        Self { server, clients: clients.into_iter().enumerate().map(client).collect() }
     }
 
     pub(crate) fn largest_limit(&self) -> u32 {
@@ -88,11 +118,16 @@ fn readers_and_writers(random: &mut Random) -> Vec<Members> {
 }
 
 fn permits(random: &mut Random) -> Vec<Members> {
-    let limits = [1, 2, 3].map(|limit| Mode::Permit { limit });
+    let limits = [1, 2, LARGEST_LIMIT].map(|limit| Mode::Permit { limit });
     let limits = [random.pick(&limits), random.pick(&limits)];
     let mut modes: Vec<_> = (0..random.between(3, 5)).map(|_| random.pick(&limits)).collect();
     modes.extend(random.pick(&[None, Some(Mode::Write), Some(Mode::Old)]));
     modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
+}
+
+fn crowd(random: &mut Random) -> Vec<Members> {
+    let limit = random.pick(&[1, 1, 2]);
+    vec![vec![(NAMES[0], Mode::Permit { limit })]; limit as usize + 3]
 }
 
 fn multi_locks(random: &mut Random) -> Vec<Members> {
@@ -123,5 +158,16 @@ fn plan(random: &mut Random, members: Members, fault_rate: Ppm) -> Plan {
     };
     let pauses = [0..CALM / 2, CALM / 2..CALM].into_iter().filter_map(&mut interval).collect();
     let outage = interval(0..CALM).map(|during| (random.pick(&members).0, during));
-    Plan { members, term, speed, fault_rate, pauses, outage, seed: random.next() }
+    let (company, whole_permits) = (Company::Alone, false);
+    Plan {
+        members,
+        company,
+        whole_permits,
+        term,
+        speed,
+        fault_rate,
+        pauses,
+        outage,
+        seed: random.next(),
+    }
 }

@@ -34,6 +34,11 @@ impl World {
         Self { time, state: Arc::new(Mutex::new(state)) }
     }
 
+    /// Returns a number that no other run has at the same time.
+    pub(crate) fn address(&self) -> usize {
+        Arc::as_ptr(&self.state).addr()
+    }
+
     /// Adds a line to the trace.
     pub(crate) fn note(&self, line: fmt::Arguments<'_>) {
         let report = &mut locked(&self.state).report;

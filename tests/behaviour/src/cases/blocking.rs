@@ -172,7 +172,7 @@ fn lock(address: &str, name: &str, term: Duration) -> Result<Lock> {
     // A server that has just started on a busy machine may miss the connect timeout.
     let store = blocking::connect(address).or_else(|_| blocking::connect(address))?;
     let pause = (Duration::from_millis(10), Duration::from_millis(100));
-    Ok(Lock::builder(store, name).term(term).poll_pause(pause.0, pause.1).build()?)
+    Ok(Lock::builder(store, name).ttl(term).poll_pause(pause.0, pause.1).build()?)
 }
 
 async fn on_two_clients(

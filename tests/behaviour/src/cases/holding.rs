@@ -85,7 +85,7 @@ async fn a_thousand_leases_are_kept_by_one_client(ground: &Ground) -> Result<()>
     let term = Duration::from_secs(30);
     let mut taking = tokio::task::JoinSet::new();
     for number in 0..LEASES {
-        let lock = ground.builder(client.clone(), format!("{name}-{number}")).term(term).build()?;
+        let lock = ground.builder(client.clone(), format!("{name}-{number}")).ttl(term).build()?;
         taking.spawn(async move { take(&lock).await });
     }
     let mut guards = Vec::new();

@@ -20,6 +20,8 @@ cases![
     a_full_semaphore_refuses_and_a_waiter_gets_the_freed_slot,
     clients_with_different_limits_share_the_lower_slots,
     holders_never_outnumber_the_limit,
+    waiters_of_one_client_are_granted_in_order,
+    the_limit_can_be_128,
     #[needs(Readers)]
     permits_and_a_plain_lock_exclude_each_other,
     #[needs(Process)]
@@ -86,6 +88,41 @@ async fn holders_never_outnumber_the_limit(ground: &Ground) -> Result<()> {
         }
     }
     tasks.join_all().await.into_iter().collect()
+}
+
+async fn waiters_of_one_client_are_granted_in_order(ground: &Ground) -> Result<()> {
+    let client = ground.client().await?;
+    let first =
+        semaphore(ground, ground.lock_of(client.clone())?, 1)?.acquire_timeout(SOON).await?;
+    let mut waiters = Vec::new();
+    for _ in 0..4 {
+        let full = Arc::new(Notify::new());
+        let (notify, builder) = (Arc::clone(&full), ground.builder(client.clone(), ground.name()));
+        let permits =
+            semaphore(ground, builder.on_contended(move |_| notify.notify_one()).build()?, 1)?;
+        waiters.push(tokio::spawn(async move {
+            let permit = permits.acquire_timeout(TIMEOUT).await?;
+            let token = permit.token();
+            give_back(permit).await.map(|()| token)
+        }));
+        within("the waiter", full.notified()).await?;
+    }
+    let mut tokens = vec![first.token()];
+    give_back(first).await?;
+    for waiter in waiters {
+        tokens.push(waiter.await??);
+    }
+    ensure!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
+    Ok(())
+}
+
+async fn the_limit_can_be_128(ground: &Ground) -> Result<()> {
+    let permits = semaphore(ground, ground.lock().await?, 128)?;
+    let (first, second) =
+        (permits.acquire_timeout(SOON).await?, permits.acquire_timeout(SOON).await?);
+    ensure!(first.slot() != second.slot(), "{first:?} and {second:?}");
+    give_back(first).await?;
+    give_back(second).await
 }
 
 async fn permits_and_a_plain_lock_exclude_each_other(ground: &Ground) -> Result<()> {

@@ -50,7 +50,7 @@ pub(super) fn main(job: &[String]) -> Result<()> {
     let store = runtime.block_on(retry(async || connect(store, &place).await));
     for line in io::stdin().lines() {
         let round = Round::read(&line?)?;
-        let lock = Lock::builder(Arc::clone(&store), LOCK).term(round.term).build()?;
+        let lock = Lock::builder(Arc::clone(&store), LOCK).ttl(round.term).build()?;
         runtime.block_on(play(round, &lock, &mut chance));
     }
     drop(store);

@@ -125,7 +125,7 @@ impl Scene {
     async fn storm(&mut self) -> Result<()> {
         let store =
             timeout(SLACK * 6, retry(async || connect(self.store, &self.place).await)).await?;
-        let door = Lock::builder(store, LOCK).term(STORM.term).build()?.acquire().await?;
+        let door = Lock::builder(store, LOCK).ttl(STORM.term).build()?.acquire().await?;
         let from = self.begin(STORM, &self.living.clone()).await?;
         self.all_said(from, &self.living, Act::Waits).await?;
         door.release().await;

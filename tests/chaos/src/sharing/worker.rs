@@ -36,7 +36,7 @@ pub(super) fn main(job: &[String], writes: fn(usize, u64) -> bool) -> Result<()>
         let mut desk = retry(async || writers_desk(store, &place, resource).await).await;
         let mut views = retry(async || views(store, &place, resource).await).await;
         let pause = (Duration::from_millis(10), Duration::from_millis(100));
-        let lock = Lock::builder(client, LOCK).term(TERM).poll_pause(pause.0, pause.1).build()?;
+        let lock = Lock::builder(client, LOCK).ttl(TERM).poll_pause(pause.0, pause.1).build()?;
         let lock = RwLock::from_lock(lock)?;
         for turn in 0_u64.. {
             let name = format!("{number}.{turn}");

@@ -2,12 +2,15 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+use tenure_core::{
+    Nonce, PermitLease, PermitReply, PermitRequest, Promise, Reply, RequestKind, Role, SlotGrant,
+    Token,
+};
 use tenure_dialects::readers::{MARKER, Outcome, ReaderList, Request};
 
 use super::entry::Entry;
 use crate::{
-    report::Report,
+    report::{Report, Seen},
     time::{Micros, micros},
 };
 
@@ -97,6 +100,47 @@ impl Table {
         let why = format_args!("{request:?} changed the others from {before:?} to {after:?}");
         report.require(before == after, "S35", why);
         (outcome.reply(nonce, term), matches!(outcome, Outcome::Joined { .. }))
+    }
+
+    /// Executes a permit's request as one step, as [`PermitRequest`] specifies it.
+    pub(crate) fn permit(
+        &mut self,
+        name: &str,
+        request: PermitRequest,
+        report: &mut Report,
+    ) -> PermitReply {
+        let (now, nonce) = (report.now, PermitLease::slot_nonce(request.kind.nonce()));
+        let derived = |role: Role| format!("{name}{role}");
+        let holder = |role| self.rows.get(&derived(role)).and_then(|row| row.holder(now));
+        let own = request.slots().find(|slot| holder(Role::Slot(*slot)) == Some(nonce));
+        let RequestKind::Acquire { term, .. } = request.kind else {
+            let for_slot = match request.kind {
+                RequestKind::Renew { term, .. } => RequestKind::Renew { nonce, term },
+                RequestKind::Release { .. } | _ => RequestKind::Release { nonce },
+            };
+            let (reply, _) = self.shared(name, request.kind, report);
+            let slot = own.map(|slot| self.exclusive(&derived(Role::Slot(slot)), for_slot, now));
+            return slot.map_or(Reply::Gone, |_| reply).into();
+        };
+        let free: Vec<_> = request.slots().filter(|it| holder(Role::Slot(*it)).is_none()).collect();
+        let yields = !request.holds_queue && holder(Role::Queue(request.limit)).is_some();
+        let is_open = holder(Role::Turnstile).is_none() && free.len() > usize::from(yields);
+        report.count_if(own.is_some(), Seen::PermitRepeated);
+        report.count_if(own.is_none() && yields && free.len() == 1, Seen::SlotLeftToQueue);
+        let Some(number) = own.or_else(|| free.first().copied().filter(|_| is_open)) else {
+            return Reply::Busy { retry_after: None, holder: None }.into();
+        };
+        let (reply, _) = self.shared(name, request.kind, report);
+        if !matches!(reply, Reply::Granted { .. }) {
+            return reply.into();
+        }
+        let for_slot = RequestKind::Acquire { nonce, term, block: false };
+        let Reply::Granted { token, .. } =
+            self.exclusive(&derived(Role::Slot(number)), for_slot, now)
+        else {
+            unreachable!("the slot is free, or the permit's own")
+        };
+        PermitReply { reply, slot: Some(SlotGrant { number, token }) }
     }
 
     /// Returns when the lock's current exclusive holder was granted it.
