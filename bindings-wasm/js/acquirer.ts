@@ -2,6 +2,8 @@
 import { planAccess } from "./access.js";
 import type { PartOptions } from "./acquisition.js";
 import type { Answered } from "./answered.js";
+import { toTiming } from "./arguments.js";
+import { Driver } from "./driver.js";
 import { ErrorReporter } from "./error-reporter.js";
 import type { Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
@@ -30,6 +32,12 @@ export class Acquirer {
       tokens: new TokenHistory(),
       errors: new ErrorReporter(),
     };
+  }
+
+  /** Throws a `RangeError` if the timing is invalid, for a caller that waits before it makes a request. */
+  checkTiming(options: PartOptions): void {
+    const listener = { event() {}, replied() {}, failed() {} };
+    new Driver(this.#exclusive, "", toTiming(options, this.shared.defaults), listener).stop();
   }
 
   /** Acquires a lock that has no readers. */

@@ -15,6 +15,8 @@ export type PartOptions = LockOptions & { readonly acquisition: Acquisition };
 
 /** A request, from its start until it sends nothing any more. */
 export interface Part {
+  /** The latest error, unless the store has replied since. */
+  readonly lastError: unknown;
   /** Ends it if it is waiting. */
   cancel(reason: unknown): void;
   /** Sends nothing more for its lease, and returns that if it was held. */
@@ -46,6 +48,11 @@ export class Acquisition implements Member {
   get signal(): AbortSignal {
     if (!this.#controller) this.#unlink = forwardAbort(this.#caller, (this.#controller = new AbortController()));
     return this.#controller.signal;
+  }
+
+  /** An error that one of its requests has not recovered from. */
+  get lastError(): unknown {
+    return [...this.#parts].find((part) => part.lastError !== undefined)?.lastError;
   }
 
   /** Hands the result of `acquire` to the caller. After an abort, it rejects when the store is cleaned up. */

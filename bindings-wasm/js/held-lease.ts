@@ -13,6 +13,8 @@ export type TokenWentBack = Omit<Extract<Event, { kind: "tokenWentBack" }>, "kin
 export class HeldLease implements AsyncDisposable {
   /** Always `exclusive`, as in the Web Locks API's `Lock`. */
   readonly mode = "exclusive";
+  /** Called by `release` after a loss. @internal */
+  declare releaseRemains?: () => Promise<void>;
   readonly #token: Token;
   readonly #driver: Driver;
   readonly #released = deferred<boolean>();
@@ -77,6 +79,8 @@ export class HeldLease implements AsyncDisposable {
       this.#state = "released";
       this.#limitAlarm?.clear();
       this.#driver.handle({ kind: "release" });
+    } else if (this.#state === "lost" && this.releaseRemains) {
+      return this.releaseRemains().then(() => this.#released.promise);
     }
     return this.#released.promise;
   }
@@ -89,6 +93,16 @@ export class HeldLease implements AsyncDisposable {
   /** @internal */
   get releasing(): boolean {
     return this.#state !== "held";
+  }
+
+  /** The token, also after a loss. @internal */
+  get grantedToken(): Token {
+    return this.#token;
+  }
+
+  /** Resolves when the lease is lost, or its release has ended. @internal */
+  get ended(): Promise<unknown> {
+    return this.#released.promise;
   }
 
   /** Ends the lease `atMost` ms from now, and aborts its signal one grace period before that. @internal */

@@ -13,6 +13,8 @@ export interface Parts {
   exclusive?: HeldLease;
   shared?: HeldLease;
   slot?: number;
+  /** Set instead of `exclusive` if `shared` covers the slot. */
+  slotToken?: Token | undefined;
 }
 
 /** Leases that are valid only while all of them are. */
@@ -159,8 +161,9 @@ export class Holding {
   /** The fencing token of the lock, or of a permit's slot. Throws a `TypeError` for a reader. */
   get token(): Token {
     this.#group.check();
-    if (!this.#parts.exclusive) throw new TypeError("a reader has no token for writes: use readToken");
-    return this.#parts.exclusive.token;
+    const token = this.#parts.exclusive?.token ?? this.#parts.slotToken;
+    if (token === undefined) throw new TypeError("a reader has no token for writes: use readToken");
+    return token;
   }
 
   /** Set for a reader, and for a permit without `slotsOnly`. */

@@ -9,7 +9,7 @@ const { Cloudflare } = globalThis as { Cloudflare?: { compatibilityFlags?: Recor
  * In Cloudflare Workers, a manager may be shared by several HTTP requests. Each must do its own I/O, and the runtime can
  * cancel one without notice.
  */
-const IN_WORKER = Cloudflare !== undefined;
+export const IN_WORKER = Cloudflare !== undefined;
 
 /** Before the compatibility date 2024-10-14, one HTTP request cannot wake another, so all go to the store. */
 const CAN_WAKE = Cloudflare?.compatibilityFlags?.["handle_cross_request_promise_resolution"] !== false;

@@ -191,10 +191,15 @@ export class LockManager implements AsyncDisposable {
   async query<Modes extends Mode = "exclusive">(): Promise<LockManagerSnapshot<Modes>> {
     const clientId = { value: (this.#clientId ??= entropy().toString(16).padStart(32, "0")) };
     const snapshot: LockManagerSnapshot<Modes> = { held: [], pending: [] };
-    for (const { name, isHeld, role } of this.#acquirer.shared.requests) {
-      if (role.hidden) continue;
-      const mode = (role.shared ? "shared" : "exclusive") as Modes;
-      (isHeld ? snapshot.held : snapshot.pending).push(Object.defineProperty({ name, mode }, "clientId", clientId));
+    const add = (list: LockInfo<Modes>[], name: string, mode: Mode) =>
+      list.push(Object.defineProperty({ name, mode: mode as Modes }, "clientId", clientId));
+    for (const { name, token, role } of this.#acquirer.shared.requests) {
+      if (role.permit && !token) {
+        for (const slot of role.permit.slotNames()) add(snapshot.pending, slot, "exclusive");
+      } else if (!role.hidden) {
+        if (role.permit) add(snapshot.held, role.permit.slotOf(token!).name, "exclusive");
+        add(token ? snapshot.held : snapshot.pending, name, role.shared ? "shared" : "exclusive");
+      }
     }
     return snapshot;
   }

@@ -5,12 +5,12 @@ import { toTiming } from "./arguments.js";
 import { Driver, type DriverEvent, type Listener } from "./driver.js";
 import { entropy } from "./entropy.js";
 import type { ErrorReporter } from "./error-reporter.js";
-import { LeaseDeniedError, LeaseLostError, abortReason } from "./errors.js";
+import { LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./errors.js";
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
 import { LocalQueue, type Queued } from "./local-queue.js";
 import type { LockOptions, ManagerOptions } from "./options.js";
 import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
-import type { Store } from "./store.js";
+import type { PermitStore, Store } from "./store.js";
 import type { TokenHistory } from "./token-history.js";
 import type { Instant, Token } from "./vocabulary.js";
 
@@ -23,15 +23,28 @@ const workingStores = new WeakSet<Store>();
 export interface Shared {
   readonly defaults: ManagerOptions;
   /** The requests that wait or hold, in the order in which they were made. */
-  readonly requests: Set<LockRequest>;
+  readonly requests: Set<Listed>;
   readonly queues: Map<string, LocalQueue<LockRequest>>;
   readonly tokens: TokenHistory;
   readonly errors: ErrorReporter;
 }
 
+/** What `query()` reads of a request. */
+export interface Listed {
+  readonly name: string;
+  readonly role: Role;
+  /** Set while it is held. */
+  readonly token?: Token | undefined;
+}
+
 /** What distinguishes a request from that for a plain lock. */
 export interface Role {
   readonly shared?: boolean;
+  /**
+   * Set for a permit that is one lease. It stays out of the manager's queue for the name, where it would hold back
+   * readers while it waits for a slot. Its caller has another way after a permanent refusal, so that is not reported.
+   */
+  readonly permit?: PermitStore;
   /** `query()` omits it. */
   readonly hidden?: boolean;
   /** Called whenever the store finds the lock taken. */
@@ -42,7 +55,7 @@ export interface Role {
   waited?(): void;
 }
 
-export class LockRequest implements Listener, Part, Queued {
+export class LockRequest implements Listed, Listener, Part, Queued {
   readonly name: string;
   readonly role: Role;
   readonly #shared: Shared;
@@ -86,17 +99,26 @@ export class LockRequest implements Listener, Part, Queued {
     return this.#state === "held";
   }
 
+  get token(): Token | undefined {
+    return this.isHeld ? this.#lease!.grantedToken : undefined;
+  }
+
+  get lastError(): unknown {
+    return this.#driver.lastError;
+  }
+
   get due(): Instant {
     return this.#driver.due;
   }
 
   enter(): void {
     const { queues, requests } = this.#shared;
-    const queue = queues.get(this.name) ?? new LocalQueue();
-    queues.set(this.name, queue);
     requests.add(this);
     this.#acquisition.add(this);
     this.#unlisten = whenAborted(this.#options.signal, this.#abort);
+    if (this.role.permit) return this.start();
+    const queue = queues.get(this.name) ?? new LocalQueue();
+    queues.set(this.name, queue);
     if (this.role.mustWait && queue.head) this.role.mustWait();
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
     if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
@@ -203,12 +225,13 @@ export class LockRequest implements Listener, Part, Queued {
       if (++this.#failedReleases > (this.#store.quorum?.size ?? 1) / 2)
         this.event({ kind: "released", confirmed: false });
     }
+    if (this.role.permit && kind === "acquire" && isPermanent(error)) return;
     const context = { lock: this.name, request: kind };
     this.#shared.errors.failed(error, context, this.#options.onError, this.#state === "waiting");
   }
 
   get #queue(): LocalQueue<LockRequest> | undefined {
-    return this.#shared.queues.get(this.name);
+    return this.role.permit ? undefined : this.#shared.queues.get(this.name);
   }
 
   #hasExpired(): boolean {

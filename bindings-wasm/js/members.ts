@@ -2,15 +2,20 @@
 import { planAccess } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
 import type { PartOptions } from "./acquisition.js";
+import { Place } from "./admission.js";
 import { LeaseDeniedError } from "./errors.js";
-import type { Access } from "./generated/types.js";
+import type { Access, Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Parts, forwardAbort, leasesOf } from "./lease-group.js";
+import { wasm } from "./module.js";
 import type { LockMember } from "./options.js";
-import { SlotSearch } from "./slots.js";
+import { acquirePermit } from "./permits.js";
 
 /** The longest pause before a multi-lock starts again, in ms. */
 const RESTART_PAUSE = 200;
+
+/** The pause of a reader that has waited for a local place, in ms. The store has no queue for other clients' readers. */
+const READER_PAUSE = 20;
 
 /**
  * Acquires every member or none, in the order of the names' bytes, so that multi-locks cannot deadlock each other.
@@ -62,15 +67,38 @@ async function fill(
     };
     const { slots, hold } = planAccess(acquirer.store, toAccess(member));
     if (slots) {
-      const slot = await new SlotSearch(acquirer, member.name, slots, options).acquire();
-      if (!add("exclusive", slot?.lease)) return false;
-      parts.slot = slot!.number;
+      const slot = await acquirePermit(acquirer, member.name, slots, !hold, options);
+      if (!slot) return false;
+      add(slot.token ? "shared" : "exclusive", slot.lease);
+      parts.slot = slot.number;
+      parts.slotToken = slot.token;
     }
-    if (hold && !add(hold.kind, await acquirer.hold(member.name, hold, options))) return false;
+    if (!hold || parts.shared) continue;
+    const isListed = !slots && hold.kind === "shared" && acquirer.store.sharing!.hasReaderList;
+    const holding = isListed
+      ? joinReaders(acquirer, member.name, hold, options)
+      : acquirer.hold(member.name, hold, options);
+    if (!add(hold.kind, await holding)) return false;
   }
   // Reading a signal checks the lease's clock.
   for (const lease of leasesOf(held)) lease.signal.throwIfAborted();
   return true;
+}
+
+/** Acquires a shared hold, once the store's list has room for the local readers that hold it or ask for it. */
+async function joinReaders(
+  acquirer: Acquirer,
+  name: string,
+  hold: Hold,
+  options: PartOptions,
+): Promise<HeldLease | undefined> {
+  const place = new Place(acquirer, `shared ${name}`, wasm().max_limit(), { name, role: { shared: true } }, options);
+  const found = await place.run(async () => {
+    if (place.hasWaited) await new Promise((resolve) => setTimeout(resolve, READER_PAUSE));
+    const lease = await acquirer.hold(name, hold, options);
+    return lease && { lease };
+  });
+  return found?.lease;
 }
 
 function toAccess({ mode = "exclusive", limit, slotsOnly }: LockMember): Access {

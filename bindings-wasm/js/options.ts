@@ -54,7 +54,7 @@ export interface LockOptions extends LeaseOptions {
 export interface ModeOptions {
   /** `"shared"` lets in other readers, but no exclusive holder. */
   mode?: "exclusive" | "shared" | undefined;
-  /** Makes the lock a semaphore with at most this many holders, from 1 to 64. */
+  /** Makes the lock a semaphore with at most this many holders, from 1 to 128. */
   limit?: number | undefined;
   /**
    * Takes only the semaphore's slot, so that an exclusive lock of the same name does not exclude it. A store without a

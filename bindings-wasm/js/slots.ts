@@ -1,19 +1,39 @@
 // Finds a free slot of a semaphore, as the core's plan says.
+import { whenAborted } from "./abort.js";
 import { derivedName } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
 import type { PartOptions } from "./acquisition.js";
+import type { Place } from "./admission.js";
 import { askDirectly } from "./direct-request.js";
-import type { SlotPlan } from "./generated/types.js";
+import type { Arrival, SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { Role } from "./lock-request.js";
 import type { LockOptions } from "./options.js";
 
 /** How long a newcomer waits at the slots after all have refused, in ms. */
-const BRIEF_WAIT = 100;
+export const BRIEF_WAIT = 100;
 
 export interface Slot {
   number: number;
   lease: HeldLease;
+}
+
+/** Holds a semaphore's queue until the signal aborts, and takes it again after a loss, or others would overtake. */
+export async function holdQueue(
+  acquirer: Acquirer,
+  queue: string,
+  options: PartOptions & { signal: AbortSignal },
+  onHeld?: () => void,
+): Promise<void> {
+  const { signal } = options;
+  if (signal.aborted) return;
+  const turn = (await acquirer.plain(queue, options))!;
+  if (!signal.aborted) onHeld?.();
+  let unlisten!: () => void;
+  await Promise.race([new Promise<void>((resolve) => (unlisten = whenAborted(signal, resolve))), turn.ended]);
+  unlisten();
+  await turn.release();
+  return holdQueue(acquirer, queue, options, onHeld);
 }
 
 /** One caller's search for a slot. */
@@ -25,38 +45,44 @@ export class SlotSearch {
   /** The slots in the order in which they are asked for. */
   readonly #numbers: number[];
 
-  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, options: PartOptions) {
+  constructor(acquirer: Acquirer, name: string, plan: SlotPlan, first: number, options: PartOptions) {
     this.#acquirer = acquirer;
     this.#name = name;
     this.#plan = plan;
     this.#options = options;
-    const first = Math.floor(Math.random() * plan.limit);
     this.#numbers = Array.from({ length: plan.limit }, (_, offset) => (first + offset) % plan.limit);
   }
 
   /** Resolves to `null` if every slot is taken and `ifAvailable` is set. */
-  async acquire(): Promise<Slot | null> {
+  async acquire(place: Place, queue: string): Promise<Slot | null> {
     if (this.#options.ifAvailable) return this.#tryEach();
     const { store, shared } = this.#acquirer;
-    const queue = derivedName(this.#name, { kind: "queue", limit: this.#plan.limit });
-    // A custom store cannot show that the queue is free, except by granting it.
-    const joinsFirst = this.#plan.arrival === "inspectQueue" && !store.isTaken;
-    const found = joinsFirst || shared.queues.has(queue) ? null : await this.#arrive(queue);
+    let joinsFirst = false;
+    const found = await place.arrive(async () => {
+      const arrival = place.hasWaited ? this.#plan.arrivalAfterLocalWait : this.#plan.arrival;
+      // A custom store cannot show that the queue is free, except by granting it.
+      joinsFirst = arrival === "inspectQueue" && !store.isTaken;
+      return joinsFirst || shared.queues.has(queue) ? null : this.#arrive(arrival, queue);
+    });
     if (found) return found;
     const turn = (await this.#acquirer.plain(queue, this.#options))!;
+    const stop = new AbortController();
+    const retaken = turn.ended.then(() => holdQueue(this.#acquirer, queue, { ...this.#options, signal: stop.signal }));
+    const left = retaken.catch(() => {});
     try {
       const tried = joinsFirst || this.#plan.triesBeforeWaiting ? await this.#tryQuietly() : null;
       return tried ?? (await this.#waitForAny(false));
     } finally {
-      const released = turn.release();
+      stop.abort();
+      const released = Promise.all([turn.release(), left]);
       // After an abort, the acquisition waits for it, within a bound.
       if (!this.#options.signal?.aborted) await released;
     }
   }
 
-  async #arrive(queue: string): Promise<Slot | null> {
-    if (this.#plan.arrival === "waitBriefly") return this.#waitForAny(true);
-    if (this.#plan.arrival === "inspectQueue") {
+  async #arrive(arrival: Arrival, queue: string): Promise<Slot | null> {
+    if (arrival === "waitBriefly") return this.#waitForAny(true);
+    if (arrival === "inspectQueue") {
       const inspect = (signal: AbortSignal) => this.#acquirer.store.isTaken!(queue, { signal });
       if (await askDirectly(inspect, this.#options.signal).catch(() => false)) return null;
     }

@@ -1,7 +1,7 @@
 import { whenAborted } from "./abort.js";
 import type { Leading } from "./generated/types.js";
 import { type Closable, closable } from "./lifetime.js";
-import type { Micros, NodeReply, NodeRequest, Reply, Request, Token } from "./vocabulary.js";
+import type { Micros, NodeReply, NodeRequest, Nonce, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
 
@@ -54,6 +54,34 @@ export interface Sharing {
     /** Whether a `busy` reply that names a holder proves that the holder is no reader. */
     readonly readersHaveNoHolder: boolean;
   };
+  /** Set if the readers are in a stored list, whose size is the highest limit of a semaphore. */
+  readonly hasReaderList?: boolean;
+  /** Set if one request can take a semaphore's slot and the shared hold. Read it with `permitsOf`. */
+  readonly permits?: Permits | undefined;
+}
+
+/** Permits that are one lease each. */
+export interface Permits {
+  /** The `ask` of the store whose slots these are. */
+  readonly beside: Store["ask"];
+  /** Returns the store for one permit, which looks at the slot `first` first, unless the server has turned out unfit. */
+  open(name: string, limit: number, first: number): PermitStore | undefined;
+}
+
+/** A store as the lease of one permit uses it. The lease has the nonce and the token of the shared hold. */
+export interface PermitStore extends Store {
+  slotNames(): string[];
+  /** Lets the caller take the last free slot, because it holds the semaphore's queue or cannot wait. */
+  holdQueue(): void;
+  /** Returns the slot that was granted with the lease's `token`. */
+  slotOf(token: Token): { number: number; name: string; nonce: Nonce; token: Token };
+  /** Releases the other part, if a renewal has found one gone. The machine does not release such a lease. */
+  releaseRemains(): Promise<void>;
+}
+
+/** A copy of a store with another `ask` has none, because that must get the requests for slots. @internal */
+export function permitsOf({ ask, sharing }: Store): Permits | undefined {
+  return sharing?.permits?.beside === ask ? sharing.permits : undefined;
 }
 
 /** The current leader, its remaining TTL if the store reports it, and its value. */

@@ -2,7 +2,7 @@
 
 use alloc::string::ToString as _;
 
-use tenure_core::{Access, AccessPlan, Arrival, Hold, Role, SlotPlan, Turnstile, Waiting};
+use tenure_core::{Access, Arrival, Hold, Role, Turnstile, Waiting};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -17,10 +17,17 @@ pub fn plan_access(
     needs_turnstile: bool,
     waiting: &JsValue,
 ) -> Result<JsValue, JsValue> {
-    Ok(Access::from_js(access)?.plan(needs_turnstile, Waiting::from_js(waiting)?).to_js())
+    let plan = Access::from_js(access)?.plan(needs_turnstile, Waiting::from_js(waiting)?);
+    let slots = |plan: tenure_core::SlotPlan| SlotPlan {
+        limit: plan.limit,
+        arrival: plan.arrival,
+        arrival_after_local_wait: plan.arrival_after_local_wait(),
+        tries_before_waiting: plan.tries_before_waiting,
+    };
+    Ok(plan.map(|plan| AccessPlan { slots: plan.slots.map(slots), hold: plan.hold }).to_js())
 }
 
-/// Returns the highest limit of a semaphore.
+/// Returns the highest limit of a semaphore, which is the size of a stored list of readers.
 #[wasm_bindgen]
 pub fn max_limit() -> JsValue {
     Access::MAX_LIMIT.to_js()
@@ -39,7 +46,7 @@ js_enum! {
 
 js_struct! {
     /// The leases of an `Access`: first any one slot, and then a hold on the name itself.
-    AccessPlan: ToJs { slots: Option<SlotPlan>, hold: Option<Hold> }
+    struct AccessPlan: ToJs { slots: Option<SlotPlan>, hold: Option<Hold> }
 }
 
 js_enum! {
@@ -54,7 +61,9 @@ js_strings! {
 
 js_struct! {
     /// How a caller finds a free slot.
-    SlotPlan: ToJs { limit: u32, arrival: Arrival, tries_before_waiting: bool }
+    struct SlotPlan: ToJs {
+        limit: u32, arrival: Arrival, arrival_after_local_wait: Arrival, tries_before_waiting: bool
+    }
 }
 
 js_strings! {

@@ -34,6 +34,8 @@ mod leaders;
 mod machine;
 #[cfg(feature = "lease")]
 mod period;
+#[cfg(any(feature = "postgres", feature = "redis"))]
+mod permit;
 #[cfg(any(feature = "postgres", feature = "admin", feature = "ticket"))]
 mod postgres;
 #[cfg(feature = "redlock")]

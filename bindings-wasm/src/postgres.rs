@@ -6,12 +6,14 @@ use alloc::{
 };
 use core::time::Duration;
 
-use tenure_core::{Leader as Leading, ReadToken, Reply, Token};
+use tenure_core::{
+    Leader as Leading, PermitReply, ReadToken, Reply, RequestKind as Request, Token,
+};
 use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
         leader::{self, Kind},
-        lease, replication,
+        lease, permit, replication,
         settings::{Concern, QUERY, Settings},
         shared,
     },
@@ -19,6 +21,8 @@ use tenure_dialects::{
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
+#[cfg(feature = "postgres")]
+use crate::permit::PermitState;
 use crate::{
     conversation::{Exchange, FenceOffer, LockRequest, Stop, dialect},
     js::{
@@ -59,6 +63,11 @@ js_struct! {
     struct PostgresRead: FromJs { resource: String, token: Token, install: bool }
 }
 
+#[cfg(feature = "postgres")]
+js_struct! {
+    struct PostgresPermit: FromJs { lock: String, request: Request, permit: PermitState }
+}
+
 type Postgres = Exchange<SqlStatement, SqlResponse>;
 
 #[cfg(feature = "postgres")]
@@ -69,6 +78,17 @@ dialect! {
 
     fn postgres_reader(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
         run(shared::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
+    }
+
+    fn postgres_permit(question: PostgresPermit, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<PermitReply, Stop> {
+        let (lock, request) = (question.lock.as_bytes(), question.permit.request(question.request));
+        let mut repeats = 0;
+        loop {
+            match run(permit::start(lock, request, ROW_TIMEOUT, repeats), exchange)? {
+                Some(reply) => return Ok(reply),
+                None => repeats += 1,
+            }
+        }
     }
 
     /// Returns whether a lock is held.

@@ -8,12 +8,12 @@ use alloc::{
 };
 
 use tenure_core::{
-    Leader as Leading, NodeReply, NodeRequest, Nonce, ReadToken, Reply, RequestKind as Request,
-    Token,
+    Leader as Leading, NodeReply, NodeRequest, Nonce, PermitReply, ReadToken, Reply,
+    RequestKind as Request, Token,
 };
 use tenure_dialects::redis::{
     self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
-    admin, fence, leader,
+    admin, fence, leader, permit,
     queue::{self, Client},
     quorum::{self, Member, Standing},
     settings::{Concern, QUERIES, Query, Settings},
@@ -21,6 +21,8 @@ use tenure_dialects::redis::{
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
+#[cfg(feature = "redis")]
+use crate::permit::PermitState;
 use crate::{
     conversation::{Exchange, Stop, certain, dialect},
     js::{
@@ -47,6 +49,13 @@ js_struct! {
 
 js_struct! {
     struct RedisLock: FromJs { keyspace: RedisKeyspace, name: String, request: Request }
+}
+
+#[cfg(feature = "redis")]
+js_struct! {
+    struct RedisPermit: FromJs {
+        keyspace: RedisKeyspace, name: String, request: Request, permit: PermitState
+    }
 }
 
 #[cfg(feature = "redlock")]
@@ -112,6 +121,27 @@ dialect! {
         let RedisLock { keyspace, name, request } = question;
         let queue = beside(queue::key_prefix, &name);
         run(&keyspace, shared::start(keyspace.layout(), name.as_bytes(), &queue, request), exchange)
+    }
+
+    /// An acquire is refused in a cluster, which the check before it may just have revealed.
+    #[cfg(any(feature = "full", not(feature = "redlock")))]
+    fn redis_permit(question: RedisPermit, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<PermitReply, Stop> {
+        let RedisPermit { keyspace, name, request, permit } = question;
+        if keyspace.cluster && matches!(request, Request::Acquire { .. }) {
+            return Err(failed(Trouble::Unsupported));
+        }
+        let started = permit::Conversation::new(keyspace.namespace(), name.as_bytes(), permit.request(request));
+        let mut conversation = started.map_err(failed)?;
+        loop {
+            let answer = exchange.send(|| {
+                let (mut buffer, mut args) = (vec![0; conversation.buffer_len()], Vec::new());
+                certain(conversation.command(&mut buffer, &mut |arg| args.push(text(arg))));
+                args
+            })?;
+            if let Some(outcome) = conversation.next(answer.borrowed()) {
+                return outcome.map_err(failed);
+            }
+        }
     }
 
     /// Returns whether a lock is held.
@@ -255,10 +285,7 @@ fn send(
     exchange: &mut Redis,
 ) -> Result<RedisAnswer, Stop> {
     exchange.send(|| {
-        // JavaScript has checked the prefix.
-        let namespace = certain(Namespace::new(keyspace.prefix.as_bytes()).ok());
-        let namespace = namespace.with_clock_tokens(keyspace.clock);
-        let namespace = if keyspace.quorum { namespace.for_quorum() } else { namespace };
+        let namespace = keyspace.namespace();
         let mut buffer = vec![0; namespace.buffer_len(command)];
         let command = certain(namespace.apply(command, &mut buffer));
         command.args().map(text).collect()
@@ -285,6 +312,13 @@ pub(crate) fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> 
 impl RedisKeyspace {
     pub(crate) const fn layout(&self) -> Layout {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
+    }
+
+    fn namespace(&self) -> Namespace<'_> {
+        // JavaScript has checked the prefix.
+        let namespace = certain(Namespace::new(self.prefix.as_bytes()).ok());
+        let namespace = namespace.with_clock_tokens(self.clock);
+        if self.quorum { namespace.for_quorum() } else { namespace }
     }
 }
 

@@ -130,7 +130,7 @@ for (const { name, rate, cpu, wakeUp, handOffs } of figures) {
 const [{ rate, wakeUp, handOffs }] = figures;
 console.log("\n| Built-in client | measured | aim | |\n|---|---|---|---|");
 for (const [title, measured, aim, isMet] of [
-  ["Pairs/s, of the faster peer's", rate / best("rate"), "at least 0.9", (ratio) => ratio >= 0.9],
+  ["Pairs/s, of the faster peer's", rate / best("rate"), "at least 0.95", (ratio) => ratio >= 0.95],
   ["Release to waiter, ms", wakeUp, "under 5", (ms) => ms < 5],
   ["Hand-offs/s, times the faster peer's", handOffs / best("handOffs"), "at least 5", (ratio) => ratio >= 5],
 ]) {

@@ -19,7 +19,7 @@ test("options that are wrong, or that the store lacks, are refused", patience, a
   for (const [options, name, message] of [
     [{ limit: 2 }, "NotSupportedError", /slotsOnly: true/],
     [{ oncePer: 1_000 }, "NotSupportedError", /no fences/],
-    [{ limit: 65, slotsOnly: true }, "RangeError", /from 1 to 64/],
+    [{ limit: 129, slotsOnly: true }, "RangeError", /from 1 to 128/],
     [{ limit: 1.5 }, "RangeError", /whole number/],
     [{ limit: 2, mode: "shared" }, "TypeError", /cannot be combined/],
     [{ slotsOnly: true }, "TypeError", /needs a limit/],

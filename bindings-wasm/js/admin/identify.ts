@@ -1,5 +1,5 @@
 // Makes the holders on a store record who they are.
-import type { Store } from "../store.js";
+import type { PermitStore, Store } from "../store.js";
 import type { Warn } from "../stores/self-check.js";
 import type { Nonce } from "../vocabulary.js";
 import type { Backend, Identity } from "./backend.js";
@@ -12,10 +12,15 @@ const REFRESH = 30_000;
 const MAX_DELAY = 500;
 
 /** Returns `store.ask` with the requests for records. Their failures never affect a lease. */
-export function recording(store: Store, backend: Backend, label: string | undefined, warn: Warn): Store["ask"] {
-  const expiring = new Map<Nonce, Identity & { due: number }>();
-  const record = (identity: Identity) =>
-    backend.record(identity).catch((error: Error) => warn(`a holder was not recorded: ${error.message}`));
+export function recording(
+  store: Store | PermitStore,
+  backend: Backend,
+  label: string | undefined,
+  warn: Warn,
+): Store["ask"] {
+  const expiring = new Map<Nonce, { identities: Identity[]; due: number }>();
+  const failed = (error: Error) => warn(`a holder was not recorded: ${error.message}`);
+  const record = (identities: Identity[]) => Promise.all(identities.map((one) => backend.record(one).catch(failed)));
 
   return async (call) => {
     const { lock: name, request } = call;
@@ -24,21 +29,23 @@ export function recording(store: Store, backend: Backend, label: string | undefi
     if (known && request.kind === "release") {
       expiring.delete(request.nonce);
       // If this fails, the record expires.
-      await Promise.allSettled([asked, briefly(backend.forget!(known), MAX_DELAY)]);
+      await Promise.allSettled([asked, ...known.identities.map((one) => briefly(backend.forget!(one), MAX_DELAY))]);
     }
     const reply = await asked;
     if (reply.kind === "granted") {
       const { nonce, token } = reply;
-      const identity = { name, nonce, token, record: encodeRecord(hostName(), globalThis.process?.pid ?? 0, label) };
+      const text = encodeRecord(hostName(), globalThis.process?.pid ?? 0, label);
+      const grants = [{ name, nonce, token }, ...("slotOf" in store ? [store.slotOf(token)] : [])];
+      const identities = grants.map((grant) => ({ ...grant, record: text }));
       if (backend.forget && !call.finished?.aborted) {
         // The first renewal refreshes it in any case, because a fair queue grants a short TTL.
-        expiring.set(nonce, { ...identity, due: 0 });
+        expiring.set(nonce, { identities, due: 0 });
         call.finished?.addEventListener("abort", () => expiring.delete(nonce));
       }
-      await briefly(record(identity), "term" in request ? Math.min(request.term / 50_000, MAX_DELAY) : 0);
+      await briefly(record(identities), "term" in request ? Math.min(request.term / 50_000, MAX_DELAY) : 0);
     } else if (reply.kind === "renewed" && known && performance.now() >= known.due) {
       known.due = performance.now() + REFRESH;
-      void record(known);
+      void record(known.identities);
     }
     return reply;
   };

@@ -3,7 +3,7 @@ import { derivedName } from "../access.js";
 import { toName } from "../arguments.js";
 import { isPermanent } from "../errors.js";
 import { lifetimeOf } from "../lifetime.js";
-import type { Store } from "../store.js";
+import { type Permits, type Store, permitsOf } from "../store.js";
 import { permanent } from "../stores/failures.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
@@ -31,8 +31,16 @@ export function identify<Given extends Store>(store: Given, options: IdentifyOpt
   const { label } = options;
   if (label !== undefined && typeof label !== "string") throw new TypeError("label must be a string");
   const [backend, warn, sharing] = [backendOf(store, undefined), warner(options), store.sharing!];
-  const readers = { ...sharing.readers, ask: recording(sharing.readers, backend, label, warn) };
-  return { ...store, ask: recording(store, backend, label, warn), sharing: { ...sharing, readers } };
+  const recorded = <Part extends Store>(part: Part) => ({ ...part, ask: recording(part, backend, label, warn) });
+  const [copy, plain] = [recorded(store), permitsOf(store)];
+  const permits: Permits | undefined = plain && {
+    beside: copy.ask,
+    open(...permit) {
+      const opened = plain.open(...permit);
+      return opened && recorded(opened);
+    },
+  };
+  return { ...copy, sharing: { ...sharing, readers: recorded(sharing.readers), permits } };
 }
 
 /** Returns who holds a lock. Never base a decision to write on it. */

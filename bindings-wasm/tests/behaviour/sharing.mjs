@@ -127,7 +127,8 @@ export async function locksOfWaiter(store, name, free) {
 /** For every store. */
 export const groupCases = {
   async "a semaphore admits its limit, and no more"(connect, name) {
-    const [locks, other] = [new LockManager(connect()), new LockManager(connect())];
+    // A copy of a store has its own local queues.
+    const [locks, other] = [new LockManager(connect()), new LockManager({ ...connect() })];
     const options = { limit: 2, slotsOnly: locks.guarantees.sharing === "none" };
     const permits = await Promise.all([locks.acquire(name, options), other.acquire(name, options)]);
     assert.deepEqual(permits.map(({ slot }) => slot).toSorted(), [0, 1]);

@@ -102,6 +102,7 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     isTaken: async (lock, timeout) => Boolean(await inspect(lock, timeout)),
     sharing: {
       readers: locks("Shared"),
+      hasReaderList: true,
       turnstile: {
         hasReaders: async (lock, timeout) => Boolean((await inspect(lock, timeout))?.shared),
         readersHaveNoHolder: true,

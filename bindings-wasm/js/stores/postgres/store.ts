@@ -2,6 +2,7 @@ import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
+import { type PermitBackend, openPermit } from "../permit.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { Waiters } from "../waiters.js";
 import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
@@ -35,9 +36,9 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
   });
 
+  const profile = { waiting: waiters ? "pollAndWatch" : "poll", quantum: 1 } as const;
   const locks = (operation: "postgres_lock" | "postgres_reader"): Store => ({
-    waiting: waiters ? "pollAndWatch" : "poll",
-    quantum: 1,
+    ...profile,
     async ask(call) {
       const { lock, request } = call;
       if (request.kind === "watch") {
@@ -51,13 +52,28 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     },
   });
 
+  const permits: PermitBackend = {
+    ...profile,
+    waiters,
+    payload: (lock) => wasm().postgres_payload(lock),
+    async send(call, permit) {
+      const { lock, request } = call;
+      const starts = request.kind === "acquire";
+      if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
+      return database.run("postgres_permit", { lock, request, permit }, sender(call, starts));
+    },
+  };
+
+  const exclusive = locks("postgres_lock");
   const store: PostgresStore = {
-    ...locks("postgres_lock"),
+    ...exclusive,
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
     backend: { postgres: database },
     isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
     sharing: {
       readers: locks("postgres_reader"),
+      hasReaderList: true,
+      permits: { beside: exclusive.ask, open: (...permit) => openPermit(permits, ...permit) },
       turnstile: {
         hasReaders: (lock, timeout) => database.run("postgres_shared", lock, sender(timeout, true)),
         readersHaveNoHolder: false,

@@ -16,6 +16,7 @@ type Operation =
   | `redis_admin_${"status" | "record" | "break"}`
   | "redis_lock"
   | "redis_reader"
+  | "redis_permit"
   | "redis_taken"
   | "redis_shared"
   | "redis_read"
@@ -114,7 +115,9 @@ export class RedisServer {
         const result = await converse(operation, asked, send, last);
         // A second copy of a release finds the lease gone, which is no sign of a loss.
         const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
-        return isRelease && last?.repeated ? ({ kind: "released" } as typeof result) : result;
+        if (!isRelease || !last?.repeated) return result;
+        const reply = { kind: "released" };
+        return (operation === "redis_permit" ? { reply } : reply) as typeof result;
       } catch (error) {
         if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw withKeys(this.#explained(error, last), sent);
         if (!transport.moved) {

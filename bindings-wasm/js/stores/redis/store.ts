@@ -1,5 +1,6 @@
 import { type Closable, closable } from "../../lifetime.js";
-import type { Sharing, Store } from "../../store.js";
+import type { Permits, Sharing, Store } from "../../store.js";
+import { type PermitBackend, openPermit } from "../permit.js";
 import { Courtesy } from "./courtesy.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
@@ -19,13 +20,15 @@ import type { Timeout } from "./transport.js";
 export function redis(target: string | URL | RedisClient, options: RedisOptions = {}): Store & Closable {
   const server = openRedis(target, options, false);
   const isFair = server.keyspace.client !== undefined;
+  const ask = isFair ? fairQueue(server) : race(server);
   const store: Store = {
     waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
-    ask: isFair ? fairQueue(server) : race(server),
+    ask,
     backend: { redis: server },
     leaders: server.leaders(),
     isTaken: (name, timeout) => server.run("redis_taken", { name }, timeout, { checked: true }),
-    sharing: sharing(server, isFair),
+    // A fair queue keeps its order only if waiters join the queues of the slots.
+    sharing: { ...sharing(server, isFair), hasReaderList: true, permits: isFair ? undefined : permits(server, ask) },
     raiseFence: (name, token, signal) => server.run("redis_fence", { name, token }, { signal }, { checked: true }),
   };
   return closable(store, () => server.close());
@@ -54,6 +57,20 @@ function race(server: RedisServer): Store["ask"] {
     waiters?.listen();
     return courtesy.pause(name)?.then(send) ?? send();
   };
+}
+
+/** In a cluster, the slots are on different nodes. */
+function permits(server: RedisServer, beside: Store["ask"]): Permits {
+  const backend: PermitBackend = {
+    waiting: server.waiters ? "pollAndWatch" : "poll",
+    waiters: server.waiters,
+    payload: (lock) => server.lockKey(lock),
+    send(call, permit) {
+      const { lock: name, request } = call;
+      return server.run("redis_permit", { name, request, permit }, call, { checked: request.kind === "acquire" });
+    },
+  };
+  return { beside, open: (...permit) => (server.keyspace.cluster ? undefined : openPermit(backend, ...permit)) };
 }
 
 /** Readers do not queue, but none joins while a fair queue has waiters. That queue's wake-ups are not for readers. */

@@ -1,0 +1,99 @@
+// Acquires a permit: first a local place, and then a slot in the way that the store supports.
+import { derivedName } from "./access.js";
+import type { Acquirer } from "./acquirer.js";
+import type { PartOptions } from "./acquisition.js";
+import { Place } from "./admission.js";
+import { LeaseDeniedError, isPermanent } from "./errors.js";
+import type { SlotPlan } from "./generated/types.js";
+import { wasm } from "./module.js";
+import { locking } from "./protocol.js";
+import { BRIEF_WAIT, type Slot, SlotSearch, holdQueue } from "./slots.js";
+import { type PermitStore, permitsOf } from "./store.js";
+import type { Token } from "./vocabulary.js";
+
+/** If the slot's `token` is set, `lease` is the shared hold, and covers the slot too. */
+type Found = Slot & { token?: Token };
+
+/** Resolves to `null` if every slot is taken and `ifAvailable` is set. */
+export function acquirePermit(
+  acquirer: Acquirer,
+  name: string,
+  plan: SlotPlan,
+  slotsOnly: boolean,
+  options: PartOptions,
+): Promise<Found | null> {
+  const { limit } = plan;
+  const queue = derivedName(name, { kind: "queue", limit });
+  const place = new Place(acquirer, `${slotsOnly} ${queue}`, limit, { name: queue, role: {} }, options);
+  return place.run<Found>(async () => {
+    const first = place.chooseSlot(limit);
+    const store = slotsOnly ? undefined : permitsOf(acquirer.store)?.open(name, limit, first);
+    try {
+      if (store) return await new WholePermit(acquirer, name, store, options).acquire(place, queue);
+    } catch (error) {
+      // The request names every key of the semaphore, which a cluster, a proxy or an ACL may refuse.
+      if (!isRefusal(error)) throw error;
+    }
+    return new SlotSearch(acquirer, name, plan, first, options).acquire(place, queue);
+  });
+}
+
+/** A permit as one lease, on a store that takes the slot and the shared hold in one request. */
+class WholePermit {
+  readonly #acquirer: Acquirer;
+  readonly #name: string;
+  readonly #store: PermitStore;
+  readonly #options: PartOptions;
+
+  constructor(acquirer: Acquirer, name: string, store: PermitStore, options: PartOptions) {
+    this.#acquirer = acquirer;
+    this.#name = name;
+    this.#store = store;
+    this.#options = options;
+  }
+
+  async acquire(place: Place, queue: string): Promise<Found | null> {
+    if (this.#options.ifAvailable) {
+      // A try takes any free slot, so that a dead waiter never makes it report a free semaphore as busy.
+      this.#store.holdQueue();
+      return this.#take(true);
+    }
+    // The wait that follows retries after any other failure.
+    const unlessRefused = (error: unknown) => (isRefusal(error) ? Promise.reject(error) : null);
+    const found = await place.arrive(() => this.#take(true).catch(unlessRefused));
+    if (found) return found;
+    const stop = new AbortController();
+    let joined: Promise<unknown> | undefined;
+    const timer = setTimeout(() => (joined = this.#join(queue, stop.signal).catch(() => {})), BRIEF_WAIT);
+    try {
+      return await this.#take(false);
+    } finally {
+      clearTimeout(timer);
+      if (joined) stop.abort();
+      // After an abort, the acquisition waits for it, within a bound.
+      if (!this.#options.signal?.aborted) await joined;
+    }
+  }
+
+  /** Holds the queue until `signal` aborts, and so gets the next slot. The permit's own requests report failures. */
+  async #join(queue: string, signal: AbortSignal): Promise<void> {
+    const longest = wasm().permit_queue_ttl() / 1_000;
+    const { ttl = this.#acquirer.shared.defaults.ttl ?? Infinity } = this.#options;
+    const timing = ttl > longest ? { ttl: longest, grace: longest / 10 } : {};
+    const options = { ...this.#options, ...timing, signal, onError() {} };
+    return holdQueue(this.#acquirer, queue, options, () => this.#store.holdQueue());
+  }
+
+  async #take(ifAvailable: boolean): Promise<Found | null> {
+    const store = this.#store;
+    const role = { shared: true, permit: store };
+    const lease = await this.#acquirer.plain(this.#name, { ...this.#options, ifAvailable }, locking(store), role);
+    if (!lease) return null;
+    lease.releaseRemains = store.releaseRemains;
+    return { ...store.slotOf(lease.grantedToken), lease };
+  }
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof LeaseDeniedError && isPermanent(error.cause);
+}
