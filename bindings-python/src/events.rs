@@ -1,7 +1,6 @@
 //! Queues Tenure's `tracing` events until Python passes them to `logging`.
 
 use std::{
-    fmt::Debug,
     mem, ptr,
     sync::{
         Mutex,
@@ -10,14 +9,9 @@ use std::{
 };
 
 use pyo3::prelude::*;
-use tenure_support::locked;
+use tenure_support::{events, locked};
 use tokio::sync::Notify;
-use tracing::{
-    Event, Level, Metadata, Subscriber,
-    field::{Field, Visit},
-    span,
-    subscriber::Interest,
-};
+use tracing::Level;
 
 use crate::operation::Operation;
 
@@ -58,7 +52,7 @@ impl EventQueue {
     fn subscribe(&self) {
         if CURRENT.swap(ptr::from_ref(self.0).cast_mut(), Ordering::AcqRel).is_null() {
             // Nothing else in this library sets a subscriber.
-            drop(tracing::subscriber::set_global_default(ToQueue));
+            events::forward(is_wanted, enqueue);
         }
     }
 
@@ -81,44 +75,20 @@ impl EventQueue {
     }
 }
 
-struct ToQueue;
-
-impl Subscriber for ToQueue {
-    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if is_ours(metadata) { Interest::sometimes() } else { Interest::never() }
-    }
-
-    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        is_ours(metadata) && (*metadata.level() <= Level::INFO || DEBUG.load(Ordering::Relaxed))
-    }
-
-    fn event(&self, event: &Event<'_>) {
-        // SAFETY: the pointer is null, or comes from a `&'static Queue`.
-        let Some(queue) = (unsafe { CURRENT.load(Ordering::Acquire).as_ref() }) else { return };
-        let mut fields = Fields::default();
-        event.record(&mut fields);
-        let (records, dropped) = &mut *locked(&queue.records);
-        if records.len() < CAPACITY {
-            records.push((python_level(*event.metadata().level()), fields.message, fields.others));
-        } else {
-            *dropped += 1;
-        }
-        queue.added.notify_one();
-    }
-
-    // No span is enabled.
-    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
-        span::Id::from_u64(1)
-    }
-    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
-    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
-    fn enter(&self, _: &span::Id) {}
-    fn exit(&self, _: &span::Id) {}
+fn is_wanted(level: Level) -> bool {
+    level <= Level::INFO || DEBUG.load(Ordering::Relaxed)
 }
 
-/// The events of the stores' client libraries are left out, because they may contain credentials.
-fn is_ours(metadata: &Metadata<'_>) -> bool {
-    metadata.is_event() && metadata.target().starts_with("tenure")
+fn enqueue(event: events::Record) {
+    // SAFETY: the pointer is null, or comes from a `&'static Queue`.
+    let Some(queue) = (unsafe { CURRENT.load(Ordering::Acquire).as_ref() }) else { return };
+    let (records, dropped) = &mut *locked(&queue.records);
+    if records.len() < CAPACITY {
+        records.push((python_level(event.level), event.message, event.fields));
+    } else {
+        *dropped += 1;
+    }
+    queue.added.notify_one();
 }
 
 fn python_level(level: Level) -> u8 {
@@ -127,24 +97,5 @@ fn python_level(level: Level) -> u8 {
         Level::WARN => 30,
         Level::INFO => 20,
         _ => 10,
-    }
-}
-
-#[derive(Default)]
-struct Fields {
-    message: String,
-    others: Vec<(&'static str, String)>,
-}
-
-impl Visit for Fields {
-    fn record_str(&mut self, field: &Field, value: &str) {
-        self.record_debug(field, &format_args!("{value}"));
-    }
-
-    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        match field.name() {
-            "message" => self.message = format!("{value:?}"),
-            name => self.others.push((name, format!("{value:?}"))),
-        }
     }
 }

@@ -31,7 +31,7 @@ impl Settings {
         label: Option<String>,
     ) -> Self {
         let durations: [(Setter, _); 4] = [
-            (LockBuilder::term, ttl),
+            (LockBuilder::ttl, ttl),
             (LockBuilder::grace, grace),
             (LockBuilder::at_most, at_most),
             (LockBuilder::attempt_timeout, attempt_timeout),

@@ -10,19 +10,23 @@ import statistics
 import sys
 import time
 import uuid
+from functools import partial
 from importlib.metadata import version
 
 import redis
+import redis.asyncio
 import redis_lock
 
 import tenure
 
 PROCESSES, TTL = 8, 30
 OURS = "Tenure"
+OURS_NEW, OURS_ASYNC = "Tenure, a new lock for each block", "Tenure, asyncio"
 PEERS = (
     f"redis-py {version('redis')} `Lock`",
     f"python-redis-lock {version('python-redis-lock')}",
 )
+PEER_NEW, PEER_ASYNC = "redis-py, a new lock for each block", "redis-py, asyncio"
 
 
 def in_a_thread(lock):
@@ -36,7 +40,21 @@ def in_a_thread(lock):
     return take_turns
 
 
+def with_new_locks(new_lock):
+    def take_turns(end):
+        grants = []
+        while time.monotonic() < end:
+            with new_lock():
+                grants.append(time.monotonic())
+        return grants
+
+    return take_turns
+
+
 def in_a_task(lock):
+    # One loop for all calls, because redis-py's connections belong to it.
+    loop = asyncio.new_event_loop()
+
     async def take_turns(end):
         grants = []
         while time.monotonic() < end:
@@ -44,7 +62,7 @@ def in_a_task(lock):
                 grants.append(time.monotonic())
         return grants
 
-    return lambda end: asyncio.run(take_turns(end))
+    return lambda end: loop.run_until_complete(take_turns(end))
 
 
 # Each connects, and returns a function that takes turns until a time and lists its grants.
@@ -53,8 +71,11 @@ CONTENDERS = {
     "Tenure, fair queue": lambda url, name: in_a_thread(
         tenure.connect(f"{url}?queue=fair").lock(name, ttl=TTL)
     ),
-    "Tenure, asyncio": lambda url, name: in_a_task(tenure.connect(url).lock(name, ttl=TTL)),
+    OURS_NEW: lambda url, name: with_new_locks(partial(tenure.connect(url).lock, name, ttl=TTL)),
+    OURS_ASYNC: lambda url, name: in_a_task(tenure.connect(url).lock(name, ttl=TTL)),
     PEERS[0]: lambda url, name: in_a_thread(redis.from_url(url).lock(name, timeout=TTL)),
+    PEER_NEW: lambda url, name: with_new_locks(partial(redis.from_url(url).lock, name, TTL)),
+    PEER_ASYNC: lambda url, name: in_a_task(redis.asyncio.from_url(url).lock(name, timeout=TTL)),
     PEERS[1]: lambda url, name: in_a_thread(redis_lock.Lock(redis.from_url(url), name, TTL)),
 }
 
@@ -81,7 +102,7 @@ def holders(contender, url, processes, seconds):
     return [who for _, who in sorted(grants)]
 
 
-def main(url, rounds="5", seconds="2"):
+def main(url, rounds="5", seconds="1"):
     rounds, seconds = int(rounds), float(seconds)
     samples = {contender: ([], []) for contender in CONTENDERS}
     for _ in range(rounds):
@@ -99,11 +120,15 @@ def main(url, rounds="5", seconds="2"):
         cells = [f"{figure:.0f} | {figure / peer:.2f}" for figure, peer in zip(figures, best)]
         print(f"| {name} | {' | '.join(cells)} |")
     pairs, hand_offs = (figure / peer for figure, peer in zip(medians[OURS], best))
+    new = medians[OURS_NEW][0] / medians[PEER_NEW][0]
+    in_asyncio = medians[OURS_ASYNC][0] / medians[PEER_ASYNC][0]
     aims = [
-        ("Pairs/s", pairs, "more than 1", pairs > 1),
-        ("Hand-offs/s", hand_offs, "at least 1.5", hand_offs >= 1.5),
+        ("Pairs/s, of the faster peer's", pairs, "more than 1", pairs > 1),
+        ("Hand-offs/s, of the faster peer's", hand_offs, "at least 1.5", hand_offs >= 1.5),
+        ("Pairs/s with a new lock for each block, of redis-py's", new, "at least 1.2", new >= 1.2),
+        ("Pairs/s in asyncio, of redis-py's", in_asyncio, "at least 1", in_asyncio >= 1),
     ]
-    print("\n| Tenure, of the faster peer | measured | aim | |\n|---|---|---|---|")
+    print("\n| Tenure | measured | aim | |\n|---|---|---|---|")
     for what, ratio, aim, met in aims:
         print(f"| {what} | {ratio:.2f} | {aim} | {'met' if met else 'missed'} |")
     return all(met for *_, met in aims)

@@ -116,6 +116,20 @@ def test_a_forked_child_leaves_the_parents_lease_alone_and_takes_its_own(address
     assert output_of(source, address, name) == ["True", *child, *parent]
 
 
+def test_a_forked_child_does_not_wait_for_the_local_place_of_its_parents_permit(redis_url, name):
+    source = """
+        permits = store.semaphore(name, 1)
+        held = permits.acquire()
+        if os.fork():
+            held.release()
+            assert os.wait()[1] == 0
+        else:
+            with permits as permit:
+                print(permit.held)
+    """
+    assert output_of(source, redis_url, name) == ["True"]
+
+
 def test_a_forked_child_does_not_renew_the_lease_of_a_dead_parent(redis_store, redis_url, name):
     source = """
         lease = store.lock(name, ttl=2).acquire()

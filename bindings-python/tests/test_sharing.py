@@ -82,9 +82,9 @@ def test_a_store_without_a_shared_mode_needs_slots_only(redlock_url, name):
         assert is_free(store, name)
 
 
-@pytest.mark.parametrize("limit", [0, -1, 65, 2**70])
+@pytest.mark.parametrize("limit", [0, -1, 129, 2**70])
 def test_a_limit_out_of_range_is_refused(memory, limit):
-    with pytest.raises(tenure.InvalidArgument, match="64"):
+    with pytest.raises(tenure.InvalidArgument, match="128"):
         memory.semaphore("exports", limit)
 
 

@@ -48,6 +48,7 @@ class Canceller:
     def forget(self, task: asyncio.Task[Any]) -> None:
         self.task = None
         self.unwatch()
+        self.lost.cancel()  # The release would otherwise wake a thread for nothing.
         task.remove_done_callback(self.forget)
 
     def stop(self) -> bool:

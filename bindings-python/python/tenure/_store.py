@@ -49,7 +49,8 @@ def connect(address: Address, *, lazy: bool = False) -> Store:
     text = _text(address)
     if not lazy:
         return Store(Connection(text, request(_native.connect(text))))
-    if text.startswith(("./", "../")):  # The working directory may change before the first use.
+    # The working directory may change before the first use.
+    if text.startswith(("./", "../", os.curdir + os.sep, os.pardir + os.sep)):
         text = os.path.join(os.getcwd(), text)
     return Store(Connection(text))
 

@@ -121,6 +121,15 @@ def watch_in_loop(
     return watch(operation, schedule)
 
 
+def _unpatched_pair() -> tuple[_socket.socket, _socket.socket]:
+    """Return sockets of `_socket`, which gevent does not patch. Its own work in one thread only."""
+    if hasattr(_socket, "socketpair"):
+        return _socket.socketpair()
+    # Windows has no such system call, and `socket` emulates it.
+    one, other = socket.socketpair()
+    return _socket.socket(fileno=one.detach()), _socket.socket(fileno=other.detach())
+
+
 class _Dispatcher:
     """The watches of one process, and the thread that advances them."""
 
@@ -129,8 +138,7 @@ class _Dispatcher:
         self.keys = itertools.count()
         self.watches: dict[int, tuple[Operation[Any], Callable[[], None]]] = {}
         self.for_workers = is_gevent_worker()
-        # gevent does not patch `_socket`. Its own sockets work in one thread only.
-        self.reader, writer = (_socket if self.for_workers else socket).socketpair()
+        self.reader, writer = _unpatched_pair() if self.for_workers else socket.socketpair()
         self.reader.settimeout(None)  # whatever `socket.setdefaulttimeout` says
         writer.setblocking(False)
         self.mailbox = _native.Mailbox(writer.detach())
