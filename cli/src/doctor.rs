@@ -2,18 +2,19 @@ use std::{fmt, time::Duration};
 
 use nix::time::{ClockId, clock_getres, clock_gettime};
 use serde_json::json;
-use tenure::{Clock, ErrorKind, Finding, LockName, Store, SystemClock};
+use tenure::{Clock, ErrorKind, Finding, Guarantees, LockName, Store, SystemClock, Tenancy};
 use tokio::time::sleep;
 
 use crate::{
     args,
     exit::Failure,
     output::{json_line, print, visible},
+    platform::clocks::{AWAKE, LEASES, LEASES_NAME},
     store::Address,
 };
 
-/// Looks at this name to measure the round trip. Looking creates nothing, and a Redis user with the
-/// least rights may read only keys under `__tenure:`.
+/// The name that is read to measure the round trip. Reading creates nothing, and a Redis user
+/// with the least rights may read only keys under `__tenure:`.
 const PROBE: &str = "__tenure:1:doctor";
 /// The layout of the keys, tables and files that this version writes; see the changelog.
 const STORAGE_FORMAT: u32 = 2;
@@ -22,7 +23,7 @@ const ROUND_TRIPS: usize = 15;
 /// Long enough to see a clock that is being slewed or was set; short enough to wait for.
 const CLOCK_WATCH: Duration = Duration::from_millis(250);
 
-/// Says what a lock in a store is worth.
+/// Prints a store's guarantees and warnings. The JSON values are stable, and the text is not.
 pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     let address = Address::of(args.store.into())?;
     address.check_creation()?;
@@ -53,12 +54,19 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         });
         json_line(&object)
     } else {
-        let sharing = guarantees.sharing;
+        let Guarantees { sharing, fencing, failover, fairness, findings, .. } = guarantees;
+        let expiry = match guarantees.tenancy {
+            Tenancy::Term => "a lock expires after its TTL, unless it is renewed",
+            Tenancy::Session => "no TTL; a lock lasts as long as its session",
+            _ => "unknown",
+        };
+        let warnings: String = findings.iter().map(|it| format!("warning:  {it}\n")).collect();
         let (round_trip, scope) = (micros(round_trip), scope_line(&*store));
         format!(
-            "store:    {address}\n{scope}sharing:  {sharing}\n{guarantees}\n\
-             look:     {round_trip} µs (median of {ROUND_TRIPS})\nclock:    {clock}\n\
-             client:   {VERSION}, storage format {STORAGE_FORMAT}\n"
+            "store:    {address}\n{scope}sharing:  {sharing}\nfencing:  {fencing}\n\
+             expiry:   {expiry}\nfailover: {failover}\nfairness: {fairness}\n\
+             latency:  {round_trip} µs to read a lock (median of {ROUND_TRIPS})\n\
+             clock:    {clock}\nclient:   {VERSION}, storage format {STORAGE_FORMAT}\n{warnings}"
         )
     };
     print(text.as_bytes())
@@ -100,11 +108,8 @@ struct ClockReading {
 impl ClockReading {
     async fn take() -> nix::Result<Self> {
         let read = |clock| clock_gettime(clock).map(Duration::from);
-        let pair = || {
-            Ok::<_, nix::Error>((read(ClockId::CLOCK_BOOTTIME)?, read(ClockId::CLOCK_REALTIME)?))
-        };
-        let suspended =
-            read(ClockId::CLOCK_BOOTTIME)?.saturating_sub(read(ClockId::CLOCK_MONOTONIC)?);
+        let pair = || Ok::<_, nix::Error>((read(LEASES)?, read(ClockId::CLOCK_REALTIME)?));
+        let suspended = read(LEASES)?.saturating_sub(read(AWAKE)?);
         let (boot, wall) = pair()?;
         sleep(CLOCK_WATCH).await;
         let (boot_after, wall_after) = pair()?;
@@ -112,7 +117,7 @@ impl ClockReading {
         let wall_nanos = nanos(wall_after) - nanos(wall);
         let ppm = (wall_nanos - boot_nanos) * 1_000_000 / boot_nanos.max(1);
         Ok(Self {
-            resolution: clock_getres(ClockId::CLOCK_BOOTTIME)?.into(),
+            resolution: clock_getres(LEASES)?.into(),
             // Two readings are never of the same instant.
             suspended: if suspended > Duration::from_millis(1) {
                 suspended
@@ -130,9 +135,9 @@ impl fmt::Display for ClockReading {
         let suspended = suspended.as_secs();
         write!(
             f,
-            "CLOCK_BOOTTIME, counts suspend ({suspended} s so far), resolution {resolution:?}; "
+            "{LEASES_NAME}, includes suspend ({suspended} s so far), resolution {resolution:?}; "
         )?;
-        write!(f, "the wall clock goes {wall_ppm:+} ppm beside it")
+        write!(f, "wall clock drift {wall_ppm:+} ppm")
     }
 }
 

@@ -12,7 +12,6 @@ mod exit;
 mod fence;
 mod holders;
 mod home;
-mod init;
 mod leader;
 mod limits;
 mod list;
@@ -20,6 +19,9 @@ mod manual;
 mod notes;
 mod output;
 mod period;
+mod platform;
+#[cfg(test)]
+mod reference;
 mod run;
 mod secrets;
 mod seen;
@@ -46,7 +48,7 @@ fn main() -> ExitCode {
     let _as_ever = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
     limits::prepare();
     // SAFETY: no thread has been started yet.
-    let code = match unsafe { init::serve() } {
+    let code = match unsafe { platform::serve_as_init() } {
         Ok(Some(code)) => code,
         Ok(None) if env::args_os().next().is_some_and(|name| name == args::WATCHDOG) => {
             perform(run::watchdog::main)

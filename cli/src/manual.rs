@@ -24,15 +24,7 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
             Failure::usage(format_args!("tenure has no command {name:?}"))
         })?,
     };
-    let sections = match command {
-        Some("run") => notes::RUN,
-        Some("acquire" | "extend" | "release") => notes::TICKETS,
-        Some("elect") => notes::ELECT,
-        Some("list") => notes::LIST,
-        Some("break") => notes::BREAK,
-        Some("period") => notes::PERIOD,
-        Some(_) | None => &[],
-    };
+    let sections = command.map(notes::of).unwrap_or_default();
     let mut text = Vec::new();
     // The sections are in the page's help as well, as one text.
     Man::new(page.after_long_help(None))

@@ -1,7 +1,20 @@
-//! What the help and the man page say besides the options.
+//! What the help, the man pages and the manual's reference say besides the options.
 
 /// A heading and its text, of at most 72 columns, for a man page.
 pub(crate) type Section = (&'static str, &'static str);
+
+/// Returns the sections about a command of `tenure`.
+pub(crate) fn of(command: &str) -> &'static [Section] {
+    match command {
+        "run" => RUN,
+        "acquire" | "extend" | "release" => TICKETS,
+        "elect" => ELECT,
+        "list" => LIST,
+        "break" => BREAK,
+        "period" => PERIOD,
+        _ => &[],
+    }
+}
 
 /// The sections as the end of a help text.
 pub(crate) fn text(sections: &[Section]) -> String {
@@ -44,7 +57,10 @@ are the bounds of the period, written as 2030-01-31T03:00:00Z.
 
 As with flock(1), the lock is held until every process that the command
 started has ended, unless you give --close. Locks are not re-entrant: a
-nested run that needs the same lock fails at once.",
+nested run that needs the same lock fails at once.
+
+On macOS, a process that leaves the command's process group is neither
+waited for nor stopped.",
     ),
     (
         "Durations",
@@ -77,7 +93,7 @@ Make it shorter than cron's interval, or every second run is skipped.",
         "Cron expressions",
         "\
 Five fields as in crontab(5): minute, hour, day of month, month and day
-of week, as in '30 6 * * mon-fri'. Or @hourly, @daily, @weekly, @monthly
+of week, as in `30 6 * * mon-fri`. Or @hourly, @daily, @weekly, @monthly
 or @yearly. A period runs from one firing to the next.
 
 Local times that a clock change skips fire once, at the change. A
@@ -130,7 +146,7 @@ tenure also reaps orphaned processes.",
         "Differences from flock(1)",
         "\
 NAME is not a file, and descriptors cannot be locked, so there is no -u
-and no -F. The exit code for a held lock is 75; -E 1 gives flock's.",
+and no -F. The exit code for a held lock is 75; `-E 1` gives flock's.",
     ),
     (
         "Exit status",
@@ -276,8 +292,8 @@ tenure release < ticket",
     (
         "Tickets",
         "\
-A ticket is a secret, so it is never an argument. It does not contain
-the store's URL: name the same store in each command. Tickets work on
+A ticket is a secret, so it is never an argument. It has no password,
+and selects no store: name the same one in each command. Tickets work on
 Redis (not RedLock), SQLite, and the lease tables of PostgreSQL, MySQL
 and SQL Server.
 
@@ -309,7 +325,8 @@ or to its end if the job has run in it:
 tenure period show nightly
 tenure period reset nightly --until 2030-01-31T00:00:00Z
 
-A time within a period is ambiguous: older releases skip that period.",
+Avoid a time within a period: --once-per would run that period, and
+--schedule would skip it.",
     ),
     (
         "Repeating a finished period",

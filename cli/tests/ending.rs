@@ -7,9 +7,11 @@ use std::{
     thread,
 };
 
-use crate::support::{Home, Running, boottime_ms, exists, until_gone};
+use crate::support::{
+    FOLLOWS_DESCENDANTS, Home, Running, SETSID, boottime_ms, exists, program, until_gone,
+};
 use nix::{
-    fcntl::{FcntlArg, fcntl},
+    fcntl::{FcntlArg, OFlag, fcntl},
     sys::{
         signal::{Signal, kill},
         wait::{WaitPidFlag, WaitStatus, waitpid},
@@ -17,9 +19,12 @@ use nix::{
     unistd::Pid,
 };
 
-/// Prints the process ids of itself, a child and a grandchild in a session of its own; then sleeps.
-const FAMILY: &str = "sleep 1000 & echo $!; \
-    setsid sh -c 'echo $$; sleep 1000' & wait_for_it=$!; echo $$; wait";
+/// Prints the process ids of itself, a child and a grandchild that uses [`SETSID`]; then sleeps.
+fn family_script() -> String {
+    format!(
+        "sleep 1000 & echo $!; {SETSID} sh -c 'echo $$; sleep 1000' & wait_for_it=$!; echo $$; wait"
+    )
+}
 
 fn family(run: &mut Running) -> Vec<String> {
     (0..3).map(|_| run.line()).collect()
@@ -34,7 +39,7 @@ fn check(pids: &[String]) -> String {
 #[test]
 fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     let home = Home::new();
-    let mut holder = home.start(["run", "n", "--", "sh", "-c", FAMILY]);
+    let mut holder = home.start(["run", "n", "--", "sh", "-c", &family_script()]);
     let pids = family(&mut holder);
     let mut next = home.start(["run", "n", "--", "sh", "-c", &check(&pids)]);
     next.tells("waiting for");
@@ -43,7 +48,11 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     holder.signal(Signal::SIGKILL);
     assert_eq!(next.line(), "held");
     let took = boottime_ms() - killed;
-    assert!(took < 500, "the next holder had to wait for {took} ms");
+    // A process group is gone only once process 1 has reaped its orphans.
+    assert!(
+        took < if FOLLOWS_DESCENDANTS { 500 } else { 30_000 },
+        "the next holder had to wait for {took} ms"
+    );
     assert_eq!(next.code(), 0);
 
     let token = home.output(["run", "n", "--", "sh", "-c", "echo $TENURE_TOKEN"]);
@@ -51,6 +60,7 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: reads /proc")]
 fn the_watchdog_has_the_lock_open_and_the_command_has_not() {
     let home = Home::new();
     let list = "readlink /proc/$PPID/fd/*; echo; readlink /proc/$$/fd/*";
@@ -64,7 +74,7 @@ fn the_watchdog_has_the_lock_open_and_the_command_has_not() {
 fn a_watchdog_that_is_killed_or_stopped_takes_the_command_with_it() {
     for signal in [Signal::SIGKILL, Signal::SIGSTOP] {
         let home = Home::new();
-        let script = format!("echo $PPID; {FAMILY}");
+        let script = format!("echo $PPID; {}", family_script());
         let mut holder = home.start(["run", "n", "--", "sh", "-c", &script]);
         let watchdog = holder.line();
         let pids = family(&mut holder);
@@ -85,6 +95,19 @@ fn a_watchdog_that_is_killed_or_stopped_takes_the_command_with_it() {
 }
 
 #[test]
+fn a_child_from_before_the_run_survives_a_killed_watchdog() {
+    let home = Home::new();
+    let line =
+        "sleep 1000 >/dev/null 2>&1 & echo $!; exec tenure run n -c 'echo $PPID; exec sleep 1000'";
+    let mut holder = Running::of(&mut home.shell(line));
+    let (earlier, watchdog) = (holder.line(), holder.line());
+    kill(Pid::from_raw(watchdog.parse().unwrap()), Signal::SIGKILL).unwrap();
+    assert_eq!(holder.code(), 71);
+    assert!(exists(&earlier));
+    kill(Pid::from_raw(earlier.parse().unwrap()), Signal::SIGKILL).unwrap();
+}
+
+#[test]
 fn both_killed_at_once_still_end_the_command() {
     let home = Home::new();
     let script = "echo $PPID; echo $$; exec sleep 1000";
@@ -99,10 +122,14 @@ fn both_killed_at_once_still_end_the_command() {
 }
 
 #[test]
+#[cfg_attr(
+    any(not(target_os = "linux"), tenure_portable),
+    ignore = "needs Linux: the inner job is in another process group"
+)]
 fn a_run_within_a_run_ends_with_it() {
     let home = Home::new();
-    let tenure = env!("CARGO_BIN_EXE_tenure");
-    let inner = [tenure, "run", "inner", "--", "sh", "-c", FAMILY];
+    let (tenure, script) = (program(), family_script());
+    let inner = [tenure.to_str().unwrap(), "run", "inner", "--", "sh", "-c", &script];
     let mut outer = home.start(["run", "outer", "--"].iter().chain(&inner));
     let pids = family(&mut outer);
     outer.signal(Signal::SIGKILL);
@@ -115,7 +142,7 @@ fn a_run_within_a_run_ends_with_it() {
 #[test]
 fn a_signal_that_is_ignored_stays_ignored() {
     let home = Home::new();
-    let tenure = env!("CARGO_BIN_EXE_tenure");
+    let tenure = program().display().to_string();
     let script = format!("trap '' HUP; exec {tenure} run n -- sh -c 'kill -HUP $$; echo survived'");
     let mut command = Command::new("sh");
     command.env("XDG_STATE_HOME", home.folder.path()).args(["-c", &script]);
@@ -171,7 +198,7 @@ fn a_lost_lock_stops_the_command() {
 #[test]
 fn a_command_that_does_not_listen_is_killed() {
     let home = Home::new();
-    let script = format!("trap '' TERM; {FAMILY}");
+    let script = format!("trap '' TERM; {}", family_script());
     let mut holder = home.start(["run", "--ttl", "15s", "n", "--", "sh", "-c", &script]);
     let pids = family(&mut holder);
     std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
@@ -184,7 +211,8 @@ fn a_command_that_does_not_listen_is_killed() {
 #[test]
 fn what_the_command_left_behind_gets_the_signals() {
     let home = Home::new();
-    let mut run = home.start(["run", "n", "--", "sh", "-c", "setsid sleep 1000 & exit 5"]);
+    let mut run =
+        home.start(["run", "n", "--", "sh", "-c", &format!("{SETSID} sleep 1000 & exit 5")]);
     run.tells("still runs");
     run.signal(Signal::SIGTERM);
     assert_eq!(run.code(), 5);
@@ -204,11 +232,12 @@ fn what_has_ended_is_waited_for_beside_what_lives_on() {
 fn nothing_waits_for_a_standard_error_that_nobody_reads() {
     let home = Home::new();
     let (_unread, mut pipe) = std::io::pipe().unwrap();
-    let size = fcntl(&pipe, FcntlArg::F_GETPIPE_SZ).unwrap();
-    pipe.write_all(&vec![0; usize::try_from(size).unwrap()]).unwrap();
+    fcntl(&pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).unwrap();
+    while pipe.write(&[0]).is_ok() {}
+    fcntl(&pipe, FcntlArg::F_SETFL(OFlag::empty())).unwrap();
     let mut command = Command::new("sh");
     let script = "exec \"$0\" run --json n -- echo run 2>&0 </dev/null";
-    command.args(["-c", script, env!("CARGO_BIN_EXE_tenure")]).stdin(pipe);
+    command.args(["-c", script]).arg(program()).stdin(pipe);
     command.env("XDG_STATE_HOME", home.folder.path());
     assert_eq!(Running::of(&mut command).line(), "run");
 }

@@ -30,11 +30,13 @@ fn status_tells_who_holds_a_lock() {
 fn doctor_tells_what_a_lock_is_worth() {
     let home = Home::new();
     let told = stdout(&home.output(["doctor"]));
-    for word in ["file store", "fencing:", "a session, no term", "CLOCK_BOOTTIME", "µs"] {
+    let clock = if cfg!(target_os = "linux") { "CLOCK_BOOTTIME" } else { "CLOCK_MONOTONIC" };
+    for word in ["file store", "fencing:", "expiry:   no TTL", clock, "µs to read a lock"] {
         assert!(told.contains(word), "{word} is not in {told}");
     }
     let json: Value = serde_json::from_slice(&home.output(["doctor", "--json"]).stdout).unwrap();
     assert!(told.contains("storage format 2") && json["storage_format"] == 2, "{told}{json}");
+    assert_eq!(json["tenancy"], "a session, no term");
     assert!(json["round_trip_us"].is_u64(), "{json}");
     assert!(json["clock"]["resolution_ns"].is_u64(), "{json}");
 }

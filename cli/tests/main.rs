@@ -5,6 +5,8 @@ mod elect;
 mod ending;
 mod look;
 mod options;
+#[cfg(any(not(target_os = "linux"), tenure_portable))]
+mod process_group;
 mod released;
 mod run;
 mod secrets;

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
-use crate::support::{Home, stderr, stdout};
+use crate::support::{Home, SETSID, program, stderr, stdout};
 
 #[test]
 fn the_command_sees_the_name_and_a_token_that_rises() {
@@ -21,7 +21,8 @@ fn the_command_does_not_see_the_store() {
     // What names no store in there must not get this machine's own, where every token is welcome.
     let script = "env; \"$0\" fence admit data; echo $?";
     let output = home
-        .tenure(["run", "nightly", "--", "sh", "-c", script, env!("CARGO_BIN_EXE_tenure")])
+        .tenure(["run", "nightly", "--", "sh", "-c", script])
+        .arg(program())
         .env("TENURE_STORE", format!("file://{}", folder.display()))
         .output()
         .unwrap();
@@ -37,7 +38,8 @@ fn the_command_does_not_see_the_store() {
 #[test]
 fn the_command_inherits_no_descriptor() {
     let home = Home::new();
-    let list = ["sh", "-c", "ls /proc/$$/fd"];
+    let folder = if cfg!(target_os = "linux") { "ls /proc/$$/fd" } else { "ls /dev/fd" };
+    let list = ["sh", "-c", folder];
     let mut plain = std::process::Command::new(list[0]);
     let plain = plain.args(&list[1..]).stdin(std::process::Stdio::null()).output().unwrap();
     let output = home.output(["run", "nightly", "--"].iter().chain(&list));
@@ -64,6 +66,7 @@ fn the_exit_code_is_the_commands_own() {
     assert_eq!(code("exit 255"), Some(255));
     assert_eq!(code("kill -TERM $$"), Some(143));
     assert_eq!(code("kill -KILL $$"), Some(137));
+    #[cfg(target_os = "linux")]
     assert_eq!(code("kill -34 $$"), Some(128 + 34), "a signal that has no name");
 }
 
@@ -124,7 +127,7 @@ fn a_process_left_in_the_background_keeps_the_lock() {
     let home = Home::new();
     let pipe = home.folder.path().join("pipe");
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let script = format!("setsid sh -c 'read line < {}; exit 9' & exit 5", pipe.display());
+    let script = format!("{SETSID} sh -c 'read line < {}; exit 9' & exit 5", pipe.display());
     let mut run = home.start(["run", "--quiet", "n", "--", "sh", "-c", &script]);
     run.tells("something that it started still runs");
     assert_eq!(home.output(["run", "-n", "n", "--", "true"]).status.code(), Some(75));
@@ -149,7 +152,7 @@ fn a_name_is_any_bytes() {
     for name in names {
         let name = OsString::from_vec(name.to_vec());
         let script = "printf %s \"$TENURE_NAME\"; exec \"$@\"";
-        let tenure = OsString::from(env!("CARGO_BIN_EXE_tenure"));
+        let tenure = program().into_os_string();
         let mut arguments: Vec<OsString> = vec!["run".into(), name.clone()];
         arguments.extend(["--", "sh", "-c", script, "sh"].map(OsString::from));
         arguments.extend([tenure, "status".into(), name.clone()]);

@@ -49,7 +49,8 @@ fn a_lock_outlasts_acquire_and_ends_with_release() {
 #[test]
 fn a_ticket_that_cannot_be_printed_gives_the_lock_back() {
     let home = Home::new();
-    for redirect in [">/dev/full", "1</dev/null", ">&-"] {
+    let full = cfg!(target_os = "linux").then_some(">/dev/full");
+    for redirect in full.into_iter().chain(["1</dev/null", ">&-"]) {
         expect(&home, &format!("tenure acquire -n --ttl 1h job {redirect}"), 71, "was released");
         expect(&home, "tenure status job", 0, "");
     }

@@ -302,7 +302,7 @@ pub(crate) struct Watchdog {
     #[arg(long)]
     pub(crate) close: bool,
 
-    /// A lock that the parent holds. Descendants read it from /proc
+    /// A lock that the parent holds. Descendants read it from the command line
     #[arg(long = "holds")]
     _holds: Vec<String>,
 

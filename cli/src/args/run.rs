@@ -98,7 +98,7 @@ pub(crate) struct Mode {
     #[arg(short, long, overrides_with_all = ["exclusive", "shared"])]
     pub(crate) shared: bool,
 
-    /// Let up to N holders run at once (1 to 64), but never beside an exclusive holder
+    /// Let up to N holders run at once (1 to 128), but never beside an exclusive holder
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=i64::from(MAX_LIMIT)),
           conflicts_with_all = ["exclusive", "shared"])]
     pub(crate) limit: Option<u8>,
@@ -116,7 +116,7 @@ pub(crate) struct Mode {
 #[derive(Args)]
 #[command(next_help_heading = "Scheduled jobs")]
 pub(crate) struct Schedule {
-    /// Run the command successfully once for each firing of this cron expression, such as '0 3 * * *'
+    /// Run the command successfully once for each firing of this cron expression, such as `0 3 * * *`
     ///
     /// It does not wait for the firing: cron or a timer starts tenure. A start belongs to the last firing,
     /// or to the next if that is at most 5 seconds away. If the command has already succeeded for that

@@ -23,9 +23,9 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 static STDOUT_WAS_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// Runs before Rust's runtime replaces a closed standard output with /dev/null.
-#[cfg(target_os = "linux")]
 #[used]
-#[unsafe(link_section = ".init_array")]
+#[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func"))]
+#[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
 static CHECK_STDOUT: extern "C" fn() = {
     extern "C" fn check() {
         // SAFETY: it only reads the flags of a descriptor, which need not be open.

@@ -7,28 +7,21 @@
 
 use std::{
     ffi::OsString,
-    fs, iter,
     os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
 };
 
-use nix::{
-    libc,
-    sys::{prctl, signal::Signal},
-    unistd::{Pid, getppid},
-};
+use nix::unistd::{Pid, getpid};
 use tenure::{Access, Store};
 
-use super::{descendants::parent_of, grant::Tokens, target::Target};
+use super::{grant::Tokens, target::Target};
 use crate::{
     args::WATCHDOG,
     holders::Holders,
+    platform::{self, Process},
     state::digest,
     store::{self, Address},
 };
-
-/// More ancestors than any real process has.
-const MAX_DEPTH: usize = 1_000;
 
 /// Why a wait depends on the caller itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,18 +120,8 @@ impl Place {
         let mut file = OsString::from(&target.name);
         file.push(".lock");
         let file = self.folder.as_ref()?.canonicalize().ok()?.join(file);
-        fs::read_dir("/proc/self/fd").ok()?.flatten().find_map(|entry| {
-            fs::read_link(entry.path()).ok().filter(|path| *path == file)?;
-            let descriptor = entry.file_name().to_str()?.parse().ok()?;
-            let info = fs::read_to_string(format!("/proc/self/fdinfo/{descriptor}")).ok()?;
-            let field = |name| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-            let inherited = i32::from_str_radix(field("flags:")?, 8).ok()? & libc::O_CLOEXEC == 0;
-            let lock = field("lock:").filter(|lock| lock.contains("FLOCK"))?;
-            let conflicts = lock.contains("WRITE")
-                || target.access == Access::Exclusive
-                || holders.waiting_writer.is_some();
-            (inherited && conflicts).then_some(descriptor)
-        })
+        let or_shared = target.access == Access::Exclusive || holders.waiting_writer.is_some();
+        platform::inherited_flock(&file, or_shared)
     }
 }
 
@@ -146,18 +129,25 @@ fn name_key(target: &Target) -> String {
     digest(b"", target.name.as_bytes())
 }
 
-fn watchdogs() -> impl Iterator<Item = Watchdog> {
-    let ancestors = iter::successors(Some(getppid()), |&pid| parent_of(pid));
-    ancestors.take(MAX_DEPTH).filter_map(|pid| {
-        let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
-        let mut words = line.split(|&byte| byte == 0).map(String::from_utf8_lossy);
-        words.next().filter(|program| program == WATCHDOG)?;
-        let options: Vec<_> = words.take_while(|word| word != "--").collect();
-        // With `--close` it waits only for the command itself, which alone has a parent-death signal.
-        let is_the_command =
-            pid == getppid() && prctl::get_pdeathsig() == Ok(Some(Signal::SIGKILL));
-        let waits = is_the_command || !options.iter().any(|option| option == "--close");
-        let marks = options.iter().filter_map(|option| option.strip_prefix("--holds="));
-        Some(Watchdog { holder: parent_of(pid)?, waits, marks: marks.map(str::to_owned).collect() })
-    })
+fn watchdogs() -> Vec<Watchdog> {
+    let mut watchdogs = Vec::new();
+    // `waiter` cannot end before the caller does: first the caller itself, then each enclosing run.
+    let (mut child, mut waiter) = (getpid(), getpid());
+    for Process { id, parent, arguments } in platform::ancestors() {
+        if arguments.first().is_some_and(|program| program == WATCHDOG) {
+            let options = || arguments.iter().take_while(|word| *word != "--");
+            // With `--close` it waits only for the command itself.
+            let is_the_command = child == getpid() && platform::is_the_command();
+            let is_followed = platform::is_in_job(waiter, child);
+            let waits = is_the_command || (is_followed && !options().any(|it| it == "--close"));
+            let marks = options().filter_map(|option| option.strip_prefix("--holds="));
+            let marks = marks.map(str::to_owned).collect();
+            watchdogs.push(Watchdog { holder: parent, waits, marks });
+            if waits {
+                waiter = parent;
+            }
+        }
+        child = id;
+    }
+    watchdogs
 }

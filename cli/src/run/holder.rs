@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     exit::{self, Failure},
-    secrets,
+    platform, secrets,
     seen::SeenToken,
     store::{self, Address},
     variables,
@@ -295,6 +295,9 @@ impl<'a> Holder<'a> {
         let briefing = self.briefing(grant, variables)?;
         if let Some(program) = command.words().first() {
             tracing::debug!("executing {:?}", secrets::redact(program));
+        }
+        if let Some(warning) = platform::limitation() {
+            self.report.advice(warning);
         }
         let keeper = Keeper::start(command.words(), briefing, leftovers, grace)
             .map_err(|error| Failure::system(format_args!("cannot start the watchdog: {error}")))?;

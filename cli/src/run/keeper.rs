@@ -1,30 +1,28 @@
 use std::{
-    collections::BTreeSet,
     env,
     ffi::OsString,
     io,
-    os::{
-        fd::{AsFd, AsRawFd, OwnedFd},
-        unix::process::CommandExt,
-    },
-    process::{Child, Command},
+    os::fd::{AsFd, AsRawFd, OwnedFd},
+    process::Child,
     time::Duration,
 };
 
 use nix::{
     errno::Errno,
     fcntl::{FcntlArg, FdFlag, fcntl},
-    sys::prctl,
-    unistd::{Pid, getpgrp, write},
+    unistd::{getpgrp, write},
 };
 use tokio::{io::AsyncReadExt, net::UnixStream};
 
 use super::{
-    descendants,
     terminal::Terminal,
-    wire::{Leftovers, Note, Order},
+    wire::{self, Leftovers, Note, Order},
 };
-use crate::{args::WATCHDOG, store, variables};
+use crate::{
+    args::WATCHDOG,
+    platform::{self, Orphans},
+    store, variables,
+};
 
 /// What the watchdog and the command are given.
 #[derive(Debug)]
@@ -42,8 +40,9 @@ pub(super) struct Briefing {
 pub(super) struct Keeper {
     watchdog: Child,
     control: UnixStream,
-    /// Children that this process had before it became `tenure`.
-    spared: BTreeSet<Pid>,
+    orphans: Orphans,
+    /// What has arrived of the watchdog's first message.
+    leader: Vec<u8>,
     terminal: Option<Terminal>,
 }
 
@@ -63,12 +62,10 @@ impl Keeper {
         leftovers: Leftovers,
         grace: Duration,
     ) -> io::Result<Self> {
-        let spared = descendants::children()?;
-        // If the watchdog dies, what it had started becomes ours to kill.
-        prctl::set_child_subreaper(true)?;
+        let mut watchdog = platform::own_command(WATCHDOG)?;
+        let orphans = Orphans::adopt()?;
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
-        let mut watchdog = Command::new("/proc/self/exe");
-        watchdog.arg0(WATCHDOG).arg("--control").arg(inherited(&theirs)?);
+        watchdog.arg("--control").arg(inherited(&theirs)?);
         for descriptor in &briefing.descriptors {
             watchdog.arg("--lock").arg(inherited(descriptor)?);
         }
@@ -86,7 +83,13 @@ impl Keeper {
         let watchdog = watchdog.spawn()?;
         ours.set_nonblocking(true)?;
         let control = UnixStream::from_std(ours)?;
-        Ok(Self { watchdog, control, spared, terminal: Terminal::of(getpgrp()) })
+        Ok(Self {
+            watchdog,
+            control,
+            orphans,
+            leader: Vec::new(),
+            terminal: Terminal::of(getpgrp()),
+        })
     }
 
     /// Does not wait: a watchdog that has left hundreds of orders unread does not do its work. One that is not
@@ -99,11 +102,10 @@ impl Keeper {
 
     /// What the watchdog has to say next; `None` if it is gone. Cancel-safe.
     pub(super) async fn note(&mut self) -> Option<Note> {
-        let mut byte = [0];
-        match self.control.read(&mut byte).await {
-            Ok(1) => Note::decode(byte[0]),
-            Ok(_) | Err(_) => None,
+        while self.leader.len() < wire::LEADER_SIZE {
+            self.leader.push(self.control.read_u8().await.ok()?);
         }
+        Note::decode(self.control.read_u8().await.ok()?)
     }
 
     /// Kills a watchdog that does not do its work.
@@ -115,14 +117,14 @@ impl Keeper {
     /// After the last note: blocks until the watchdog and all that it had started are gone. Tenure's
     /// thread renews the lease meanwhile, and the process limit may not allow another thread.
     pub(super) fn finish(self, done: bool) -> io::Result<End> {
-        let Self { mut watchdog, spared, terminal, control } = self;
+        let Self { mut watchdog, orphans, leader, terminal, control } = self;
         drop(control);
         if done && let Some(code) = watchdog.wait()?.code() {
             return Ok(End::Exited(u8::try_from(code).unwrap_or(u8::MAX)));
         }
         watchdog.kill()?;
         watchdog.wait()?;
-        descendants::kill_all(&spared)?;
+        orphans.kill(wire::decode_leader(&leader))?;
         if let Some(terminal) = terminal {
             let _background = terminal.reclaim();
         }
@@ -130,7 +132,7 @@ impl Keeper {
     }
 }
 
-/// Has `fd` survive an exec, under this number. Nothing but the watchdog is ever started.
+/// Has `fd` survive an exec, under this number. Only the watchdog is started while it is open.
 fn inherited(fd: &impl AsFd) -> io::Result<String> {
     let fd = fd.as_fd();
     fcntl(fd, FcntlArg::F_SETFD(FdFlag::empty()))?;

@@ -3,7 +3,6 @@
 pub(crate) mod acquire;
 mod ancestors;
 mod command;
-mod descendants;
 mod grant;
 mod holder;
 mod invocation;

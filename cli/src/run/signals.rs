@@ -1,8 +1,8 @@
 use std::{
-    fmt::Display,
-    fs,
     future::poll_fn,
     io,
+    mem::MaybeUninit,
+    ptr,
     task::{Context, Poll},
 };
 
@@ -35,10 +35,9 @@ impl Signals {
     /// Catches them from now on, but for those that `tenure` was told to ignore (`nohup`): the
     /// command inherits that.
     pub(super) fn catch() -> io::Result<Self> {
-        let ignored = mask("self", "SigIgn:");
         let streams = PASSED_ON
             .into_iter()
-            .filter(|number| ignored & (1 << (number - 1)) == 0)
+            .filter(|&number| !is_ignored(number))
             .map(|number| Ok((number, signal(SignalKind::from_raw(number))?)))
             .collect::<io::Result<_>>()?;
         Ok(Self { streams, farewell: None })
@@ -69,15 +68,21 @@ impl Signals {
     }
 }
 
-/// Returns whether `process`, an ID or `self`, has one of `signals` pending, unless it ignores that.
-pub(super) fn is_pending(process: impl Display, signals: impl IntoIterator<Item = i32>) -> bool {
-    let heeded = mask(&process, "ShdPnd:") & !mask(&process, "SigIgn:");
-    signals.into_iter().any(|number| heeded & (1 << (number - 1)) != 0)
+/// Returns whether one of `signals`, which this process blocks, is pending and not ignored.
+pub(super) fn is_pending(signals: impl IntoIterator<Item = i32>) -> bool {
+    let mut pending = MaybeUninit::zeroed();
+    // SAFETY: the pointer is valid for one write of a signal set.
+    unsafe { libc::sigpending(pending.as_mut_ptr()) };
+    // SAFETY: the set is initialised, with zeros if the call failed.
+    let is_member = |number| unsafe { libc::sigismember(pending.as_ptr(), number) } == 1;
+    signals.into_iter().any(|number| is_member(number) && !is_ignored(number))
 }
 
-/// Reads a set of signals from the status of `process`. It is empty if the system does not tell.
-fn mask(process: impl Display, field: &str) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix(field));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+fn is_ignored(number: i32) -> bool {
+    let mut action = MaybeUninit::<libc::sigaction>::zeroed();
+    // SAFETY: without a new action the call only writes the current one, and zeros are valid too.
+    unsafe {
+        libc::sigaction(number, ptr::null(), action.as_mut_ptr());
+        action.assume_init().sa_sigaction == libc::SIG_IGN
+    }
 }

@@ -37,7 +37,7 @@ impl Target {
         let lock_name = store::lock_name(&name)?;
         let lease = &request.lease;
         let builder = |ttl| {
-            let builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).term(ttl);
+            let builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).ttl(ttl);
             match lease.grace {
                 Some(grace) => builder.grace(grace),
                 None => builder,

@@ -1,8 +1,9 @@
 //! What `tenure run` and its watchdog say to each other over a socket pair.
 
+use nix::unistd::Pid;
 use tenure::Instant;
 
-/// When the command must be stopped. Both are readings of `CLOCK_BOOTTIME`; [`Instant::NEVER`] where
+/// When the command must be stopped. Both are readings of `SystemClock`; [`Instant::NEVER`] where
 /// the lease has no term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Limits {
@@ -65,7 +66,19 @@ impl Order {
     }
 }
 
-/// From the watchdog to `tenure run`: one byte each.
+/// The size of the watchdog's first message: the command's process ID, or zero if it did not start.
+pub(super) const LEADER_SIZE: usize = 4;
+
+pub(super) fn encode_leader(leader: Option<Pid>) -> [u8; LEADER_SIZE] {
+    leader.map_or(0, Pid::as_raw).to_le_bytes()
+}
+
+pub(super) fn decode_leader(bytes: &[u8]) -> Option<Pid> {
+    let id = i32::from_le_bytes(bytes.try_into().ok()?);
+    (id > 1).then(|| Pid::from_raw(id))
+}
+
+/// From the watchdog to `tenure run`, after its first message: one byte each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Note {

@@ -19,7 +19,6 @@ fn an_endless_wait_fails_and_says_why() {
         "tenure run n tenure run --limit 2 n echo RAN",
         "tenure run --limit 2 n tenure run n echo RAN",
         "tenure run --limit 2 n tenure run --limit 2 n tenure run --limit 2 n echo RAN",
-        "flock tenure/locks/n.lock tenure run n echo RAN",
     ] {
         let mut run = Running::of(&mut home.shell(line));
         run.tells("the wait would never end");
@@ -28,6 +27,23 @@ fn an_endless_wait_fails_and_says_why() {
 }
 
 #[test]
+#[cfg_attr(
+    any(not(target_os = "linux"), tenure_portable),
+    ignore = "needs Linux: finds the descriptor in /proc"
+)]
+fn an_inherited_flock_makes_the_wait_endless() {
+    let home = Home::new();
+    let line = "tenure run n true; flock tenure/locks/n.lock tenure run n echo RAN";
+    let mut run = Running::of(&mut home.shell(line));
+    run.tells("the wait would never end");
+    assert_eq!((run.rest(), run.code()), (vec![], 75));
+}
+
+#[test]
+#[cfg_attr(
+    any(not(target_os = "linux"), tenure_portable),
+    ignore = "needs Linux: the watchdog adopts the orphan"
+)]
 fn a_waiter_in_the_background_would_keep_the_lock_too() {
     let home = Home::new();
     let mut run = Running::of(&mut home.shell("tenure run n -c 'tenure run n echo RAN &'"));

@@ -224,10 +224,11 @@ fn a_schedule_runs_once_for_each_firing_and_only_it_tolerates_an_early_start() {
 #[test]
 fn a_record_beyond_two_more_firings_is_an_error() {
     // The period is that of 1 January 4000, and the next two end on the 3rd and the 4th.
-    for (record, code) in [("04T00:00:00", 0), ("04T00:00:01", 69)] {
+    const JANUARY_4: u64 = 64_060_848_000;
+    for (due, code) in [(JANUARY_4 - 1, 0), (JANUARY_4, 69)] {
         let home = Home::new();
         let line = format!(
-            "tenure run --once-per 1s --due @$(($(date -ud 4000-01-{record} +%s) - 1)) job true && \
+            "tenure run --once-per 1s --due @{due} job true && \
              tenure run -q --schedule @daily --due 4000-01-01T03:00Z job false"
         );
         let output = shell(&home, &line);

@@ -124,6 +124,7 @@ fn losing_one_of_several_locks_stops_the_command() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: reads /proc")]
 fn the_watchdog_keeps_every_lock_file_open() {
     let home = Home::new();
     for (options, files) in [("-s n", "1"), ("--limit 1 n", "2"), ("--also a --also b n", "3")] {

@@ -5,19 +5,20 @@ use nix::{
     unistd::Pid,
 };
 
-use crate::support::{Home, boottime_ms, exists, stderr, stdout, until_gone};
+use crate::support::{
+    FIND_TENURE, Home, SETSID, boottime_ms, exists, is_running, stderr, stdout, until_gone,
+};
 
 #[test]
 fn close_releases_the_lock_and_lets_a_daemon_live() {
     let home = Home::new();
-    for start in ["setsid sleep 100", "sleep 100"] {
-        let script = format!("{start} >/dev/null 2>&1 & echo $!; exit 5");
+    for start in [SETSID, ""] {
+        let script = format!("{start} sleep 100 >/dev/null 2>&1 & echo $!; exit 5");
         let output = home.output(["run", "-o", "n", "sh", "-c", &script]);
         assert_eq!((output.status.code(), stderr(&output)), (Some(5), String::new()));
         assert!(home.output(["run", "-n", "n", "true"]).status.success());
         let daemon = stdout(&output).trim().to_owned();
-        let stat = std::fs::read_to_string(format!("/proc/{daemon}/stat")).unwrap();
-        assert!(!stat.contains(") Z"), "{stat}");
+        assert!(is_running(&daemon));
         kill(Pid::from_raw(daemon.parse().unwrap()), Signal::SIGKILL).unwrap();
     }
 }
@@ -25,7 +26,7 @@ fn close_releases_the_lock_and_lets_a_daemon_live() {
 #[test]
 fn close_still_kills_everything_when_the_lock_is_lost() {
     let home = Home::new();
-    let script = "setsid sh -c 'trap \"\" TERM; echo $$; exec sleep 100' & wait";
+    let script = &format!("{SETSID} sh -c 'trap \"\" TERM; echo $$; exec sleep 100' & wait");
     let mut run = home.start(["run", "-o", "--grace", "3s", "n", "sh", "-c", script]);
     let daemon = run.line();
     std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
@@ -50,8 +51,7 @@ fn at_most_stops_a_hung_command_and_frees_the_lock() {
 #[test]
 fn the_watchdog_enforces_at_most_while_tenure_is_suspended() {
     let home = Home::new();
-    let script =
-        "read _ _ _ tenure _ < /proc/$PPID/stat; kill -STOP $tenure; echo $$; exec sleep 1000";
+    let script = &format!("{FIND_TENURE}; kill -STOP $tenure; echo $$; exec sleep 1000");
     let mut run = home.start(["run", "--json", "--at-most", "4s", "n", "sh", "-c", script]);
     until_gone(&run.line());
     run.signal(Signal::SIGCONT);

@@ -4,6 +4,7 @@
 #![allow(
     dead_code,
     unreachable_pub,
+    unexpected_cfgs,
     missing_debug_implementations,
     clippy::unwrap_used,
     clippy::unwrap_in_result,
@@ -29,9 +30,22 @@ use nix::{
 };
 use tempfile::TempDir;
 
-/// The command under test. Outside its own crate that is `TENURE`, or `tenure` in the target folder.
+/// Whether the command is built to follow a job's descendants, and not only its process group.
+pub const FOLLOWS_DESCENDANTS: bool = cfg!(all(target_os = "linux", not(tenure_portable)));
+
+/// Starts a process as far from the job as the command can still follow it.
+pub const SETSID: &str = if FOLLOWS_DESCENDANTS { "setsid" } else { "" };
+
+/// A job's shell command that sets `$tenure` to the process ID of `tenure run`.
+pub const FIND_TENURE: &str = if cfg!(target_os = "linux") {
+    "read _ _ _ tenure _ < /proc/$PPID/stat"
+} else {
+    "tenure=$(ps -o ppid= -p $PPID)"
+};
+
+/// The command under test: `TENURE`, or `tenure` in the target folder.
 pub fn program() -> PathBuf {
-    if let Some(own) = option_env!("CARGO_BIN_EXE_tenure") {
+    if let (Some(own), None) = (option_env!("CARGO_BIN_EXE_tenure"), env::var_os("TENURE")) {
         return own.into();
     }
     // A test runs from `target/PROFILE/deps`.
@@ -276,21 +290,34 @@ pub fn exists(pid: &str) -> bool {
 
 /// Returns when the process of that number runs no more. Whoever inherited it may not have noticed.
 pub fn until_gone(pid: &str) {
-    let dead = |stat: String| stat.rsplit(')').next().is_some_and(|rest| rest.starts_with(" Z"));
-    while !std::fs::read_to_string(format!("/proc/{pid}/stat")).map_or(true, dead) {
+    while is_running(pid) {
         thread::sleep(Duration::from_millis(1));
     }
 }
 
+/// Whether a process of that number is there, and is no zombie.
+pub fn is_running(pid: &str) -> bool {
+    let state = if cfg!(target_os = "linux") {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        stat.rsplit(')').next().unwrap().to_owned()
+    } else {
+        stdout(&Command::new("ps").args(["-o", "stat=", "-p", pid]).output().unwrap())
+    };
+    state.trim().chars().next().is_some_and(|state| state != 'Z')
+}
+
 /// A reading of the clock that leases are timed by, in milliseconds.
 pub fn boottime_ms() -> u64 {
-    let time = nix::time::clock_gettime(nix::time::ClockId::CLOCK_BOOTTIME).unwrap();
+    #[cfg(target_os = "linux")]
+    let time = nix::time::ClockId::CLOCK_BOOTTIME.now().unwrap();
+    #[cfg(not(target_os = "linux"))]
+    let time = nix::time::ClockId::CLOCK_MONOTONIC.now().unwrap();
     time.tv_sec().unsigned_abs() * 1_000 + time.tv_nsec().unsigned_abs() / 1_000_000
 }
 
 /// A leader's command that exits 7 and leaves three processes behind: one that handles TERM, one in
 /// another session, and one there that ignores TERM. Each prints its process id first.
-pub const LEAVES_CHILDREN: &str = r#"cd "$XDG_STATE_HOME"; mkfifo ready; exec 3<>ready
+const LEAVES_CHILDREN: &str = r#"cd "$XDG_STATE_HOME"; mkfifo ready; exec 3<>ready
     sh -c 'trap "echo TERM; exit" TERM; echo $$; echo >&3; while :; do sleep 0.05; done' &
     setsid sh -c 'echo $$; echo >&3; exec sleep 100' &
     setsid sh -c 'trap "" TERM; echo $$; echo >&3; exec sleep 100' &
@@ -303,7 +330,7 @@ pub fn check_leftovers_are_stopped(store: &[&str]) {
         let rest = ["--grace", "2s", "office", "--", "sh", "-c", script];
         home.start(["elect"].iter().chain(store).chain(&rest))
     };
-    let mut first = elect(LEAVES_CHILDREN);
+    let mut first = elect(&LEAVES_CHILDREN.replace("setsid", SETSID));
     let pids = [first.line(), first.line(), first.line()].join(" ");
     let mut next = elect(&format!("for p in {pids}; do kill -0 $p && echo alive; done; echo led"));
     assert_eq!(next.line(), "led");

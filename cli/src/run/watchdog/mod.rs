@@ -5,16 +5,14 @@
 //! of its own, with every signal blocked. It keeps the file store's lock open, and ends only after the
 //! command and, without `--close`, everything that the command has started.
 //!
-//! What remains: if it is stopped or killed at the same moment as `tenure run`, nobody is left to stop
-//! the command in time. Of a killed watchdog's command, the first process dies with it (the kernel
-//! sees to that); its children do not. A stopped watchdog that goes on kills them all.
+//! If it is stopped at the same moment as `tenure run`, nothing stops the command in time; when it
+//! continues, it kills the job. If both are killed, [`Job::enrol`] says what dies with them.
 
+mod leader;
 mod parent;
-mod wakeup;
 mod witness;
 
 use std::{
-    collections::BTreeSet,
     os::{
         fd::{AsFd, FromRawFd, OwnedFd, RawFd},
         unix::{net::UnixStream, process::ExitStatusExt},
@@ -25,20 +23,15 @@ use std::{
 };
 
 use nix::{
-    errno::Errno,
     fcntl::{FcntlArg, FdFlag, fcntl},
     libc,
-    sys::{
-        prctl,
-        signal::{SigSet, Signal, kill, killpg},
-        wait::{Id, WaitPidFlag, WaitStatus, waitid},
-    },
-    unistd::{Pid, getpgid, getpgrp, setpgid},
+    sys::signal::{SigSet, Signal},
+    unistd::{Pid, getpgrp, setpgid},
 };
 use tenure::{Clock, Instant, SystemClock};
 
 use super::{
-    command, descendants, quiet_standard_streams,
+    command, quiet_standard_streams,
     signals::TERMINATING,
     terminal::Terminal,
     wire::{Limits, Note, Order},
@@ -46,9 +39,10 @@ use super::{
 use crate::{
     args,
     exit::{self, Failure},
+    platform::{Job, Wakeup},
 };
+use leader::End;
 use parent::{Gone, Parent};
-use wakeup::Wakeup;
 use witness::Witness;
 
 /// Runs the watchdog until the command and all its descendants are gone. The command's exit code.
@@ -56,30 +50,35 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     // SAFETY: `tenure run` made these descriptors for this process, which has opened nothing yet.
     let adopt = |fd| unsafe { adopt(fd) };
     let control = UnixStream::from(adopt(args.control)?);
-    let _held_until_exit = args.lock.into_iter().map(adopt).collect::<Result<Vec<_>, _>>()?;
+    let _held_until_exit = args.lock.iter().copied().map(adopt).collect::<Result<Vec<_>, _>>()?;
+    let mut held = [&args.lock[..], &[args.control]].concat();
 
     let mask = SigSet::thread_get_mask().map_err(Failure::system)?;
     SigSet::all().thread_block().map_err(Failure::system)?;
     let terminal = Terminal::of(getpgrp()).map(Arc::new);
     setpgid(Pid::from_raw(0), Pid::from_raw(0)).map_err(Failure::system)?;
-    prctl::set_child_subreaper(true).map_err(Failure::system)?;
-    prctl::set_name(c"tenure-watchdog").map_err(Failure::system)?;
+    let job = Job::new(&held).map_err(Failure::system)?;
 
     let mut parent = Parent::new(control);
     // The command starts after the limits are known, and not at all if `tenure run` is gone.
     let limits = parent.first_limits()?;
     let wakeup = Wakeup::new().map_err(Failure::system)?;
-    let child = match command::spawn(&args.command, terminal.clone(), mask) {
+    let child = match command::spawn(&args.command, &job, terminal.clone(), mask) {
         Ok(child) => child,
         Err(failure) => {
+            job.dismiss();
+            parent.tell_leader(None);
             parent.tell(Note::Done);
             return Err(failure);
         }
     };
     let leader = Pid::from_raw(child.id().cast_signed());
+    parent.tell_leader(Some(leader));
     quiet_standard_streams();
-    let witness = terminal.as_ref().and_then(|_| Witness::start(leader));
-    let watched = Watched {
+    held.extend(job.private_descriptor());
+    let witness = terminal.as_ref().and_then(|_| Witness::start(leader, &held));
+    let mut watched = Watched {
+        job,
         child,
         leader,
         terminal,
@@ -87,14 +86,17 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         stop_leftovers: args.stop_leftovers.map(Duration::from_micros),
         close: args.close,
         state: State::Running,
+        ended: false,
         interrupted: false,
         signalled: false,
         witness,
     };
-    watched.attend(parent, &wakeup).map_err(|error| {
-        let _last_resort = descendants::kill_all(&BTreeSet::new());
-        Failure::system(error)
-    })
+    let code = watched.attend(&mut parent, &wakeup);
+    if code.is_err() {
+        let _last_resort = watched.kill();
+    }
+    watched.job.dismiss();
+    code.map_err(Failure::system)
 }
 
 /// # Safety
@@ -118,9 +120,9 @@ unsafe fn adopt(fd: RawFd) -> Result<OwnedFd, Failure> {
 }
 
 struct Watched {
+    job: Job,
     child: Child,
-    /// The command, and its process group. It is waited for last of all: until then nobody else can
-    /// get its number, and a signal to the group reaches the group.
+    /// The command, and its process group.
     leader: Pid,
     terminal: Option<Arc<Terminal>>,
     limits: Limits,
@@ -129,6 +131,8 @@ struct Watched {
     /// What the command leaves behind is left alone, unless it is already being stopped.
     close: bool,
     state: State,
+    /// The command itself has ended, and may have been reaped.
+    ended: bool,
     /// The command ended by an INT from its terminal.
     interrupted: bool,
     /// A termination signal has reached the command.
@@ -147,7 +151,7 @@ enum State {
 }
 
 impl Watched {
-    fn attend(mut self, mut parent: Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
+    fn attend(&mut self, parent: &mut Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
         loop {
             let now = SystemClock::default().now();
             if now >= self.limits.term_at.min(self.limits.kill_at) && self.state != State::Stopping
@@ -162,7 +166,8 @@ impl Watched {
                 State::Stopping => self.limits.kill_at,
                 State::Running | State::Ended => self.limits.term_at.min(self.limits.kill_at),
             };
-            wakeup.wait(next, parent.as_fd())?;
+            let look = self.job.look_interval().and_then(|interval| now.checked_add(interval));
+            wakeup.wait(next.min(look.unwrap_or(Instant::NEVER)), parent.as_fd())?;
 
             while let Some(order) = parent.next_order() {
                 match order {
@@ -170,7 +175,7 @@ impl Watched {
                     Err(Gone) => return self.kill(),
                 }
             }
-            if self.reap(&mut parent)? {
+            if self.reap(parent)? {
                 if self.interrupted {
                     parent.tell(Note::Interrupted);
                 }
@@ -219,41 +224,29 @@ impl Watched {
     }
 
     fn signal(&self, signal: Signal) {
-        // EPERM: all of the group belongs to another user. Nothing can be done about that.
-        let _beyond_us = killpg(self.leader, signal);
-        if self.state != State::Running {
-            // What the command has left behind may be in a group of its own.
-            let left = descendants::children().unwrap_or_default();
-            for child in left.into_iter().filter(|&child| getpgid(Some(child)) != Ok(self.leader)) {
-                let _beyond_us = kill(child, signal);
-            }
-        }
+        self.job.signal(self.leader, signal, self.state != State::Running);
     }
 
     /// Looks at the processes that have changed. Whether all are gone but the command itself, which
     /// has ended.
     fn reap(&mut self, parent: &mut Parent) -> std::io::Result<bool> {
-        let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-        let ended = match waitid(Id::Pid(self.leader), look) {
-            Ok(WaitStatus::StillAlive) => false,
-            Ok(WaitStatus::Signaled(_, Signal::SIGINT, _)) => {
-                self.interrupted |= self.has_terminal();
-                true
-            }
-            // EINVAL: it has ended by a signal that has no name.
-            Ok(_) | Err(Errno::EINVAL) => true,
-            Err(error) => return Err(error.into()),
-        };
+        if !self.ended
+            && let Some(end) = leader::end(self.leader)?
+        {
+            self.ended = true;
+            self.interrupted = end == End::Interrupted && self.has_terminal();
+        }
+        let ended = self.ended;
         if ended {
             self.signalled |= self.witness.take().is_some_and(Witness::dismiss);
         } else {
             self.notice_suspension(parent);
         }
-        let left = descendants::reap_except(self.leader)?;
+        let left = self.job.has_leftovers(&mut self.child, ended)?;
         if ended && self.close && self.state == State::Running {
             return Ok(true);
         }
-        if ended && left && self.state == State::Running {
+        if left && self.state == State::Running {
             self.state = State::Ended;
             self.take_terminal_back();
             parent.tell(Note::Leftovers);
@@ -268,9 +261,8 @@ impl Watched {
 
     /// The shell that started `tenure run` must see it stop when the command is stopped by ^Z.
     fn notice_suspension(&self, parent: &mut Parent) {
-        let look = WaitPidFlag::WSTOPPED | WaitPidFlag::WNOHANG;
         let from_terminal = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
-        if let Ok(WaitStatus::Stopped(_, signal)) = waitid(Id::Pid(self.leader), look)
+        if let Some(signal) = leader::stop_signal(self.leader)
             && from_terminal.contains(&signal)
         {
             let lend = |terminal: &Arc<Terminal>| terminal.lend_to(self.leader);
@@ -294,14 +286,15 @@ impl Watched {
         self.terminal.as_ref().is_some_and(|terminal| terminal.is_with(self.leader))
     }
 
-    fn kill(self) -> std::io::Result<u8> {
+    fn kill(&mut self) -> std::io::Result<u8> {
         self.signal(Signal::SIGKILL);
-        let code = self.finish()?;
-        descendants::kill_all(&BTreeSet::new())?;
-        Ok(code)
+        self.witness.take().map(Witness::dismiss);
+        let code = self.finish();
+        self.job.kill_leftovers(self.leader)?;
+        code
     }
 
-    fn finish(mut self) -> std::io::Result<u8> {
+    fn finish(&mut self) -> std::io::Result<u8> {
         let status = self.child.wait()?;
         self.take_terminal_back();
         Ok(code_of(status))

@@ -6,9 +6,11 @@ use std::{
     },
 };
 
+use nix::unistd::Pid;
+
 use crate::{
     exit::Failure,
-    run::wire::{Limits, Note, Order},
+    run::wire::{self, Limits, Note, Order},
 };
 
 /// `tenure run` is not there any more.
@@ -56,6 +58,11 @@ impl Parent {
                 Err(_) => return Some(Err(Gone)),
             }
         }
+    }
+
+    /// Sends the command's process ID, which comes before the first note.
+    pub(super) fn tell_leader(&mut self, leader: Option<Pid>) {
+        let _gone = self.control.write_all(&wire::encode_leader(leader));
     }
 
     pub(super) fn tell(&mut self, note: Note) {

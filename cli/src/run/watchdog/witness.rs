@@ -3,16 +3,19 @@
 //! A job may handle such a signal and exit 0, and must not be recorded as done. The watchdog blocks
 //! every signal, so one that it gets together with the job is still pending when the job has ended.
 
-use std::env;
+use std::{
+    env,
+    io::{self, PipeReader, PipeWriter, Read as _},
+    os::fd::RawFd,
+};
 
 use nix::{
     libc,
     sys::{
-        prctl,
         signal::{Signal, kill},
         wait::{WaitPidFlag, WaitStatus, waitpid},
     },
-    unistd::{ForkResult, Pid, fork, getpid, getppid, pause, setpgid},
+    unistd::{ForkResult, Pid, fork, setpgid},
 };
 
 use crate::{
@@ -22,45 +25,63 @@ use crate::{
 
 /// Returns whether a service manager, which signals every process, has told the job to end.
 pub(super) fn all_were_signalled() -> bool {
-    is_pending("self", TERMINATING)
+    is_pending(TERMINATING)
 }
 
 /// A process in the job's process group, which is all that a terminal signals. The watchdog cannot
 /// join that group itself, because a job may send it KILL or STOP.
-pub(super) struct Witness(Pid);
+pub(super) struct Witness {
+    process: Pid,
+    /// The process ends when this is closed.
+    pipe: PipeWriter,
+}
 
 impl Witness {
-    /// Starts one if the job is scheduled and the process limit allows it.
-    pub(super) fn start(group: Pid) -> Option<Self> {
+    /// Starts one if the job is scheduled and the resource limits allow it. It closes its copies of
+    /// the descriptors `held`, because the job can stop it.
+    pub(super) fn start(group: Pid, held: &[RawFd]) -> Option<Self> {
         env::var_os(variables::PERIOD_END)?;
-        let watchdog = getpid();
+        let (input, pipe) = io::pipe().ok()?;
         // SAFETY: the watchdog has one thread.
-        let ForkResult::Parent { child } = unsafe { fork() }.ok()? else { idle(watchdog) };
+        let ForkResult::Parent { child } = unsafe { fork() }.ok()? else {
+            drop(pipe);
+            for &fd in held {
+                // SAFETY: this process never returns to the descriptor's owner.
+                unsafe { libc::close(fd) };
+            }
+            report_at_end(input)
+        };
         let _job_has_left_its_group = setpgid(child, group);
-        Some(Self(child))
+        Some(Self { process: child, pipe })
     }
 
     /// Ends the process, and returns whether the terminal has told the job to end.
     pub(super) fn dismiss(self) -> bool {
-        if waitpid(self.0, Some(WaitPidFlag::WNOHANG)) != Ok(WaitStatus::StillAlive) {
+        let Self { process, pipe } = self;
+        if waitpid(process, Some(WaitPidFlag::WNOHANG)) != Ok(WaitStatus::StillAlive) {
             return false;
         }
-        // No terminal sends TERM, but a job may send it to its own group: `trap 'kill 0' EXIT`.
-        let signalled =
-            is_pending(self.0, TERMINATING.into_iter().filter(|it| *it != libc::SIGTERM));
-        let _gone = kill(self.0, Signal::SIGKILL).and_then(|()| waitpid(self.0, None));
-        signalled
+        drop(pipe);
+        // The job may have stopped its whole group.
+        let _already_gone = kill(process, Signal::SIGCONT);
+        match waitpid(process, Some(WaitPidFlag::WUNTRACED)) {
+            Ok(WaitStatus::Exited(_, code)) => code == SIGNALLED,
+            Ok(WaitStatus::Stopped(..)) => {
+                let _gone = kill(process, Signal::SIGKILL).and_then(|()| waitpid(process, None));
+                false
+            }
+            _ => false,
+        }
     }
 }
 
-/// Waits, with every signal blocked, to be killed. It has the lock's descriptors, so it must not
-/// outlive the watchdog.
-fn idle(watchdog: Pid) -> ! {
-    if prctl::set_pdeathsig(Signal::SIGKILL).is_ok() {
-        while getppid() == watchdog {
-            pause();
-        }
-    }
+const SIGNALLED: i32 = 1;
+
+/// Waits, with every signal blocked, for the end of `input`. Exits with [`SIGNALLED`] or 0.
+fn report_at_end(mut input: PipeReader) -> ! {
+    let _closed = input.read_exact(&mut [0]);
+    // No terminal sends TERM, but a job may send it to its own group: `trap 'kill 0' EXIT`.
+    let signalled = is_pending(TERMINATING.into_iter().filter(|it| *it != libc::SIGTERM));
     // SAFETY: it runs no code of this process.
-    unsafe { libc::_exit(0) }
+    unsafe { libc::_exit(if signalled { SIGNALLED } else { 0 }) }
 }

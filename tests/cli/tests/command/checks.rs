@@ -37,7 +37,7 @@ pub(crate) fn serves(url: &str, fence: Fence) {
 
     let doctor = home.output(["doctor", url]);
     assert_eq!(doctor.status.code(), Some(0), "{url}: {}", stderr(&doctor));
-    for word in ["scope:", "fencing:", "tenancy:", "failover:", "fairness:"] {
+    for word in ["scope:", "fencing:", "expiry:", "failover:", "fairness:"] {
         assert!(stdout(&doctor).contains(word), "{}", stdout(&doctor));
     }
 

@@ -22,6 +22,11 @@ const BEATING: &str = "\
     trap 'read now _ </proc/uptime; echo TERM $now' TERM; \
     setsid bash -c \"trap '' TERM; beat\" & beat";
 
+/// [`BEATING`] with the grandchild in the command's process group.
+fn beating_in_one_group() -> String {
+    BEATING.replace("setsid ", "")
+}
+
 /// How long a busy machine's shell may take to notice TERM and to tell the time, in milliseconds.
 const SLOW_SHELL: u64 = 500;
 
@@ -63,10 +68,19 @@ fn a_command_may_take_longer_than_the_term() {
 
 #[test]
 fn a_silent_server_ends_the_command_by_the_deadline() {
+    check_silent_server(BEATING);
+}
+
+#[test]
+fn a_silent_server_ends_a_process_group_by_the_deadline() {
+    check_silent_server(&beating_in_one_group());
+}
+
+fn check_silent_server(beating: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "--json", "job"];
-    let mut holder = home.start(run(&server, &options, &["bash", "-c", BEATING]));
+    let mut holder = home.start(run(&server, &options, &["bash", "-c", beating]));
     holder.line();
     let silent = boottime_ms();
     server.freeze();
@@ -86,10 +100,19 @@ fn a_silent_server_ends_the_command_by_the_deadline() {
 
 #[test]
 fn a_stopped_tenure_does_not_outlive_its_lease() {
+    check_stopped_tenure(BEATING);
+}
+
+#[test]
+fn a_stopped_tenures_process_group_does_not_outlive_its_lease() {
+    check_stopped_tenure(&beating_in_one_group());
+}
+
+fn check_stopped_tenure(beating: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "job"];
-    let mut holder = home.start(run(&server, &options, &["bash", "-c", BEATING]));
+    let mut holder = home.start(run(&server, &options, &["bash", "-c", beating]));
     holder.line();
     let stopped = boottime_ms();
     holder.signal(Signal::SIGSTOP);
@@ -103,10 +126,19 @@ fn a_stopped_tenure_does_not_outlive_its_lease() {
 
 #[test]
 fn a_stopped_watchdog_is_replaced_by_tenure_itself() {
+    check_stopped_watchdog(BEATING);
+}
+
+#[test]
+fn a_stopped_watchdogs_process_group_is_killed_by_the_deadline() {
+    check_stopped_watchdog(&beating_in_one_group());
+}
+
+fn check_stopped_watchdog(beating: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "job"];
-    let script = format!("echo $PPID; {BEATING}");
+    let script = format!("echo $PPID; {beating}");
     let mut holder = home.start(run(&server, &options, &["bash", "-c", &script]));
     let watchdog = Pid::from_raw(holder.line().parse().unwrap());
     let silent = boottime_ms();
@@ -263,7 +295,7 @@ fn doctor_and_status_look_at_the_server() {
     let server = Server::start(&[]);
     let home = Home::new();
     let told = stdout(&home.output(["doctor", &server.url()]));
-    assert!(told.contains("a bounded term"), "{told}");
+    assert!(told.contains("expiry:   a lock expires after its TTL"), "{told}");
     let mut holder = home.start(run(&server, &["job"], &["sh", "-c", "echo held; sleep 1000"]));
     holder.line();
     let held = home.output(["status", "--json", "--store", &server.url(), "job"]);
@@ -295,7 +327,8 @@ fn doctor_shows_the_database_and_ignored_options() {
     let server = Server::start(&[]);
     let text = stdout(&Home::new().output(["doctor", &format!("{}/3?queu=fair", server.url())]));
     let scope = text.lines().find(|line| line.starts_with("scope:")).expect(&text);
-    assert!(scope.contains("database 3") && text.contains("`queu`"), "{text}");
+    assert!(scope.contains("database 3"), "{text}");
+    assert!(text.lines().any(|it| it.starts_with("warning:") && it.contains("`queu`")), "{text}");
 }
 
 /// The part of `cli/tests/compatibility.rs` that needs a server.

@@ -195,7 +195,7 @@ fn the_least_rights_on_mysql_serve_everything() {
 fn the_least_rights_on_redis_serve_everything() {
     let server = redis::start(&[]).unwrap();
     let acl = |line: &str| redis::cli(&server, &line.split(' ').collect::<Vec<_>>()).unwrap();
-    recipe("adapters/redis/README.md", "ACL SETUSER").lines().for_each(|line| drop(acl(line)));
+    recipe("docs/stores/redis.md", "ACL SETUSER").lines().for_each(|line| drop(acl(line)));
     let url = format!("redis://app:password@127.0.0.1:{}", server.port());
     serves_everything(&url, "lock:jobs", true);
     acl("ACL SETUSER app resetkeys ~jobs ~__tenure:1:token");

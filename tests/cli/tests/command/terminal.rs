@@ -1,8 +1,16 @@
 //! Job control on a terminal. Needs `bash` and `script`.
 
 use std::{
+    fs,
     io::Write as _,
     process::{Command, Stdio},
+    thread,
+    time::Duration,
+};
+
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
 };
 
 use crate::support::{Home, Running, program};
@@ -82,7 +90,7 @@ fn a_word_to_the_commands_terminal_suspends_nobody() {
         $TENURE run --ttl 900ms n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
     let mut terminal = on_a_terminal(&home, lines);
     assert_eq!(terminal.line().trim_end(), "up");
-    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
     let rest = terminal.rest();
     assert!(rest.iter().any(|line| line.contains("code 70")), "{rest:?}");
 }
@@ -124,4 +132,22 @@ fn a_scheduled_job_that_handles_a_key_and_exits_0_is_not_recorded() {
     let cleans_up = run(r#"trap "" TERM; sleep 0.2; kill 0; echo ran"#).rest().concat();
     assert_eq!(cleans_up.replace('\r', ""), "rancode 0");
     assert!(run("echo ran").rest().concat().contains("has already run"));
+}
+
+#[test]
+fn a_scheduled_job_that_is_stopped_does_not_hide_the_watchdogs_death() {
+    let home = Home::new();
+    // The signal that tenure passes on shows that the watchdog has finished starting the job.
+    let job = r#"trap "echo $PPID $$; kill -STOP 0" USR1
+        read _ _ _ tenure _ < /proc/$PPID/stat; kill -USR1 $tenure
+        while :; do sleep 0.05; done"#;
+    let lines = format!("$TENURE run --once-per 1d n -- sh -c '{job}' 2>/dev/null; echo code $?");
+    let mut terminal = on_a_terminal(&home, &lines);
+    let line = terminal.line();
+    let (watchdog, job) = line.trim_end().split_once(' ').unwrap();
+    while !fs::read_to_string(format!("/proc/{job}/stat")).unwrap().contains(") T") {
+        thread::sleep(Duration::from_millis(1));
+    }
+    kill(Pid::from_raw(watchdog.parse().unwrap()), Signal::SIGKILL).unwrap();
+    assert_eq!(terminal.line().trim_end(), "code 71");
 }

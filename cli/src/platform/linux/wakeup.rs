@@ -16,13 +16,13 @@ use nix::{
 use tenure::Instant;
 
 /// What wakes the watchdog besides its parent.
-pub(super) struct Wakeup {
+pub(crate) struct Wakeup {
     children: SignalFd,
     timer: TimerFd,
 }
 
 impl Wakeup {
-    pub(super) fn new() -> nix::Result<Self> {
+    pub(crate) fn new() -> nix::Result<Self> {
         let flags = SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK;
         let children = SignalFd::with_flags(&SigSet::from(Signal::SIGCHLD), flags)?;
         let flags = TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK;
@@ -31,7 +31,7 @@ impl Wakeup {
     }
 
     /// Returns at `until`, or when a child or the parent has something to say.
-    pub(super) fn wait(&self, until: Instant, parent: BorrowedFd<'_>) -> nix::Result<()> {
+    pub(crate) fn wait(&self, until: Instant, parent: BorrowedFd<'_>) -> nix::Result<()> {
         // Setting it also forgets that it went off before.
         if until == Instant::NEVER {
             self.timer.unset()?;

@@ -10,13 +10,18 @@ use nix::{
     errno::Errno,
     sys::{
         signal::{Signal, kill},
-        wait::{WaitPidFlag, waitpid},
+        wait::{Id, WaitPidFlag, waitid, waitpid},
     },
     unistd::{Pid, getpid},
 };
 
 /// This process's children, those included that have ended and were not waited for.
 pub(super) fn children() -> io::Result<BTreeSet<Pid>> {
+    // The search below reads a file for every process of the machine.
+    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    if waitid(Id::All, look | WaitPidFlag::__WALL) == Err(Errno::ECHILD) {
+        return Ok(BTreeSet::new());
+    }
     let mut children = listed()?;
     let parent = getpid();
     children.extend(fs::read_dir("/proc")?.filter_map(|entry| {
@@ -42,7 +47,14 @@ fn read_pid(digits: &str) -> Option<Pid> {
 }
 
 /// Waits for the children that have ended, but not for `spared`. Whether any other is left.
+///
+/// The process must have only one thread, and must not ignore SIGCHLD.
 pub(super) fn reap_except(spared: Pid) -> io::Result<bool> {
+    // The kernel's list skips a child only if another leaves it during the read, and none does until
+    // this thread waits for it.
+    if listed()? == BTreeSet::from([spared]) {
+        return Ok(false);
+    }
     loop {
         let (mut reaped, mut left) = (false, false);
         for child in children()?.into_iter().filter(|&child| child != spared) {

@@ -22,7 +22,7 @@ use crate::exit;
 /// # Safety
 ///
 /// The process must have only one thread.
-pub(crate) unsafe fn serve() -> nix::Result<Option<u8>> {
+pub(crate) unsafe fn serve_as_init() -> nix::Result<Option<u8>> {
     if getpid().as_raw() != 1 {
         return Ok(None);
     }

@@ -1,0 +1,96 @@
+//! A job is the command's process group. A process that leaves the group is not followed.
+//!
+//! The system does not reuse a group's ID while the group has a member. A group is seen to be empty
+//! only after the command has been reaped, so its ID is free until the next look, a fraction of a
+//! second later. Process IDs would have to wrap around in that time for a signal to go astray.
+
+mod sentinel;
+
+use std::{
+    io,
+    os::fd::RawFd,
+    process::{Child, Command},
+    thread,
+    time::Duration,
+};
+
+use nix::{
+    errno::Errno,
+    sys::signal::{Signal, killpg},
+    unistd::{Pid, getsid},
+};
+
+use sentinel::Sentinel;
+
+/// Nothing announces that a process group has become empty.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// The watchdog's hold on the job's processes. Dropping it kills them.
+pub(crate) struct Job(Sentinel);
+
+impl Job {
+    /// Prepares this process, which must have only one thread, to start and follow a job. The
+    /// descriptors `held` stay open until the job is gone, even if this process is killed.
+    pub(crate) fn new(held: &[RawFd]) -> io::Result<Self> {
+        Sentinel::start(held).map(Self)
+    }
+
+    /// Makes `command` and its process group die with the watchdog.
+    pub(crate) fn enrol(&self, command: &mut Command) {
+        self.0.guard(command);
+    }
+
+    /// Signals the command's process group.
+    pub(crate) fn signal(&self, leader: Pid, signal: Signal, _leftovers: bool) {
+        // EPERM: the processes belong to another user.
+        let _not_permitted = killpg(leader, signal);
+    }
+
+    /// Returns whether the command has `ended` and left something running.
+    pub(crate) fn has_leftovers(&self, command: &mut Child, ended: bool) -> io::Result<bool> {
+        if !ended {
+            return Ok(false);
+        }
+        command.wait()?;
+        Ok(killpg(Pid::from_raw(command.id().cast_signed()), None) != Err(Errno::ESRCH))
+    }
+
+    /// Returns how soon [`has_leftovers`](Self::has_leftovers) must be asked again without a signal.
+    pub(crate) const fn look_interval(&self) -> Option<Duration> {
+        Some(LOOK_EVERY)
+    }
+
+    /// Kills what is left of the job once the command has been reaped, and waits until it is gone.
+    pub(crate) fn kill_leftovers(&self, leader: Pid) -> io::Result<()> {
+        kill(leader);
+        Ok(())
+    }
+
+    /// Returns a descriptor that a forked child must close.
+    pub(crate) fn private_descriptor(&self) -> Option<RawFd> {
+        Some(self.0.pipe())
+    }
+
+    /// Stops following the job.
+    pub(crate) fn dismiss(self) {
+        self.0.dismiss();
+    }
+}
+
+/// Kills the job of a dead watchdog, in case the sentinel has not, and waits until it is gone.
+pub(super) fn kill_orphaned(leader: Option<Pid>) {
+    // The caller may have been suspended for so long that the ID has been reused.
+    let is_foreign = |id| getsid(Some(id)).is_ok_and(|session| Ok(session) != getsid(None));
+    if let Some(leader) = leader.filter(|&id| !is_foreign(id)) {
+        kill(leader);
+    }
+}
+
+fn kill(group: Pid) {
+    // EPERM: a process of another user, or on macOS a zombie. It is waited for all the same.
+    let mut pause = Duration::from_millis(1);
+    while killpg(group, Signal::SIGKILL) != Err(Errno::ESRCH) {
+        thread::sleep(pause);
+        pause = (pause * 2).min(Duration::from_millis(50));
+    }
+}

@@ -1,0 +1,51 @@
+use std::{
+    os::fd::BorrowedFd,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
+
+use nix::{
+    errno::Errno,
+    libc::c_int,
+    poll::{PollFd, PollFlags, PollTimeout, poll},
+    sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction},
+};
+use tenure::{Clock as _, Instant, SystemClock};
+
+/// The timeout of `poll` does not run while the machine is suspended.
+const LONGEST_WAIT: Duration = Duration::from_millis(100);
+
+static CHILD_CHANGED: AtomicBool = AtomicBool::new(false);
+
+/// What wakes the watchdog besides its parent.
+pub(crate) struct Wakeup(());
+
+impl Wakeup {
+    /// SIGCHLD must be blocked.
+    pub(crate) fn new() -> nix::Result<Self> {
+        extern "C" fn note(_: c_int) {
+            CHILD_CHANGED.store(true, Ordering::Relaxed);
+        }
+        let action = SigAction::new(SigHandler::Handler(note), SaFlags::empty(), SigSet::empty());
+        // SAFETY: the handler only sets an atomic flag.
+        unsafe { sigaction(Signal::SIGCHLD, &action) }?;
+        Ok(Self(()))
+    }
+
+    /// Returns by `until`, or when a child or the parent has something to say.
+    pub(crate) fn wait(&self, until: Instant, parent: BorrowedFd<'_>) -> nix::Result<()> {
+        let left = until.saturating_since(SystemClock::default().now()).min(LONGEST_WAIT);
+        let millis = u8::try_from(left.as_micros().div_ceil(1_000)).unwrap_or(u8::MAX);
+        let children = SigSet::from(Signal::SIGCHLD);
+        children.thread_unblock()?;
+        // A signal between this check and `poll` is noticed only at the timeout.
+        let millis = if CHILD_CHANGED.load(Ordering::Relaxed) { 0 } else { millis };
+        let polled = poll(&mut [PollFd::new(parent, PollFlags::POLLIN)], PollTimeout::from(millis));
+        children.thread_block()?;
+        CHILD_CHANGED.store(false, Ordering::Relaxed);
+        match polled {
+            Ok(_) | Err(Errno::EINTR) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
