@@ -23,6 +23,9 @@
 // signals, and it never raises SIGPIPE in your threads. Signals do not interrupt its waits, and no
 // function is async-signal-safe. In a forked child, the parent's handles give TENURE_CLIENT_FORKED:
 // connect again there. A child never renews or releases its parent's leases.
+//
+// Windows has neither signals nor fork. There, use the library's C runtime (the DLL one, /MD) so that
+// free() accepts what the library returns, and do not unload the library: its thread keeps running.
 
 #ifndef TENURE_CLIENT_H
 #define TENURE_CLIENT_H
@@ -136,6 +139,18 @@ typedef enum {
     TENURE_CLIENT_FAIRNESS_FIFO = 2,
 } tenure_client_fairness;
 
+// The level of a log record. Higher is more detailed.
+typedef enum {
+    // An error.
+    TENURE_CLIENT_LOG_ERROR = 1,
+    // Something that an operator should know of, such as a failed renewal.
+    TENURE_CLIENT_LOG_WARNING = 2,
+    // A normal event.
+    TENURE_CLIENT_LOG_INFO = 3,
+    // A detail.
+    TENURE_CLIENT_LOG_DEBUG = 4,
+} tenure_client_log_level;
+
 // A connection to a store. Open one, and share it between all threads and locks.
 typedef struct {
     // Opaque; 0 is no store.
@@ -189,7 +204,7 @@ typedef struct {
     const char *label;
     // If not 0, acquires a read lock, which readers share and which excludes every other holder.
     uint32_t shared;
-    // If not 0, acquires a permit of a semaphore with at most this many holders, up to 64.
+    // If not 0, acquires a permit of a semaphore with at most this many holders, up to 128.
     uint32_t limit;
     // If not 0, the permit does not exclude a plain lock of the same name. A store without a shared
     // mode offers semaphores only with this option.
@@ -283,6 +298,103 @@ typedef struct {
     uint32_t reserved[7];
 } tenure_client_schedule;
 
+// The result of an asynchronous function. Later versions may add fields at the end.
+typedef struct {
+    // What the blocking function would have returned.
+    tenure_client_status status;
+    // As from tenure_client_error_message(), or "" after a success. Valid during the completion.
+    const char *message;
+    // Likewise, as from tenure_client_error_code().
+    const char *code;
+    // The lease of an acquire or a campaign that has succeeded. Release it.
+    tenure_client_lease lease;
+    // The leader that an observer has seen. Free its value.
+    tenure_client_leader leader;
+} tenure_client_result;
+
+// Receives the result of a function whose name ends in _async. Such a function copies its arguments,
+// and holds no thread while it waits. If it returns TENURE_CLIENT_OK, the completion is called exactly
+// once, possibly before it returns. Otherwise the completion is never called.
+//
+// All completions run on one thread of the library, whose signals are blocked. One that blocks delays
+// all asynchronous functions, but no renewal. It must not wait for a lock, throw or longjmp.
+typedef void (*tenure_client_completion)(void *data, const tenure_client_result *result);
+
+// One holder of a lock. Its texts come from other processes, and nothing verifies them.
+typedef struct {
+    // The fencing token, or 0 if the store does not know it.
+    uint64_t token;
+    // The remaining TTL, or -1 if there is none or the store does not know it.
+    int64_t remaining_ms;
+    // When the lock was acquired, in Unix milliseconds by the holder's clock. It is 0 without `host`.
+    int64_t since_ms;
+    // What the store itself knows about the holder, such as a process or a session, or NULL.
+    const char *description;
+    // The holder's host name, or NULL if it did not record it: see `label` in the options.
+    const char *host;
+    // The holder's label, or NULL.
+    const char *label;
+    // The holder's process id. It is 0 without `host`.
+    uint32_t pid;
+} tenure_client_holder;
+
+// A lock and its holders.
+typedef struct {
+    // The lock's name, followed by a NUL.
+    const char *name;
+    // The number of bytes in `name`, without the NUL.
+    size_t name_length;
+    // The holders.
+    const tenure_client_holder *holders;
+    // Their number, which is 0 if the lock is free.
+    size_t holder_count;
+    // A writer that waits and holds off new readers, or NULL. A listing need not include it.
+    const tenure_client_holder *waiting_writer;
+    // One line for each key that blocks the lock and may be application data, or "".
+    const char *warnings;
+    // 1 if the holders are readers, otherwise 0.
+    uint32_t shared;
+} tenure_client_lock_status;
+
+// The status of one lock, or a page of a listing. Its pointers are valid until it is closed.
+typedef struct {
+    // Opaque; 0 is no report.
+    uint64_t id;
+    // The locks.
+    const tenure_client_lock_status *locks;
+    // Their number.
+    size_t count;
+    // Where the next page begins, or NULL if there is none.
+    const char *cursor;
+    // The number of bytes in `cursor`.
+    size_t cursor_length;
+} tenure_client_report;
+
+// A detail of a log record, such as the lock's name.
+typedef struct {
+    // The field's name.
+    const char *name;
+    // Its value.
+    const char *value;
+} tenure_client_log_field;
+
+// A log record, which is valid during the call of the logger. It contains no secret.
+typedef struct {
+    // A tenure_client_log_level.
+    uint32_t level;
+    // What happened.
+    const char *message;
+    // The details.
+    const tenure_client_log_field *fields;
+    // Their number.
+    size_t field_count;
+} tenure_client_log_record;
+
+// Receives the library's log records, one at a time, on a thread of its own whose signals are blocked.
+// It may block and call any function here, but must not throw or longjmp. If it falls 10,000 records
+// behind, further ones are dropped and a warning gives their number.
+typedef void (*tenure_client_logger)(void *data, const tenure_client_log_record *record);
+
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
@@ -318,6 +430,10 @@ tenure_client_status tenure_client_close(tenure_client_store store);
 // Creates the tables or the container that the store at `url` needs, like `tenure store init`. It
 // keeps whatever exists.
 tenure_client_status tenure_client_init_store(const char *url);
+
+// Writes the SQL that tenure_client_init_store() runs, for a migration tool. `url` may be a scheme
+// alone, such as "postgres". Nothing is sent to the store. Free the text with free().
+tenure_client_status tenure_client_schema(const char *url, char **sql);
 
 // Writes the store's guarantees. This sends no request.
 tenure_client_status tenure_client_get_guarantees(tenure_client_store store,
@@ -368,6 +484,14 @@ tenure_client_status tenure_client_get_holding(tenure_client_lease lease,
                                                size_t index,
                                                tenure_client_holding *holding);
 
+// Writes the name of a semaphore's slot, followed by a NUL. It is also the name of the slot's fence.
+// Free it with free().
+tenure_client_status tenure_client_slot_name(const char *name,
+                                             size_t name_length,
+                                             uint32_t slot,
+                                             char **slot_name,
+                                             size_t *slot_name_length);
+
 // Reads the clock, and returns TENURE_CLIENT_OK if the lease is held, even in its grace period, or
 // else TENURE_CLIENT_LEASE_LOST. Unless `remaining_ms` is NULL, writes the time until the deadline,
 // or TENURE_CLIENT_FOREVER for a session lock, which has none.
@@ -409,6 +533,8 @@ tenure_client_status tenure_client_wait_lost(tenure_client_lease lease, int64_t 
 //
 // A release waits for callbacks that are running on other threads, and none starts afterwards. So
 // `data` can be freed after the release, and a callback must not wait for the thread that releases.
+// If a callback has released the lease, the owner's release gives TENURE_CLIENT_INVALID_HANDLE, and
+// still waits for it. Only a release from within another callback does not wait in that case.
 tenure_client_status tenure_client_on_stopping(tenure_client_lease lease,
                                                tenure_client_callback callback,
                                                void *data);
@@ -421,6 +547,7 @@ tenure_client_status tenure_client_on_lost(tenure_client_lease lease,
 // Opens a descriptor for poll(), epoll or kqueue. It becomes readable, and stays so, when the grace
 // period begins or the lease is lost or released; tenure_client_wait_stopping() then says which. A
 // read returns end of file. The descriptor is close-on-exec, and is yours to close at any time.
+// On Windows this returns TENURE_CLIENT_UNSUPPORTED: set an event from a callback instead.
 tenure_client_status tenure_client_stopping_fd(tenure_client_lease lease, int *fd);
 
 // Like tenure_client_stopping_fd(), but not readable in the grace period.
@@ -560,6 +687,98 @@ tenure_client_status tenure_client_release_ticket(tenure_client_store store, con
 
 // Writes the fencing token of the ticket's lease. Nothing is sent to the store.
 tenure_client_status tenure_client_ticket_token(const char *ticket, uint64_t *token);
+
+// The asynchronous form of tenure_client_acquire_all(), or with a `schedule` that is not NULL, of
+// tenure_client_acquire_scheduled(). A wait that is cancelled just after its grant still succeeds.
+tenure_client_status tenure_client_acquire_async(tenure_client_store store,
+                                                 const tenure_client_member *members,
+                                                 size_t count,
+                                                 const tenure_client_schedule *schedule,
+                                                 const tenure_client_options *options,
+                                                 int64_t timeout_ms,
+                                                 tenure_client_completion completion,
+                                                 void *data);
+
+// The asynchronous form of tenure_client_campaign().
+tenure_client_status tenure_client_campaign_async(tenure_client_store store,
+                                                  const char *name,
+                                                  size_t name_length,
+                                                  const char *value,
+                                                  size_t value_length,
+                                                  const tenure_client_options *options,
+                                                  int64_t timeout_ms,
+                                                  tenure_client_completion completion,
+                                                  void *data);
+
+// The asynchronous form of tenure_client_observer_next(), with a canceller in place of the timeout.
+// The canceller may be zero. A wait that is cancelled loses no change.
+tenure_client_status tenure_client_observer_next_async(tenure_client_observer observer,
+                                                       tenure_client_canceller canceller,
+                                                       tenure_client_completion completion,
+                                                       void *data);
+
+// The asynchronous form of tenure_client_wait_stopping(), without a timeout. A release completes it
+// with TENURE_CLIENT_INVALID_HANDLE, but does not wait for the completion.
+tenure_client_status tenure_client_wait_stopping_async(tenure_client_lease lease,
+                                                       tenure_client_completion completion,
+                                                       void *data);
+
+// Like tenure_client_wait_stopping_async(), but waits through the grace period.
+tenure_client_status tenure_client_wait_lost_async(tenure_client_lease lease,
+                                                   tenure_client_completion completion,
+                                                   void *data);
+
+// The asynchronous form of tenure_client_release(). After TENURE_CLIENT_OK the handle is invalid. Like
+// every release, the call itself waits for the lease's running callbacks and fence requests.
+tenure_client_status tenure_client_release_async(tenure_client_lease lease,
+                                                 tenure_client_completion completion,
+                                                 void *data);
+
+// Like tenure_client_release_async(), for tenure_client_done().
+tenure_client_status tenure_client_done_async(tenure_client_lease lease,
+                                              tenure_client_completion completion,
+                                              void *data);
+
+// Reads the holders of the lock `name`, like `tenure status`. The report has exactly one lock. This is
+// for monitoring: it may be out of date when it arrives, so never base a write on it.
+tenure_client_status tenure_client_get_status(tenure_client_store store,
+                                              const char *name,
+                                              size_t name_length,
+                                              tenure_client_report *report);
+
+// Reads one page of the held locks whose names start with `prefix`, like `tenure list`. Pass a NULL
+// `cursor` for the first page, and then each report's until that is NULL. A page can be empty
+// although more follow, and a lock can appear twice.
+tenure_client_status tenure_client_list(tenure_client_store store,
+                                        const char *prefix,
+                                        size_t prefix_length,
+                                        const char *cursor,
+                                        size_t cursor_length,
+                                        tenure_client_report *report);
+
+// Frees the grant of the lock `name` that has this token, like `tenure break`, and writes 1 to `freed`,
+// or 0 if there is no such grant. Take the token from the status of the same name: a permit is the
+// lock of its slot.
+//
+// The holder relies on its lease until its next renewal fails, so it can overlap with its successor.
+// Fences still reject its writes. A key that no lock client wrote is never deleted.
+tenure_client_status tenure_client_break_lock(tenure_client_store store,
+                                              const char *name,
+                                              size_t name_length,
+                                              uint64_t token,
+                                              uint32_t *freed);
+
+// Frees everything that the report points to.
+tenure_client_status tenure_client_report_close(tenure_client_report report);
+
+// Sets the process's logger for the records up to `level`, a tenure_client_log_level. NULL removes
+// it. By default there is none, as in a forked child.
+//
+// This waits until the previous logger has received its records, so its `data` can then be freed. If
+// that logger is the caller, those records are dropped instead.
+tenure_client_status tenure_client_set_logger(tenure_client_logger logger,
+                                              void *data,
+                                              uint32_t level);
 
 #ifdef __cplusplus
 }  // extern "C"

@@ -1,7 +1,7 @@
 use std::{ffi::c_char, time::Duration};
 
 use tenure::{
-    Access, Due, Outcome, Period, Request,
+    Access, CancellationToken, Due, Outcome, Period, Request,
     blocking::{Lock, Pending},
 };
 
@@ -9,7 +9,6 @@ use crate::{
     boundary::{Output, array, bytes, call, timeout},
     causes::{Causes, LastFailure},
     error::{Error, Result},
-    handles,
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
     options::{Settings, tenure_client_options},
@@ -40,7 +39,7 @@ pub unsafe extern "C" fn tenure_client_acquire(
         let tenure_client_options { shared, limit, slots_only, .. } = settings.options;
         let member = tenure_client_member { name, name_length, shared, limit, slots_only };
         // SAFETY: as above.
-        lease.write(unsafe { acquire(settings, &[member], None, timeout_ms) }?);
+        lease.write(unsafe { acquire(&settings, &[member], None, timeout_ms) }?.wait()?);
         Ok(())
     })
 }
@@ -79,36 +78,41 @@ pub unsafe extern "C" fn tenure_client_acquire_all(
             unsafe { (Output::handle("lease", lease)?, Settings::read(store, options)?) };
         settings.refuse_mode("tenure_client_acquire_all")?;
         // SAFETY: as above.
-        lease.write(unsafe {
-            acquire(settings, array("members", members, count)?, None, timeout_ms)
-        }?);
+        let acquiring =
+            unsafe { acquire(&settings, array("members", members, count)?, None, timeout_ms) }?;
+        lease.write(acquiring.wait()?);
         Ok(())
     })
 }
 
+/// Checks the arguments of an acquire, and returns its wait.
+///
 /// # Safety
 ///
 /// The name of each member is NULL, or valid during the call.
 pub(crate) unsafe fn acquire(
-    settings: Settings<'_>,
+    settings: &Settings<'_>,
     members: &[tenure_client_member],
     period: Option<Period>,
     timeout_ms: i64,
-) -> Result<tenure_client_lease> {
+) -> Result<Acquiring> {
     let mut attempt = Attempt::new(settings);
     let locks = members.iter().map(|member| {
         // SAFETY: guaranteed by the caller.
         let name = unsafe { bytes("name", member.name, member.name_length) }?;
-        Ok((attempt.lock(name)?.as_async().clone(), member.access()?))
+        Ok((attempt.lock(settings, name)?.as_async().clone(), member.access()?))
     });
     let mut request = Request::new(locks.collect::<Result<Vec<_>>>()?)?;
     if let Some(period) = period {
         request = request.period(period)?;
     }
-    match attempt.wait(Pending::new(request.acquire(timeout(timeout_ms)?)))?? {
-        Outcome::Granted(guard, due) => Ok(attempt.hold(AnyGuard::Locks(guard.into()), due)),
-        Outcome::Skipped(skip) => Err(skip.into()),
-    }
+    let timeout = timeout(timeout_ms)?;
+    Ok(attempt.wait(async move {
+        match request.acquire(timeout).await? {
+            Outcome::Granted(guard, due) => Ok((AnyGuard::Locks(guard.into()), due)),
+            Outcome::Skipped(skip) => Err(skip.into()),
+        }
+    }))
 }
 
 impl tenure_client_member {
@@ -123,9 +127,13 @@ impl tenure_client_member {
     }
 }
 
+/// A wait for a lease, which a thread or the dispatcher can perform.
+pub(crate) type Acquiring = Pending<'static, Result<tenure_client_lease>>;
+
 /// One call that waits for a lease.
-pub(crate) struct Attempt<'a> {
-    settings: Settings<'a>,
+pub(crate) struct Attempt {
+    cancel: CancellationToken,
+    at_most: Option<Duration>,
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
     grace: Duration,
@@ -133,36 +141,41 @@ pub(crate) struct Attempt<'a> {
     attempt_timeout: Duration,
 }
 
-impl<'a> Attempt<'a> {
-    pub(crate) fn new(settings: Settings<'a>) -> Self {
+impl Attempt {
+    pub(crate) fn new(settings: &Settings<'_>) -> Self {
+        let at_most = Some(settings.options.at_most_ms).filter(|limit| *limit != 0);
         Self {
-            settings,
+            cancel: settings.cancel.clone(),
+            at_most: at_most.map(Duration::from_millis),
             failure: LastFailure::default(),
             grace: Duration::ZERO,
             attempt_timeout: Duration::ZERO,
         }
     }
 
-    pub(crate) fn lock(&mut self, name: &[u8]) -> Result<Lock> {
-        let lock = self.failure.record(self.settings.builder(name)).build()?;
+    pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
+        let lock = self.failure.record(settings.builder(name)).build()?;
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
         Ok(lock)
     }
 
-    /// Waits for the result of an acquire, unless the canceller comes first.
-    pub(crate) fn wait<T>(&self, pending: Pending<'_, T>) -> Result<T> {
-        pending.wait_or_cancel(&self.settings.cancel).ok_or_else(|| {
-            let message = format!("the wait for the lock was cancelled{}", self.failure.clause());
-            Error::new(TENURE_CLIENT_CANCELLED, message)
+    /// Returns the wait for `grant`, unless the canceller comes first. It ends with a new handle.
+    pub(crate) fn wait(
+        self,
+        grant: impl Future<Output = Result<(AnyGuard, Option<Due>)>> + Send + 'static,
+    ) -> Acquiring {
+        Pending::new(async move {
+            let (guard, due) = tokio::select! {
+                biased;
+                () = self.cancel.cancelled() => {
+                    let message = format!("the wait for the lock was cancelled{}", self.failure.clause());
+                    return Err(Error::new(TENURE_CLIENT_CANCELLED, message));
+                }
+                granted = grant => granted?,
+            };
+            let causes = Causes::new(self.failure, self.at_most, self.grace);
+            Ok(tenure_client_lease { id: Lease::insert(guard, due, causes, self.attempt_timeout) })
         })
-    }
-
-    /// Returns a new handle for the grant.
-    pub(crate) fn hold(self, guard: AnyGuard, due: Option<Due>) -> tenure_client_lease {
-        let at_most = Some(self.settings.options.at_most_ms).filter(|limit| *limit != 0);
-        let causes = Causes::new(self.failure, at_most.map(Duration::from_millis), self.grace);
-        let lease = Lease::new(guard, due, causes, self.attempt_timeout);
-        tenure_client_lease { id: handles::insert(lease) }
     }
 }

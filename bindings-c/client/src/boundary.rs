@@ -3,13 +3,13 @@
 use std::{
     ffi::{CStr, c_char},
     panic::{AssertUnwindSafe, catch_unwind},
-    slice,
+    ptr, slice,
     time::Duration,
 };
 
 use crate::{
     error::{Error, Result},
-    status::tenure_client_status::{self, TENURE_CLIENT_OK, TENURE_CLIENT_PANIC},
+    status::tenure_client_status::{self, TENURE_CLIENT_OK, TENURE_CLIENT_OTHER},
 };
 
 /// The timeout of a wait without a limit. Any other timeout must be 0 or more.
@@ -17,11 +17,8 @@ pub const TENURE_CLIENT_FOREVER: i64 = -1;
 
 /// Runs the body of an exported function, and turns an error or a panic into a status.
 pub(crate) fn call(body: impl FnOnce() -> Result) -> tenure_client_status {
-    let outcome = catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no message");
-        Err(Error::new(TENURE_CLIENT_PANIC, format!("a bug in Tenure, please report it: {text}")))
-    });
+    let outcome =
+        catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|panic| Err(Error::panic(&*panic)));
     outcome.map_or_else(Error::report, |()| TENURE_CLIENT_OK)
 }
 
@@ -75,6 +72,18 @@ pub(crate) unsafe fn text<'a>(name: &str, pointer: *const c_char) -> Result<&'a 
     // SAFETY: guaranteed by the caller.
     let text = unsafe { CStr::from_ptr(pointer) };
     text.to_str().map_err(|_| Error::argument(format!("`{name}` is not valid UTF-8")))
+}
+
+/// Copies `bytes` and a NUL into memory from C's allocator.
+pub(crate) fn allocate(bytes: &[u8]) -> Result<*mut c_char> {
+    // SAFETY: `calloc` has no preconditions.
+    let copy = unsafe { libc::calloc(bytes.len() + 1, 1) }.cast::<c_char>();
+    if copy.is_null() {
+        return Err(Error::new(TENURE_CLIENT_OTHER, "out of memory"));
+    }
+    // SAFETY: `copy` is a new allocation that is longer than `bytes`.
+    unsafe { ptr::copy_nonoverlapping(bytes.as_ptr().cast(), copy, bytes.len()) };
+    Ok(copy)
 }
 
 /// An output argument, which is checked before the call has any effect.

@@ -1,11 +1,18 @@
 //! Keeps a lease's callbacks from running after its release, when their data may be gone.
 
 use std::{
+    cell::Cell,
     sync::{Condvar, Mutex},
     thread::{self, ThreadId},
 };
 
 use tenure_support::locked;
+
+use crate::handles::Object;
+
+thread_local! {
+    static IN_CALLBACK: Cell<bool> = const { Cell::new(false) };
+}
 
 #[derive(Default)]
 pub(crate) struct Callbacks {
@@ -19,6 +26,10 @@ struct State {
     running: Vec<ThreadId>,
 }
 
+impl Object for Callbacks {
+    const NAME: &'static str = "lease";
+}
+
 impl Callbacks {
     /// Runs `callback`, unless [`close`](Self::close) has been called.
     pub(crate) fn run(&self, callback: impl FnOnce()) {
@@ -30,7 +41,9 @@ impl Callbacks {
             }
             state.running.push(this_thread);
         }
+        IN_CALLBACK.set(true);
         callback();
+        IN_CALLBACK.set(false);
         locked(&self.state).running.retain(|thread| *thread != this_thread);
         self.returned.notify_all();
     }
@@ -42,5 +55,13 @@ impl Callbacks {
         drop(self.returned.wait_while(state, |state| {
             state.running.iter().any(|running| *running != thread::current().id())
         }));
+    }
+
+    /// Like [`close`](Self::close), for a release that came second. In a callback it does nothing,
+    /// because the first release may be waiting for that callback.
+    pub(crate) fn close_again(&self) {
+        if !IN_CALLBACK.get() {
+            self.close();
+        }
     }
 }

@@ -2,6 +2,7 @@ use tenure::CancellationToken;
 
 use crate::{
     boundary::{Output, call},
+    error::Result,
     handles::{self, Object},
     status::tenure_client_status,
 };
@@ -16,6 +17,16 @@ pub struct tenure_client_canceller {
 
 impl Object for CancellationToken {
     const NAME: &'static str = "canceller";
+}
+
+impl tenure_client_canceller {
+    /// Returns the canceller's token, or for no canceller one that is never cancelled.
+    pub(crate) fn token(self) -> Result<CancellationToken> {
+        match self.id {
+            0 => Ok(CancellationToken::new()),
+            id => Ok(CancellationToken::clone(&*handles::get(id)?)),
+        }
+    }
 }
 
 /// Creates a canceller. Close it when it is no longer needed.

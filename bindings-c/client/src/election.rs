@@ -1,4 +1,4 @@
-use std::{ffi::c_char, ptr, time::Duration};
+use std::{ffi::c_char, time::Duration};
 
 use tenure::{
     CancellationToken, Leader,
@@ -7,16 +7,14 @@ use tenure::{
 use tokio::sync::Mutex;
 
 use crate::{
-    acquire::Attempt,
-    boundary::{Output, bytes, call, timeout},
+    acquire::{Acquiring, Attempt},
+    boundary::{Output, allocate, bytes, call, timeout},
     error::{Error, Result},
     handles::{self, Object},
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
     options::{Settings, tenure_client_options},
-    status::tenure_client_status::{
-        self, TENURE_CLIENT_CANCELLED, TENURE_CLIENT_OTHER, TENURE_CLIENT_UNCHANGED,
-    },
+    status::tenure_client_status::{self, TENURE_CLIENT_CANCELLED, TENURE_CLIENT_UNCHANGED},
     store::{OpenStore, tenure_client_store},
 };
 
@@ -44,13 +42,22 @@ pub unsafe extern "C" fn tenure_client_campaign(
             )
         };
         settings.refuse_mode("tenure_client_campaign")?;
-        let mut attempt = Attempt::new(settings);
-        let pending =
-            Election::new(attempt.lock(name)?)?.begin_campaign(value, timeout(timeout_ms)?);
-        let leadership = attempt.wait(pending)??;
-        lease.write(attempt.hold(AnyGuard::Leader(leadership), None));
+        lease.write(campaign(&settings, name, value, timeout_ms)?.wait()?);
         Ok(())
     })
+}
+
+/// Checks the arguments of a campaign, and returns its wait.
+pub(crate) fn campaign(
+    settings: &Settings<'_>,
+    name: &[u8],
+    value: &[u8],
+    timeout_ms: i64,
+) -> Result<Acquiring> {
+    let mut attempt = Attempt::new(settings);
+    let election = Election::new(attempt.lock(settings, name)?)?;
+    let leadership = election.begin_campaign(value, timeout(timeout_ms)?);
+    Ok(attempt.wait(async { Ok((AnyGuard::Leader(leadership.await?), None)) }))
 }
 
 /// Publishes a new value for a lease from tenure_client_campaign(). It returns at once, and the value
@@ -115,7 +122,7 @@ pub struct tenure_client_observer {
     pub id: u64,
 }
 
-struct Observer {
+pub(crate) struct Observer {
     /// An async mutex, so that a thread's timeout also covers its wait for another thread.
     changes: Mutex<tenure::Observer>,
     closed: CancellationToken,
@@ -123,6 +130,15 @@ struct Observer {
 
 impl Object for Observer {
     const NAME: &'static str = "observer";
+}
+
+impl Observer {
+    /// Waits for the next change. Dropping the future loses none.
+    pub(crate) async fn next(&self) -> Result<Option<Leader>> {
+        let changed = async { self.changes.lock().await.changed().await };
+        let change = self.closed.run_until_cancelled(changed).await;
+        change.ok_or_else(|| Error::new(TENURE_CLIENT_CANCELLED, "the observer was closed"))
+    }
 }
 
 /// Creates an observer of the election `name`. Close it when it is no longer needed.
@@ -160,11 +176,9 @@ pub unsafe extern "C" fn tenure_client_observer_next(
         // SAFETY: the header requires valid pointers.
         let leader = unsafe { Output::new("leader", leader) }?;
         let observer = handles::get::<Observer>(observer.id)?;
-        let changed = async { observer.changes.lock().await.changed().await };
-        let change = Pending::new(observer.closed.run_until_cancelled(changed))
+        let change = Pending::new(observer.next())
             .wait_timeout(timeout(timeout_ms)?.unwrap_or(Duration::MAX))
-            .ok_or_else(|| Error::new(TENURE_CLIENT_UNCHANGED, "the leader did not change"))?
-            .ok_or_else(|| Error::new(TENURE_CLIENT_CANCELLED, "the observer was closed"))?;
+            .ok_or_else(|| Error::new(TENURE_CLIENT_UNCHANGED, "the leader did not change"))??;
         leader.write(export(change)?);
         Ok(())
     })
@@ -184,16 +198,13 @@ fn election(store: tenure_client_store, name: &[u8]) -> Result<Election> {
 }
 
 /// Copies a leader into memory from C's allocator.
-fn export(leader: Option<Leader>) -> Result<tenure_client_leader> {
+pub(crate) fn export(leader: Option<Leader>) -> Result<tenure_client_leader> {
     let Some(Leader { token, value, .. }) = leader else {
         return Ok(tenure_client_leader::default());
     };
-    // SAFETY: `calloc` has no preconditions.
-    let copy = unsafe { libc::calloc(value.len() + 1, 1) }.cast::<c_char>();
-    if copy.is_null() {
-        return Err(Error::new(TENURE_CLIENT_OTHER, "out of memory for the leader's value"));
-    }
-    // SAFETY: `copy` is a new allocation that is longer than `value`.
-    unsafe { ptr::copy_nonoverlapping(value.as_ptr().cast(), copy, value.len()) };
-    Ok(tenure_client_leader { token: token.get(), value: copy, value_length: value.len() })
+    Ok(tenure_client_leader {
+        token: token.get(),
+        value: allocate(&value)?,
+        value_length: value.len(),
+    })
 }

@@ -1,16 +1,19 @@
 //! Errors, and each thread's last one.
 
 use std::{
+    any::Any,
     cell::RefCell,
     ffi::{CString, c_char},
     fmt::Display,
 };
 
-use tenure::{AcquireError, ConnectError, FenceError, LockError, Skip, StoreError, TurnError};
+use tenure::{
+    AcquireError, ConnectError, EmptyName, FenceError, LockError, Skip, StoreError, TurnError,
+};
 
 use crate::status::tenure_client_status::{
-    self, TENURE_CLIENT_ALREADY_DONE, TENURE_CLIENT_INVALID_ARGUMENT, TENURE_CLIENT_SKIPPED,
-    TENURE_CLIENT_STOPPING,
+    self, TENURE_CLIENT_ALREADY_DONE, TENURE_CLIENT_INVALID_ARGUMENT, TENURE_CLIENT_PANIC,
+    TENURE_CLIENT_SKIPPED, TENURE_CLIENT_STOPPING,
 };
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
@@ -19,7 +22,7 @@ pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
 pub(crate) struct Error {
     pub(crate) status: tenure_client_status,
     pub(crate) message: CString,
-    code: CString,
+    pub(crate) code: CString,
 }
 
 thread_local! {
@@ -53,6 +56,16 @@ impl Error {
 
     pub(crate) fn argument(message: impl Display) -> Self {
         Self::new(TENURE_CLIENT_INVALID_ARGUMENT, message)
+    }
+
+    pub(crate) fn invalid_token() -> Self {
+        Self::argument("a token must be from 1 to INT64_MAX")
+    }
+
+    pub(crate) fn panic(payload: &(dyn Any + Send)) -> Self {
+        let text = payload.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| payload.downcast_ref().copied()).unwrap_or("no message");
+        Self::new(TENURE_CLIENT_PANIC, format!("a bug in Tenure, please report it: {text}"))
     }
 
     /// Makes this the thread's last error, and returns its status.
@@ -115,6 +128,12 @@ impl From<LockError> for Error {
             return Self::new(error.kind().into(), error.to_string().replace(" term", " TTL"));
         }
         Self::new(error.kind().into(), error)
+    }
+}
+
+impl From<EmptyName> for Error {
+    fn from(error: EmptyName) -> Self {
+        Self::argument(error)
     }
 }
 

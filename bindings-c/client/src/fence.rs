@@ -106,7 +106,7 @@ unsafe fn ask<T>(
     if resource.is_empty() {
         return Err(Error::argument("a fence needs a name of at least one byte"));
     }
-    let token = token.ok_or_else(|| Error::argument("a token must be from 1 to INT64_MAX"))?;
+    let token = token.ok_or_else(Error::invalid_token)?;
     let fences = store.client.fences().ok_or_else(|| {
         StoreError::unsupported("this store has no fences: check the token at the resource")
     })?;

@@ -3,12 +3,12 @@
 //! A handle is a number that is never reused, so a stale one is an error and not a dangling pointer.
 
 use std::{
-    any::Any,
+    any::{Any, TypeId},
     collections::BTreeMap,
     ptr,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicPtr, AtomicU64, Ordering},
+        atomic::{AtomicPtr, AtomicU64, Ordering},
     },
 };
 
@@ -25,7 +25,7 @@ pub(crate) trait Object: Any + Send + Sync {
     const NAME: &'static str;
 }
 
-type Table = Mutex<BTreeMap<u64, Arc<dyn Any + Send + Sync>>>;
+type Table = Mutex<BTreeMap<(u64, TypeId), Arc<dyn Any + Send + Sync>>>;
 
 /// Far from small numbers and addresses, so that an uninitialised handle is unlikely to be valid.
 const FIRST_ID: u64 = 0x7465_6e75_0000_0000;
@@ -37,22 +37,43 @@ static TABLE: AtomicPtr<Table> = AtomicPtr::new(ptr::null_mut());
 
 /// Adds an object, and returns its id.
 pub(crate) fn insert<T: Object>(object: T) -> u64 {
+    insert_with(|_| object)
+}
+
+/// Like [`insert`], for an object that needs its id.
+pub(crate) fn insert_with<T: Object>(object: impl FnOnce(u64) -> T) -> u64 {
     let table = table();
     let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
-    locked(table).insert(id, Arc::new(object));
+    let object = Arc::new(object(id));
+    locked(table).insert(key::<T>(id), object);
     id
 }
 
+/// Returns the `T` that is kept beside the handle `id`, and creates it if there is none.
+pub(crate) fn beside<T: Object + Default>(id: u64) -> Arc<T> {
+    let create = || Arc::<T>::default() as _;
+    let object = Arc::clone(locked(table()).entry(key::<T>(id)).or_insert_with(create));
+    object.downcast().unwrap_or_else(|_| unreachable!("the key includes the type"))
+}
+
+/// Returns this process's only `T`. A forked child gets a new one.
+pub(crate) fn of_process<T: Object + Default>() -> Arc<T> {
+    beside(0)
+}
+
 pub(crate) fn get<T: Object>(id: u64) -> Result<Arc<T>> {
-    let object = locked(table()).get(&id).cloned();
+    let object = locked(table()).get(&key::<T>(id)).cloned();
     object.and_then(|object| object.downcast().ok()).ok_or_else(|| invalid::<T>(id))
 }
 
 /// Invalidates a handle. Of several threads that try at once, one succeeds.
 pub(crate) fn remove<T: Object>(id: u64) -> Result<Arc<T>> {
-    let object = get::<T>(id)?;
-    let removed = locked(table()).remove(&id);
-    removed.map(|_| object).ok_or_else(|| invalid::<T>(id))
+    let object = locked(table()).remove(&key::<T>(id));
+    object.and_then(|object| object.downcast().ok()).ok_or_else(|| invalid::<T>(id))
+}
+
+fn key<T: Object>(id: u64) -> (u64, TypeId) {
+    (id, TypeId::of::<T>())
 }
 
 fn invalid<T: Object>(id: u64) -> Error {
@@ -74,6 +95,7 @@ fn table() -> &'static Table {
         if let Some(table) = unsafe { TABLE.load(Ordering::Acquire).as_ref() } {
             return table;
         }
+        #[cfg(unix)]
         watch_forks();
         let (none, new) = (ptr::null_mut(), Box::into_raw(Box::default()));
         if TABLE.compare_exchange(none, new, Ordering::AcqRel, Ordering::Acquire).is_err() {
@@ -85,7 +107,10 @@ fn table() -> &'static Table {
 
 /// Makes a forked child leak its parent's table: its mutex may be locked, and its objects are in use
 /// by threads that the child does not have.
+#[cfg(unix)]
 fn watch_forks() {
+    use std::sync::atomic::AtomicBool;
+
     extern "C" fn in_child() {
         TABLE.store(ptr::null_mut(), Ordering::Relaxed);
         FIRST_OWN_ID.store(NEXT_ID.load(Ordering::Relaxed), Ordering::Relaxed);

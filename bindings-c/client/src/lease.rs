@@ -1,17 +1,15 @@
-use std::time::Duration;
+use std::ffi::c_char;
 
-use tenure::{LossReason, ReadToken, Released, Token};
+use tenure::{ReadToken, Role, Token};
 
 use crate::{
-    boundary::{Output, TENURE_CLIENT_FOREVER, call},
+    boundary::{Output, TENURE_CLIENT_FOREVER, allocate, bytes, call},
+    ending::Ending,
     error::{Error, Result},
     handles,
     lease_state::{AnyGuard, Lease, either},
     status::tenure_client_status::{self, TENURE_CLIENT_UNCONFIRMED},
 };
-
-/// How long a release waits for the store, unless the timeout of one request is longer.
-const RELEASE_WAIT: Duration = Duration::from_secs(5);
 
 /// An acquired lock, read lock, permit, multi-lock or leadership. Release it even after it is lost,
 /// to free the handle.
@@ -77,6 +75,32 @@ pub unsafe extern "C" fn tenure_client_get_holding(
     })
 }
 
+/// Writes the name of a semaphore's slot, followed by a NUL. It is also the name of the slot's fence.
+/// Free it with free().
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_slot_name(
+    name: *const c_char,
+    name_length: usize,
+    slot: u32,
+    slot_name: *mut *mut c_char,
+    slot_name_length: *mut usize,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let (output, length, name) = unsafe {
+            (
+                Output::handle("slot_name", slot_name)?,
+                Output::new("slot_name_length", slot_name_length)?,
+                bytes("name", name, name_length)?,
+            )
+        };
+        let joined = [name, Role::Slot(slot).to_string().as_bytes()].concat();
+        output.write(allocate(&joined)?);
+        length.write(joined.len());
+        Ok(())
+    })
+}
+
 /// Reads the clock, and returns TENURE_CLIENT_OK if the lease is held, even in its grace period, or
 /// else TENURE_CLIENT_LEASE_LOST. Unless `remaining_ms` is NULL, writes the time until the deadline,
 /// or TENURE_CLIENT_FOREVER for a session lock, which has none.
@@ -108,14 +132,14 @@ pub unsafe extern "C" fn tenure_client_held(
 /// no loss is known.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_release(lease: tenure_client_lease) -> tenure_client_status {
-    call(|| release(&*handles::remove(lease.id)?))
+    call(|| Ending::release(Lease::remove(lease.id)?)?.wait())
 }
 
 /// Like tenure_client_release(), but does not wait for the store, and so cannot report a loss that only
 /// the store knows of. For event loops.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_begin_release(lease: tenure_client_lease) -> tenure_client_status {
-    call(|| handles::remove::<Lease>(lease.id)?.begin_release()?.0)
+    call(|| Lease::remove(lease.id)?.begin_release()?.0)
 }
 
 /// Waits at most 2 s for the releases that run in the background, after
@@ -128,23 +152,6 @@ pub extern "C" fn tenure_client_finish_releases() -> tenure_client_status {
         let unfinished = || Error::new(TENURE_CLIENT_UNCONFIRMED, "a release is not confirmed yet");
         tenure::finish_releases().then_some(()).ok_or_else(unfinished)
     })
-}
-
-pub(crate) fn release(lease: &Lease) -> Result {
-    let (held, mut release) = lease.begin_release()?;
-    let released = release.wait_timeout(lease.attempt_timeout.max(RELEASE_WAIT));
-    held?;
-    confirm(lease, released)
-}
-
-/// Turns the store's answer to a release, if one came, into a status.
-pub(crate) fn confirm(lease: &Lease, released: Option<Released>) -> Result {
-    if released.is_some_and(|released| released.found_gone) {
-        return Err(lease.causes.lost(LossReason::Gone));
-    }
-    let confirmed = released.is_some_and(|released| released.confirmed);
-    let message = "the store did not confirm the release: the lock is free after its TTL";
-    confirmed.then_some(()).ok_or_else(|| Error::new(TENURE_CLIENT_UNCONFIRMED, message))
 }
 
 fn holdings(lease: tenure_client_lease) -> Result<Vec<tenure_client_holding>> {

@@ -1,7 +1,7 @@
 //! What a lease handle refers to.
 
 use std::{
-    sync::{PoisonError, RwLock},
+    sync::{Arc, PoisonError, RwLock, TryLockError},
     time::Duration,
 };
 
@@ -14,7 +14,7 @@ use crate::{
     callbacks::Callbacks,
     causes::Causes,
     error::{Error, Result},
-    handles::Object,
+    handles::{self, Object},
     status::tenure_client_status::TENURE_CLIENT_INVALID_HANDLE,
 };
 
@@ -35,11 +35,13 @@ macro_rules! either {
 pub(crate) use either;
 
 pub(crate) struct Lease {
+    id: u64,
     /// `None` after the release, for calls that looked the handle up before it.
     guard: RwLock<Option<AnyGuard>>,
     pub(crate) due: Option<Due>,
     pub(crate) causes: Causes,
-    pub(crate) callbacks: Callbacks,
+    /// Also kept beside the handle, where a second release finds them for as long as one can run.
+    pub(crate) callbacks: Arc<Callbacks>,
     pub(crate) attempt_timeout: Duration,
 }
 
@@ -47,25 +49,49 @@ impl Object for Lease {
     const NAME: &'static str = "lease";
 }
 
+impl Drop for Lease {
+    fn drop(&mut self) {
+        drop(handles::remove::<Callbacks>(self.id));
+    }
+}
+
 impl Lease {
-    pub(crate) fn new(
+    /// Returns the id of a new handle for the guard.
+    pub(crate) fn insert(
         guard: AnyGuard,
         due: Option<Due>,
         causes: Causes,
         attempt_timeout: Duration,
-    ) -> Self {
-        Self {
+    ) -> u64 {
+        handles::insert_with(|id| Self {
+            id,
             guard: RwLock::new(Some(guard)),
             due,
             causes,
-            callbacks: Callbacks::default(),
+            callbacks: handles::beside(id),
             attempt_timeout,
-        }
+        })
     }
 
-    /// Calls `access`, unless the lease has been released. A release waits for it.
+    /// Invalidates the handle `id`. If a callback or another thread was first, this still waits for
+    /// the callbacks, so that the caller can free their data.
+    pub(crate) fn remove(id: u64) -> Result<Arc<Self>> {
+        handles::remove(id).inspect_err(|_| {
+            if let Ok(callbacks) = handles::get::<Callbacks>(id) {
+                callbacks.close_again();
+            }
+        })
+    }
+
+    /// Calls `access`, unless the lease's release has begun. A release waits for it.
+    ///
+    /// This never blocks, although that release may be waiting for a fence's request.
     pub(crate) fn with<T>(&self, access: impl FnOnce(&AnyGuard) -> T) -> Result<T> {
-        let guard = self.guard.read().unwrap_or_else(PoisonError::into_inner);
+        let guard = match self.guard.try_read() {
+            Ok(guard) => guard,
+            Err(TryLockError::Poisoned(guard)) => guard.into_inner(),
+            Err(TryLockError::WouldBlock) => return Err(released()),
+        };
         guard.as_ref().map(access).ok_or_else(released)
     }
 

@@ -1,5 +1,5 @@
 #![doc = include_str!("../README.md")]
-#![cfg(unix)]
+#![cfg(any(unix, windows))]
 #![allow(non_camel_case_types, reason = "a type has one name, in C and here")]
 #![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C knows no other")]
 #![expect(clippy::missing_safety_doc, reason = "the header states the rules for all pointers")]
@@ -7,9 +7,13 @@
 mod boundary;
 mod callbacks;
 mod causes;
+mod dispatcher;
+mod ending;
 mod error;
 mod handles;
 mod lease_state;
+mod thread;
+mod trigger;
 
 // In the order of the header.
 mod version;
@@ -38,17 +42,29 @@ mod period;
 
 mod ticket;
 
+mod completion;
+
+mod admin;
+
+mod report;
+
+mod log;
+
 pub use acquire::*;
+pub use admin::*;
 pub use boundary::TENURE_CLIENT_FOREVER;
 pub use canceller::*;
+pub use completion::*;
 pub use election::*;
 pub use error::{tenure_client_error_code, tenure_client_error_message};
 pub use fence::*;
 pub use guarantees::*;
 pub use lease::*;
+pub use log::*;
 pub use loss::*;
 pub use options::*;
 pub use period::*;
+pub use report::*;
 pub use status::*;
 pub use store::*;
 pub use ticket::*;

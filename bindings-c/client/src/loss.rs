@@ -1,7 +1,5 @@
 use std::{
     ffi::{c_char, c_int, c_void},
-    net::Shutdown,
-    os::{fd::IntoRawFd as _, unix::net::UnixStream},
     sync::{Arc, atomic::AtomicPtr},
     time::Duration,
 };
@@ -14,7 +12,8 @@ use crate::{
     handles,
     lease::tenure_client_lease,
     lease_state::{Lease, either, released},
-    status::tenure_client_status::{self, TENURE_CLIENT_INVALID_HANDLE, TENURE_CLIENT_OTHER},
+    status::tenure_client_status::{self, TENURE_CLIENT_INVALID_HANDLE},
+    trigger::Trigger,
 };
 
 /// Waits at most `timeout_ms` for the work to have to stop. Returns TENURE_CLIENT_OK after the timeout
@@ -60,6 +59,8 @@ pub type tenure_client_callback = Option<
 ///
 /// A release waits for callbacks that are running on other threads, and none starts afterwards. So
 /// `data` can be freed after the release, and a callback must not wait for the thread that releases.
+/// If a callback has released the lease, the owner's release gives TENURE_CLIENT_INVALID_HANDLE, and
+/// still waits for it. Only a release from within another callback does not wait in that case.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_on_stopping(
     lease: tenure_client_lease,
@@ -93,6 +94,7 @@ pub unsafe extern "C" fn tenure_client_on_lost(
 /// Opens a descriptor for poll(), epoll or kqueue. It becomes readable, and stays so, when the grace
 /// period begins or the lease is lost or released; tenure_client_wait_stopping() then says which. A
 /// read returns end of file. The descriptor is close-on-exec, and is yours to close at any time.
+/// On Windows this returns TENURE_CLIENT_UNSUPPORTED: set an event from a callback instead.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_stopping_fd(
     lease: tenure_client_lease,
@@ -127,7 +129,7 @@ fn wait<T>(mut pending: Pending<'_, Option<T>>, timeout_ms: i64) -> Result<Optio
 }
 
 /// Describes the grace period, or the loss if that has happened too.
-fn notice(lease: &Lease, stopping: Stopping) -> Error {
+pub(crate) fn notice(lease: &Lease, stopping: Stopping) -> Error {
     lease.check().err().unwrap_or_else(|| lease.causes.stopping(stopping.remaining))
 }
 
@@ -156,18 +158,6 @@ unsafe fn bind<T>(
     })
 }
 
-/// Makes the other end of its socket pair readable when it is dropped.
-///
-/// It writes nothing, so a closed peer raises no SIGPIPE. Closing would not be enough, because a
-/// forked child keeps a copy of the descriptor.
-struct Trigger(UnixStream);
-
-impl Drop for Trigger {
-    fn drop(&mut self) {
-        drop(self.0.shutdown(Shutdown::Write));
-    }
-}
-
 /// Writes a new descriptor to `fd`, and passes its trigger to `subscribe`.
 ///
 /// # Safety
@@ -181,10 +171,6 @@ unsafe fn open(
     // SAFETY: guaranteed by the caller.
     let output = unsafe { Output::new("fd", fd) }?;
     let lease = handles::get::<Lease>(lease.id)?;
-    let (ours, theirs) = UnixStream::pair().map_err(|error| {
-        Error::new(TENURE_CLIENT_OTHER, format!("cannot open a descriptor: {error}"))
-    })?;
-    subscribe(&lease, Trigger(ours))?;
-    output.write(theirs.into_raw_fd());
+    output.write(Trigger::open(|trigger| subscribe(&lease, trigger))?);
     Ok(())
 }

@@ -37,7 +37,7 @@ pub struct tenure_client_options {
     pub label: *const c_char,
     /// If not 0, acquires a read lock, which readers share and which excludes every other holder.
     pub shared: u32,
-    /// If not 0, acquires a permit of a semaphore with at most this many holders, up to 64.
+    /// If not 0, acquires a permit of a semaphore with at most this many holders, up to 128.
     pub limit: u32,
     /// If not 0, the permit does not exclude a plain lock of the same name. A store without a shared
     /// mode offers semaphores only with this option.
@@ -83,10 +83,7 @@ impl Settings<'_> {
         }
         // SAFETY: guaranteed by the caller.
         let label = (!options.label.is_null()).then(|| unsafe { text("label", options.label) });
-        let cancel = match options.canceller.id {
-            0 => CancellationToken::new(),
-            id => CancellationToken::clone(&*handles::get(id)?),
-        };
+        let cancel = options.canceller.token()?;
         let mut required = Requirements::default();
         required.fencing = level("require_fencing", FENCING, options.require_fencing)?;
         required.tenancy = level("require_tenancy", TENANCY, options.require_tenancy)?;

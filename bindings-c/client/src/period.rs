@@ -1,14 +1,15 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tenure::{Period, blocking::Pending};
+use tenure::Period;
 
 use crate::{
     acquire::{acquire, tenure_client_member},
     boundary::{Output, array, call},
+    ending::Ending,
     error::{Error, Result},
     handles,
-    lease::{confirm, release, tenure_client_lease},
-    lease_state::{AnyGuard, Lease, either},
+    lease::tenure_client_lease,
+    lease_state::Lease,
     options::{Settings, tenure_client_options},
     status::tenure_client_status,
     store::tenure_client_store,
@@ -71,7 +72,7 @@ pub unsafe extern "C" fn tenure_client_acquire_scheduled(
         settings.refuse_mode("tenure_client_acquire_scheduled")?;
         let period = schedule.period()?;
         // SAFETY: as above.
-        lease.write(unsafe { acquire(settings, members, Some(period), timeout_ms) }?);
+        lease.write(unsafe { acquire(&settings, members, Some(period), timeout_ms) }?.wait()?);
         Ok(())
     })
 }
@@ -105,24 +106,11 @@ pub unsafe extern "C" fn tenure_client_get_period(
 /// release reveals; its message says so.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_done(lease: tenure_client_lease) -> tenure_client_status {
-    call(|| {
-        let lease = handles::remove::<Lease>(lease.id)?;
-        let Some(due) = &lease.due else { return release(&lease) };
-        if lease.with(|any| either!(any, guard => guard.check().is_err()))? {
-            return release(&lease);
-        }
-        let AnyGuard::Locks(guard) = lease.take()? else { unreachable!("a leader has no period") };
-        let both = due.finish_and_release(guard.into_async());
-        lease.callbacks.close();
-        confirm(&lease, Some(Pending::new(both).wait()?)).map_err(|error| {
-            let cause = error.message.to_string_lossy();
-            Error::new(error.status, format!("the run is recorded, but {cause}"))
-        })
-    })
+    call(|| Ending::done(Lease::remove(lease.id)?)?.wait())
 }
 
 impl tenure_client_schedule {
-    fn period(&self) -> Result<Period> {
+    pub(crate) fn period(&self) -> Result<Period> {
         if self.reserved.iter().any(|word| *word != 0) {
             return Err(Error::argument(
                 "`reserved` is not zero: zero the schedule before setting fields, and use a library \

@@ -3,7 +3,7 @@ use std::ffi::{CString, c_char};
 use tenure::{Client, Store as _, blocking};
 
 use crate::{
-    boundary::{Output, call, text},
+    boundary::{Output, allocate, call, text},
     error::c_string,
     handles::{self, Object},
     status::tenure_client_status,
@@ -58,4 +58,19 @@ pub extern "C" fn tenure_client_close(store: tenure_client_store) -> tenure_clie
 pub unsafe extern "C" fn tenure_client_init_store(url: *const c_char) -> tenure_client_status {
     // SAFETY: the header requires valid pointers.
     call(|| Ok(blocking::init(unsafe { text("url", url) }?)?))
+}
+
+/// Writes the SQL that tenure_client_init_store() runs, for a migration tool. `url` may be a scheme
+/// alone, such as "postgres". Nothing is sent to the store. Free the text with free().
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_schema(
+    url: *const c_char,
+    sql: *mut *mut c_char,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let (sql, url) = unsafe { (Output::handle("sql", sql)?, text("url", url)?) };
+        sql.write(allocate(tenure::schema(url)?.as_bytes())?);
+        Ok(())
+    })
 }

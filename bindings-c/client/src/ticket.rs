@@ -3,14 +3,12 @@ use std::{ffi::c_char, time::Duration};
 use tenure::{Ticket, blocking};
 
 use crate::{
-    boundary::{Output, call, text},
-    error::{Error, Result, c_string},
+    boundary::{Output, allocate, call, text},
+    error::{Error, Result},
     handles,
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
-    status::tenure_client_status::{
-        self, TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_OTHER, TENURE_CLIENT_UNSUPPORTED,
-    },
+    status::tenure_client_status::{self, TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_UNSUPPORTED},
     store::{OpenStore, tenure_client_store},
 };
 
@@ -39,14 +37,11 @@ pub unsafe extern "C" fn tenure_client_detach(
                 "a leadership cannot be detached: tickets are for plain exclusive locks",
             )),
         })??;
-        let text = c_string(blocking::Pending::new(detaching).wait()?.expose());
+        let ticket = blocking::Pending::new(detaching).wait()?;
         // This only ends the handle and its callbacks, unless another thread has just done so.
-        drop(handles::remove::<Lease>(lease.id).and_then(|state| state.begin_release()));
-        // SAFETY: `text` ends with a NUL.
-        let copy = unsafe { libc::strdup(text.as_ptr()) };
-        output.write(copy);
-        let no_memory = || Error::new(TENURE_CLIENT_OTHER, "out of memory for the ticket");
-        (!copy.is_null()).then_some(()).ok_or_else(no_memory)
+        drop(Lease::remove(lease.id).and_then(|state| state.begin_release()));
+        output.write(allocate(ticket.expose().as_bytes())?);
+        Ok(())
     })
 }
 

@@ -8,7 +8,7 @@
 
 #define THREADS 4
 
-// The C# wrapper depends on this size.
+// The .NET package depends on this size.
 _Static_assert(sizeof(tenure_client_options) == 144, "the options have changed size");
 
 static const char *url;
@@ -54,7 +54,7 @@ static void mistakes_are_named(void)
     EXPECT(INVALID_ARGUMENT, tenure_client_fence_admit(store, BYTES("fence"), 0));
     refuses(OPTIONS(.ttl_ms = UINT64_MAX), "a TTL of");
     refuses(OPTIONS(.at_most_ms = 100, .grace_ms = 200), "grace");
-    refuses(OPTIONS(.limit = 65), "64");
+    refuses(OPTIONS(.limit = 129), "128");
     refuses(OPTIONS(.limit = 2, .shared = 1), "not both");
     refuses(OPTIONS(.slots_only = 1), "needs a `limit`");
     refuses(OPTIONS(.require_fencing = 4), "require_fencing");
@@ -121,6 +121,21 @@ static void release_itself(void *data, tenure_client_status status, const char *
     stage = 3;
 }
 
+static void release_and_linger(void *data, tenure_client_status status, const char *message)
+{
+    REQUIRE(tenure_client_release(watched) == status);
+    linger(data, status, message);
+}
+
+static void release_beside_another(void *data, tenure_client_status status, const char *message)
+{
+    (void)data, (void)status, (void)message;
+    stage++;
+    EVENTUALLY(stage >= 2);
+    tenure_client_release(watched);
+    stage++;
+}
+
 static void *wait_until_released(void *unused)
 {
     EXPECT(INVALID_HANDLE, tenure_client_wait_lost(watched, FOREVER));
@@ -147,6 +162,26 @@ static void a_release_ends_waits_and_callbacks(void)
     watched = take(store, "watched", OPTIONS(.at_most_ms = 400));
     OK(tenure_client_on_lost(watched, release_itself, NULL));
     EVENTUALLY(stage == 3);
+}
+
+static void the_owner_waits_for_a_callback_that_has_released(void)
+{
+    tenure_client_status (*ends[])(tenure_client_lease) = {tenure_client_release, tenure_client_begin_release, tenure_client_done};
+    for (size_t i = 0; i < COUNT(ends); i++) {
+        stage = 0;
+        watched = take(store, "watched", OPTIONS(.at_most_ms = 400));
+        OK(tenure_client_on_lost(watched, release_and_linger, NULL));
+        EVENTUALLY(stage != 0);
+        EXPECT(INVALID_HANDLE, ends[i](watched));
+        REQUIRE(stage == 2);
+    }
+
+    // Two callbacks that both release do not wait for each other.
+    stage = 0;
+    watched = take(store, "watched", OPTIONS(.at_most_ms = 400));
+    OK(tenure_client_on_lost(watched, release_beside_another, NULL));
+    OK(tenure_client_on_lost(watched, release_beside_another, NULL));
+    EVENTUALLY(stage == 4);
 }
 
 enum { LEASE, CANCELLER, OBSERVER, KINDS };
@@ -290,6 +325,7 @@ int main(int argc, char **argv)
     mistakes_are_named();
     a_label_is_recorded();
     a_release_ends_waits_and_callbacks();
+    the_owner_waits_for_a_callback_that_has_released();
     for (uintptr_t i = 0; i < THREADS; i++)
         threads[i] = start(call_at_random, (void *)i);
     for (int i = 0; i < THREADS; i++)

@@ -38,6 +38,25 @@ static void write_to_a_closed_pipe(void *done, tenure_client_status status, cons
     *(atomic_int *)done = 1;
 }
 
+static void note_the_end(void *done, const tenure_client_result *result)
+{
+    write_to_a_closed_pipe(done, result->status, result->message);
+}
+
+static void ignore(void *data, const tenure_client_log_record *record)
+{
+    (void)data, (void)record;
+}
+
+// Starts the threads of the completions and the logger, and checks that the former works.
+static void use_the_other_threads(void)
+{
+    atomic_int done = 0;
+    OK(tenure_client_set_logger(ignore, NULL, TENURE_CLIENT_LOG_DEBUG));
+    OK(tenure_client_release_async(take(store, "threads", NULL), note_the_end, &done));
+    EVENTUALLY(done);
+}
+
 static void signals_stay_with_the_host(void)
 {
     tenure_client_lease lease = take(store, "signals", OPTIONS(.at_most_ms = 1000));
@@ -45,6 +64,7 @@ static void signals_stay_with_the_host(void)
     struct sigaction action;
     sigset_t set;
     int fd, received;
+    use_the_other_threads();
     OK(tenure_client_stopping_fd(lease, &fd));
     close(fd);
     OK(tenure_client_on_lost(lease, write_to_a_closed_pipe, &done));
@@ -89,6 +109,7 @@ static void a_child_gets_errors_and_connects_again(void)
             SAYS("connect again");
             OK(tenure_client_connect(url, &store));
             REQUIRE(is_busy(store, "parent", NULL) && !is_busy(store, "child", NULL));
+            use_the_other_threads();
             exit(0);
         }
         REQUIRE(exit_code(child) == 0);

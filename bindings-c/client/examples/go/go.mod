@@ -1,3 +1,0 @@
-module hold
-
-go 1.19
