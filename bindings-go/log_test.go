@@ -1,0 +1,47 @@
+package tenure_test
+
+import (
+	"bytes"
+	"log/slog"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"tenure"
+)
+
+type logBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *logBuffer) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(line)
+}
+
+func (b *logBuffer) has(pattern string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return regexp.MustCompile(pattern).Match(b.text.Bytes())
+}
+
+// The logger belongs to the process, so this test runs alone.
+func TestEventsGoToSlog(t *testing.T) {
+	f := connect(t, t.TempDir())
+	var byDefault, chosen logBuffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&byDefault, nil)))
+	f.take("first", tenure.AtMost(time.Second))
+	f.eventually("the loss is logged", func() bool { return byDefault.has(`level=ERROR .*lock=first`) })
+	f.require(!byDefault.has("level=DEBUG"), "the handler's level is ignored")
+
+	defer tenure.SetLogger(nil)
+	tenure.SetLogger(slog.New(slog.NewTextHandler(&chosen, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	f.take("second", tenure.Grace(5*time.Minute), tenure.AtMost(5*time.Minute+time.Second))
+	f.eventually("the grant is logged", func() bool { return chosen.has(`level=DEBUG .*lock=second.* token=1`) })
+	f.eventually("the warning is logged", func() bool { return chosen.has(`level=WARN .*lock=second`) })
+	f.require(!byDefault.has("second"), "the default logger is still in use")
+}
