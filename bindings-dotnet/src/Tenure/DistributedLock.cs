@@ -1,0 +1,86 @@
+using Tenure.Interop;
+
+namespace Tenure;
+
+/// <summary>
+/// A lock, read lock, semaphore or multi-lock in a store. Any number of tasks can use one object at once. It is not
+/// re-entrant: two tasks exclude each other just as two processes do.
+/// </summary>
+public sealed class DistributedLock
+{
+    private readonly LockStore store;
+    private readonly LockMember[] members;
+    private readonly Acquirer acquirer;
+    private readonly NativeSchedule[]? schedule;
+
+    internal DistributedLock(LockStore store, LockMember[] members, LockOptions? options)
+    {
+        this.store = store;
+        this.members = members;
+        acquirer = new(options);
+        schedule = options?.Schedule is { } given ? [given.ToNative()] : null;
+    }
+
+    /// <summary>Waits for the lock without a limit, even while the store is unreachable.</summary>
+    /// <inheritdoc cref="AcquireAsync(TimeSpan?, CancellationToken)"/>
+    public Task<Lease> AcquireAsync(CancellationToken cancellationToken) => AcquireAsync(null, cancellationToken);
+
+    /// <summary>Waits for the lock, without holding a thread.</summary>
+    /// <param name="timeout">How long to wait. Null and <see cref="Timeout.InfiniteTimeSpan"/> set no limit.</param>
+    /// <param name="cancellationToken">Cancels the wait. It has no effect on a lease that was granted.</param>
+    /// <returns>The lease, which the caller must dispose of.</returns>
+    /// <exception cref="LockBusyException">The lock was still held after the timeout.</exception>
+    /// <exception cref="AlreadyDoneException">The lock has a schedule, and its job is not due.</exception>
+    /// <exception cref="JobSkippedException">The job is not due, but may not have run in this period.</exception>
+    public async Task<Lease> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        Hold(await acquirer.WaitAsync(Start, timeout, cancellationToken).ConfigureAwait(false), cancellationToken);
+
+    /// <summary>Acquires the lock if it is free, and returns null if it is held. Errors are thrown.</summary>
+    public Task<Lease?> TryAcquireAsync(CancellationToken cancellationToken) => TryAcquireAsync(TimeSpan.Zero, cancellationToken);
+
+    /// <summary>
+    /// Like <see cref="AcquireAsync(TimeSpan?, CancellationToken)"/>, but returns null if the lock is held, and by default
+    /// does not wait.
+    /// </summary>
+    public async Task<Lease?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    {
+        var outcome = await acquirer.WaitAsync(Start, timeout, cancellationToken).ConfigureAwait(false);
+        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+    }
+
+    /// <summary>
+    /// Acquires the lock, runs the work, and releases the lock when the work has ended. A scheduled job is recorded if the work
+    /// returns and was not told to stop.
+    /// </summary>
+    /// <param name="work">
+    /// Receives the lease and its <see cref="Lease.Stopping"/>. Its exception is rethrown, except that a cancellation through
+    /// that token is replaced by the cause.
+    /// </param>
+    /// <param name="timeout">How long to wait for the lock. By default there is no limit.</param>
+    /// <param name="cancellationToken">Cancels the wait, or tells the work to stop.</param>
+    /// <exception cref="LeaseStoppingException">The grace period began before the work ended, even if it returned.</exception>
+    /// <exception cref="LeaseLostException">The lease was lost before the work ended.</exception>
+    public async Task RunAsync(
+        Func<Lease, CancellationToken, Task> work, TimeSpan? timeout = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(work);
+        var lease = await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        await Scope.RunAsync(lease, work, cancellationToken).ConfigureAwait(false);
+    }
+
+    private Lease Hold(Outcome outcome, CancellationToken cancellationToken) => new(
+        outcome.OrThrow(cancellationToken).Lease, members.Select(member => member.Name), schedule is not null, store.Workers);
+
+    private unsafe Status Start(NativeOptions options, long timeoutMs, nint completion, nint data)
+    {
+        // The extra byte gives an empty name an address.
+        fixed (byte* names = (byte[])[.. members.SelectMany(member => member.Bytes), 0])
+        {
+            var native = new NativeMember[members.Length];
+            for (int index = 0, offset = 0; index < members.Length; offset += members[index++].Bytes.Length)
+                native[index] = members[index].ToNative((nint)(names + offset));
+            return Native.tenure_client_acquire_async(
+                store.Handle, native, (nuint)native.Length, schedule, options, timeoutMs, completion, data);
+        }
+    }
+}

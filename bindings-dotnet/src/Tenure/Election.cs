@@ -1,0 +1,105 @@
+using System.Runtime.CompilerServices;
+using Tenure.Interop;
+
+namespace Tenure;
+
+/// <summary>A lock whose holder is the leader, and publishes a value such as its address.</summary>
+public sealed class Election
+{
+    private readonly LockStore store;
+    private readonly byte[] name;
+    private readonly Acquirer acquirer;
+
+    internal Election(LockStore store, string name, LockOptions? options)
+    {
+        if (options?.Schedule is not null)
+            throw new ArgumentException("An election cannot have a schedule.", nameof(options));
+        this.store = store;
+        this.name = Arguments.Bytes(name);
+        Name = name;
+        acquirer = new(options);
+    }
+
+    /// <summary>The election's name.</summary>
+    public string Name { get; }
+
+    /// <summary>Waits for the leadership without a limit, and publishes the value.</summary>
+    public Task<Leadership> CampaignAsync(string value, CancellationToken cancellationToken) =>
+        CampaignAsync(value, null, cancellationToken);
+
+    /// <summary>Waits for the leadership, without holding a thread, and publishes the value.</summary>
+    /// <param name="value">What observers see, such as this process's address.</param>
+    /// <param name="timeout">How long to wait. Null and <see cref="Timeout.InfiniteTimeSpan"/> set no limit.</param>
+    /// <param name="cancellationToken">Cancels the wait. It has no effect on a leadership that was granted.</param>
+    /// <exception cref="LockBusyException">There was still another leader after the timeout.</exception>
+    public async Task<Leadership> CampaignAsync(
+        string value, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        Hold(await WaitAsync(value, timeout, cancellationToken).ConfigureAwait(false), cancellationToken);
+
+    /// <summary>
+    /// Like <see cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>, but returns null if there is another leader, and
+    /// by default does not wait.
+    /// </summary>
+    public async Task<Leadership?> TryCampaignAsync(
+        string value, TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    {
+        var outcome = await WaitAsync(value, timeout, cancellationToken).ConfigureAwait(false);
+        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+    }
+
+    /// <summary>
+    /// Campaigns, runs the work, and resigns when the work has ended. The rules are those of
+    /// <see cref="DistributedLock.RunAsync"/>.
+    /// </summary>
+    public async Task RunAsync(
+        string value,
+        Func<Leadership, CancellationToken, Task> work,
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(work);
+        var leadership = await CampaignAsync(value, timeout, cancellationToken).ConfigureAwait(false);
+        await Scope.RunAsync(leadership, work, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Reads the leader from the store, and returns null if there is none.</summary>
+    public Task<Leader?> GetLeaderAsync(CancellationToken cancellationToken = default) => store.Workers.RunAsync(
+        () =>
+        {
+            Outcome.Check(Native.tenure_client_get_leader(store.Handle, name, (nuint)name.Length, out var leader));
+            return Leader.Take(leader);
+        },
+        cancellationToken);
+
+    /// <summary>
+    /// Yields the current leader, if there is one, and then each new leader or value, and null when a leadership ends. The store
+    /// is read about once a second. The sequence ends only with an exception, as when it is cancelled.
+    /// </summary>
+    public async IAsyncEnumerable<Leader?> ObserveAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        Outcome.Check(Native.tenure_client_observe(store.Handle, name, (nuint)name.Length, out var observer));
+        using (observer)
+        {
+            while (true)
+            {
+                var next = Completions.RunAsync(
+                    (canceller, completion, data) => Native.tenure_client_observer_next_async(observer, canceller, completion, data),
+                    cancellationToken);
+                yield return (await next.ConfigureAwait(false)).OrThrow(cancellationToken).Leader;
+            }
+        }
+    }
+
+    private Task<Outcome> WaitAsync(string value, TimeSpan? timeout, CancellationToken cancellationToken)
+    {
+        var bytes = Arguments.Bytes(value);
+        return acquirer.WaitAsync(
+            (options, timeoutMs, completion, data) => Native.tenure_client_campaign_async(
+                store.Handle, name, (nuint)name.Length, bytes, (nuint)bytes.Length, options, timeoutMs, completion, data),
+            timeout,
+            cancellationToken);
+    }
+
+    private Leadership Hold(Outcome outcome, CancellationToken cancellationToken) =>
+        new(outcome.OrThrow(cancellationToken).Lease, Name, store.Workers);
+}

@@ -1,0 +1,279 @@
+using System.Diagnostics.CodeAnalysis;
+using Tenure.Interop;
+
+namespace Tenure;
+
+/// <summary>An acquired lock, which is renewed in the background until it is released or lost. It is thread-safe.</summary>
+/// <remarks>
+/// Garbage collection never releases a lease, because work that has only its tokens may still be running. A lease that is not
+/// disposed of is held until the process ends.
+/// </remarks>
+public class Lease : IAsyncDisposable
+{
+    private const string NeverDisposed = "It has no timer, and its token must stay usable after the release.";
+
+    private static readonly TimeSpan CallbackTimeout = TimeSpan.FromSeconds(5);
+
+    [SuppressMessage("Usage", "CA2213", Justification = NeverDisposed)]
+    private readonly CancellationTokenSource stopping = new(), lost = new();
+
+    private readonly LeaseHandle handle;
+    private readonly Workers workers;
+
+    // Guards the fields below it.
+    private readonly object gate = new();
+    private readonly HashSet<Task> blockingCalls = [];
+    private Task? stoppingCallbacks;
+    private Task? ended;
+    private Exception? causeAtEnd;
+
+    internal Lease(nint id, IEnumerable<string> names, bool scheduled, Workers workers)
+    {
+        handle = new(id);
+        this.workers = workers;
+        Holdings = Array.AsReadOnly(names.Select(ReadHolding).ToArray());
+        if (scheduled)
+        {
+            Outcome.Check(Native.tenure_client_get_period(handle, out var start, out var end));
+            Period = new(Results.Time((Int128)start * 1000), Results.Time((Int128)end * 1000));
+        }
+        Completions.Start((completion, data) => Native.tenure_client_wait_stopping_async(handle, completion, data), _ => Stop());
+        Completions.Start((completion, data) => Native.tenure_client_wait_lost_async(handle, completion, data), OnEnd);
+
+        // The grant may have waited long for a thread of the pool.
+        if (GetStopCause() is not null)
+            Stop();
+    }
+
+    /// <summary>The fencing token, which stays the same after the lease has ended. Send it with every write.</summary>
+    /// <exception cref="InvalidOperationException">This is a read lock or a multi-lock.</exception>
+    public long Token => Only.Token ?? throw new InvalidOperationException("A read lock has no token for writes: use ReadToken.");
+
+    /// <summary>The token of a read lock or a permit, for the read functions of a fence.</summary>
+    /// <exception cref="InvalidOperationException">This is an exclusive lock, a slots-only permit or a multi-lock.</exception>
+    public long ReadToken => Only.ReadToken ?? throw new InvalidOperationException("This lease has no read token: use Token.");
+
+    /// <summary>The name, tokens and slot of each lock, in the order in which the locks were given.</summary>
+    public IReadOnlyList<Holding> Holdings { get; }
+
+    /// <summary>The period for which the job runs, or null if the lock has no schedule.</summary>
+    public Period? Period { get; }
+
+    /// <summary>Is cancelled when the work must stop: in the grace period, at a loss, or before a release.</summary>
+    /// <remarks>
+    /// It is cancelled even if the thread pool is starved, but its callbacks and linked tokens need a thread of the pool. A
+    /// release waits up to 5 s for the callbacks, so they should not block.
+    /// </remarks>
+    public CancellationToken Stopping => stopping.Token;
+
+    /// <summary>Is cancelled when the lease is lost, and not by the grace period or a release.</summary>
+    public CancellationToken Lost => lost.Token;
+
+    /// <summary>Whether the lease is valid now, which it is in its grace period. This only reads the clock.</summary>
+    public bool IsHeld => Remaining != TimeSpan.Zero;
+
+    /// <summary>The time until the deadline: zero if the lease has ended, and null for a held session lock.</summary>
+    public TimeSpan? Remaining
+    {
+        get
+        {
+            lock (gate)
+            {
+                if (HasEnded || Native.tenure_client_held(handle, out var remainingMs) != Status.Ok)
+                    return TimeSpan.Zero;
+                return remainingMs == Arguments.Forever ? null : Results.Duration(remainingMs);
+            }
+        }
+    }
+
+    internal bool HasEnded => Volatile.Read(ref ended) is not null;
+
+    private protected LeaseHandle Handle => HasEnded ? throw Ended() : handle;
+
+    private Holding Only => Holdings.Count == 1
+        ? Holdings[0]
+        : throw new InvalidOperationException("A multi-lock has tokens for each member: use Holdings.");
+
+    /// <summary>Reads the clock, and throws the cause if the work must stop.</summary>
+    /// <exception cref="LeaseStoppingException">The grace period has begun.</exception>
+    /// <exception cref="LeaseLostException">The lease was lost.</exception>
+    /// <exception cref="ObjectDisposedException">The lease was released or detached.</exception>
+    public void ThrowIfStopping()
+    {
+        lock (gate)
+        {
+            if ((HasEnded ? Ended() : GetStopCause()) is { } cause)
+                throw cause;
+        }
+    }
+
+    /// <summary>Like <see cref="ThrowIfStopping"/>, but does not throw in the grace period.</summary>
+    public void ThrowIfLost()
+    {
+        lock (gate)
+            Outcome.Check(Native.tenure_client_held(Handle, out _));
+    }
+
+    /// <summary>
+    /// Installs the lease's tokens at its fences in the lock's store, so that earlier holders are rejected. Call it once, before
+    /// reading the protected data.
+    /// </summary>
+    /// <exception cref="StaleTokenException">A later holder has installed its own.</exception>
+    public Task InstallFenceAsync(CancellationToken cancellationToken = default) =>
+        workers.CheckAsync(() => Block(Native.tenure_client_install_fence), cancellationToken);
+
+    /// <summary>
+    /// Checks the same fences. A later holder can still get in between this check and a write; only a check in the write's own
+    /// transaction prevents that.
+    /// </summary>
+    /// <exception cref="StaleTokenException">A fence has seen a later holder.</exception>
+    public Task CheckFenceAsync(CancellationToken cancellationToken = default) =>
+        workers.CheckAsync(() => Block(Native.tenure_client_check_fence), cancellationToken);
+
+    /// <summary>
+    /// Stops renewing the lease, and leaves it in the store for the owner of the ticket. After an exception the lease is
+    /// unchanged. The call cannot be cancelled, because the ticket would be lost.
+    /// </summary>
+    /// <exception cref="UnsupportedFeatureException">This is not a plain exclusive lock on a store with tickets.</exception>
+    /// <exception cref="StoreUnreachableException">The last renewal failed or was not answered.</exception>
+    public Task<Ticket> DetachAsync() => workers.RunAsync(() => Block(Detach), CancellationToken.None);
+
+    /// <summary>
+    /// Cancels <see cref="Stopping"/>, releases the lease, and waits for the store for at most 5 s, or the timeout of one request
+    /// if that is longer. It does not record a scheduled job.
+    /// </summary>
+    /// <returns>Whether the store confirmed the release. If not, the lock may stay taken until its TTL has passed.</returns>
+    /// <exception cref="LeaseLostException">The lease was lost, so the work may have overlapped with another holder's.</exception>
+    /// <exception cref="ObjectDisposedException">The lease was already released or detached.</exception>
+    public Task<bool> ReleaseAsync() => TryEnd(complete: false) ?? Task.FromException<bool>(Ended());
+
+    /// <summary>
+    /// Records that a scheduled job has succeeded, and then does what <see cref="ReleaseAsync"/> does. A record that fails is
+    /// retried for the longer of 30 s and one TTL, and then its error is thrown. The lease ends in every case.
+    /// </summary>
+    /// <exception cref="LeaseStoppingException">The job was told to stop, so it is not recorded.</exception>
+    /// <inheritdoc cref="ReleaseAsync"/>
+    public Task<bool> CompleteAsync() => TryEnd(complete: true) ?? Task.FromException<bool>(Ended());
+
+    /// <summary>Does what <see cref="ReleaseAsync"/> does. If the lease was already released, it only waits for that.</summary>
+    /// <exception cref="LeaseLostException">The lease was lost, so the work may have overlapped with another holder's.</exception>
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return new(EndOnceAsync(complete: false));
+    }
+
+    internal Task EndOnceAsync(bool complete) => TryEnd(complete) ?? ended!;
+
+    /// <summary>Cancels <see cref="Stopping"/> on this thread, and returns the task that runs its callbacks on the pool.</summary>
+    internal Task Stop()
+    {
+        lock (gate)
+            return stoppingCallbacks ??= stopping.CancelAsync();
+    }
+
+    /// <summary>Returns why the work must stop, or had to when the lease was released.</summary>
+    internal Exception? GetStopCause()
+    {
+        lock (gate)
+        {
+            if (HasEnded)
+                return causeAtEnd;
+            var status = Native.tenure_client_wait_stopping(handle, 0);
+            return status == Status.Ok ? null : Outcome.LastError(status).ToException();
+        }
+    }
+
+    private static ObjectDisposedException Ended() => new(nameof(Lease), "The lease was released or detached.");
+
+    private Holding ReadHolding(string name, int index)
+    {
+        Outcome.Check(Native.tenure_client_get_holding(handle, (nuint)index, out var holding));
+        return new(name, holding);
+    }
+
+    private void OnEnd(Outcome outcome)
+    {
+        Stop();
+        if (outcome.Status == Status.LeaseLost)
+            _ = lost.CancelAsync();
+    }
+
+    /// <summary>Makes a call that a release must await, because the library would block the releasing thread for it.</summary>
+    private T Block<T>(Func<LeaseHandle, T> call)
+    {
+        var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (gate)
+        {
+            if (HasEnded)
+                throw Ended();
+            blockingCalls.Add(finished.Task);
+        }
+        try
+        {
+            return call(handle);
+        }
+        finally
+        {
+            lock (gate)
+                blockingCalls.Remove(finished.Task);
+            finished.SetResult();
+        }
+    }
+
+    private Ticket Detach(LeaseHandle lease)
+    {
+        Outcome.Check(Native.tenure_client_detach(lease, out var ticket));
+        lock (gate)
+            ended ??= Task.CompletedTask;
+        lease.SetHandleAsInvalid();
+        Stop();
+        return Ticket.Parse(Results.TakeText(ticket));
+    }
+
+    /// <summary>Begins to end the lease. Returns null if another call has done so.</summary>
+    private Task<bool>? TryEnd(bool complete)
+    {
+        var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task[] earlier;
+        lock (gate)
+        {
+            if (HasEnded)
+                return null;
+            causeAtEnd = GetStopCause();
+            ended = finished.Task;
+
+            earlier = [AwaitCallbacksAsync(Stop()), .. blockingCalls];
+        }
+        return EndAsync(complete, earlier, finished);
+    }
+
+    /// <summary>
+    /// The wait has a limit, because code after a cancelled await can run as a callback, and may block on the release. WhenAny
+    /// leaves a callback's exception to TaskScheduler.UnobservedTaskException.
+    /// </summary>
+    private static async Task AwaitCallbacksAsync(Task callbacks) =>
+        await ((Task)Task.WhenAny(callbacks).WaitAsync(CallbackTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task<bool> EndAsync(bool complete, Task[] earlier, TaskCompletionSource finished)
+    {
+        try
+        {
+            await Task.WhenAll(earlier).ConfigureAwait(false);
+            if (handle.IsClosed)
+                return false; // A detach was in flight, and succeeded.
+            var ending = Completions.RunAsync((completion, data) => complete
+                ? Native.tenure_client_done_async(handle, completion, data)
+                : Native.tenure_client_release_async(handle, completion, data));
+            handle.SetHandleAsInvalid();
+            var outcome = await ending.ConfigureAwait(false);
+            OnEnd(outcome);
+            return outcome.Status is Status.Ok or Status.Unconfirmed ? outcome.Status == Status.Ok : throw outcome.ToException();
+        }
+        finally
+        {
+            handle.Dispose();
+            finished.SetResult();
+        }
+    }
+}

@@ -1,0 +1,86 @@
+using System.Collections.Concurrent;
+
+namespace Tenure.Tests;
+
+/// <summary>Status, lists, breaking, schemas and logs.</summary>
+internal static class Administration
+{
+    [Test]
+    private static async Task TheStatusNamesTheHolder(Sandbox box)
+    {
+        That(await box.Store.GetStatusAsync("job") is { IsHeld: false, Holders: [], WaitingWriter: null, Warnings: [] });
+        var before = DateTimeOffset.UtcNow;
+        await using var lease = await box.Take("job", LongTtl with { Label = "bäckup" });
+        await Eventually(async () => (await box.Store.GetStatusAsync("job")).Holders is [{ Label: "bäckup" }]);
+        var status = await box.Store.GetStatusAsync("job");
+        var holder = status.Holders.Single();
+        Equal((lease.Token, Environment.ProcessId, false), (holder.Token, holder.ProcessId, status.IsShared));
+        Contains(Environment.MachineName, holder.Host);
+        That(holder.Since >= before - Seconds(2) && holder.Since <= DateTimeOffset.UtcNow);
+        That(box.Port == 0 ? holder.Remaining is null : holder.Remaining > WaitLimit && holder.Remaining <= LongTtl.Ttl);
+    }
+
+    [Test]
+    private static async Task AListHasEveryHeldLockWithThePrefix(Sandbox box)
+    {
+        // Redis needs several pages for this many.
+        var names = Enumerable.Range(0, box.Port == 0 ? 5 : 1500).Select(index => $"shop:{index}").ToHashSet();
+        var leases = await Task.WhenAll(names.Append("other").Select(name => box.Take(name)));
+        HashSet<string> listed = [];
+        await foreach (var status in box.Store.ListAsync("shop:"))
+            listed.Add(status.Name);
+        That(listed.SetEquals(names));
+        await foreach (var status in box.Store.ListAsync())
+            listed.Add(status.Name);
+        That(listed.Contains("other"));
+        await Task.WhenAll(leases.Select(lease => lease.ReleaseAsync()));
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task BreakFreesOnlyTheGivenGrant(Sandbox box)
+    {
+        var lease = await box.Take("stuck", new() { Ttl = Seconds(20) });
+        That(!await box.Store.BreakAsync("stuck", lease.Token + 1) && await box.IsHeld("stuck"));
+        That(await box.Store.BreakAsync("stuck", lease.Token) && !await box.IsHeld("stuck"));
+        await Cancelled(lease.Lost);
+        That(lease.Stopping.IsCancellationRequested);
+        await ThrowsAsync<LeaseLostException>(lease.ReleaseAsync, "the store no longer has it");
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task WarningsAreReported(Sandbox box)
+    {
+        That(box.Store.Guarantees.Warnings.Any(warning => warning.Contains("appendfsync", StringComparison.Ordinal)));
+        await box.Start("redis-cli", "-u", box.Url, "SET", "data", "an application's value").SucceedsAsync();
+        That((await box.Store.GetStatusAsync("data")).Warnings.Count > 0);
+    }
+
+    [Test(StoreKind.Folder)]
+    private static async Task AStoreCanBeInitialized(Sandbox box)
+    {
+        var folder = Path.Combine(box.Folder, "new");
+        await LockStore.InitializeAsync(folder);
+        That(Directory.Exists(folder));
+        await ThrowsAsync<InvalidAddressException>(() => LockStore.InitializeAsync("nonsense://"));
+        Contains("FUNCTION tenure_admit", LockStore.GetSchema("postgres"));
+    }
+
+    [Test(StoreKind.Folder)]
+    private static Task EachSubscriberGetsItsLevel(Sandbox box) => box.Start(Subscribe).SucceedsAsync();
+
+    private static async Task Subscribe(string url)
+    {
+        ConcurrentQueue<TenureLogRecord> all = [], errors = [], removed = [];
+        using var failing = TenureLog.Subscribe(TenureLogLevel.Error, _ => throw new IOException("This stops no other handler."));
+        TenureLog.Subscribe(TenureLogLevel.Debug, removed.Enqueue).Dispose();
+        using var second = TenureLog.Subscribe(TenureLogLevel.Debug, all.Enqueue);
+        using var third = TenureLog.Subscribe(TenureLogLevel.Error, errors.Enqueue);
+        await using var store = await LockStore.ConnectAsync(url);
+        var lease = await store.Lock("logged", new() { AtMost = Seconds(1) }).AcquireAsync();
+        await Eventually(() => !errors.IsEmpty);
+        That(errors.All(record => record.Level == TenureLogLevel.Error) && removed.IsEmpty);
+        Equal(("logged", $"{lease.Token}"), (errors.First().Fields["lock"], errors.First().Fields["token"]));
+        Contains(" lock=logged", errors.First().ToString());
+        That(all.Any(record => record is { Level: TenureLogLevel.Debug, Message.Length: > 0 }));
+    }
+}

@@ -1,0 +1,41 @@
+// Runs the tests whose names contain FILTER, or all of them, side by side.
+//     Tenure.Tests [FILTER]
+// It needs redis-server on the PATH, and the path of the `tenure` command in TENURE.
+using System.Diagnostics;
+using System.Reflection;
+using Tenure.Tests;
+
+var methods = typeof(Sandbox).Assembly.GetTypes()
+    .SelectMany(type => type.GetMethods(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic)).ToList();
+if (args is [Child.Flag, var role, var url])
+{
+    await (Task)methods.Single(method => method.Name == role).Invoke(null, [url])!;
+    return 0;
+}
+
+var cases = (
+    from method in methods
+    from kind in method.GetCustomAttribute<TestAttribute>()?.Stores ?? []
+    let name = $"{method.DeclaringType!.Name}.{method.Name} [{kind}]"
+    where name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase)
+    select (name, kind, body: method.CreateDelegate<Func<Sandbox, Task>>())).ToList();
+var failed = 0;
+ThreadPool.SetMinThreads(16, 16);
+await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism = 12 }, async (test, _) =>
+{
+    var clock = Stopwatch.StartNew();
+    try
+    {
+        await using var sandbox = new Sandbox();
+        await sandbox.OpenAsync(test.kind);
+        await test.body(sandbox).WaitAsync(3 * WaitLimit, CancellationToken.None);
+        Console.WriteLine($"ok      {test.name} ({clock.Elapsed.TotalSeconds:F1} s)");
+    }
+    catch (Exception error)
+    {
+        Interlocked.Increment(ref failed);
+        Console.WriteLine($"FAILED  {test.name}\n    {error.ToString().ReplaceLineEndings("\n    ")}");
+    }
+});
+Console.WriteLine($"{cases.Count - failed} passed, {failed} failed");
+return failed == 0 && cases.Count > 0 ? 0 : 1;
