@@ -2,7 +2,7 @@
 
 use std::{fs, iter, thread::sleep, time::Duration};
 
-use rustix::process::{Pid, Signal, kill_process};
+use crate::system::{self, Signal};
 
 /// A process and its descendants, the process first. They are found before one of them is told
 /// anything: those of a parent that ended are nobody's.
@@ -16,10 +16,8 @@ impl Family {
 
     pub(crate) fn signal(&self, signal: Signal) {
         for &pid in &self.0 {
-            if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
-                // One that has ended meanwhile needs no signal.
-                let _ = kill_process(pid, signal);
-            }
+            // One that has ended meanwhile needs no signal.
+            let _ = system::signal(pid, signal);
         }
     }
 

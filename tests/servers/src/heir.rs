@@ -1,11 +1,10 @@
 use std::{
     io,
-    os::unix::process::CommandExt as _,
     path::Path,
     process::{Child, Command, Stdio},
 };
 
-use rustix::process::Signal;
+use crate::system::{self, Signal};
 
 /// Ends a server and removes its folder if whoever started it is killed, and so cannot.
 ///
@@ -17,7 +16,7 @@ impl Heir {
         const WILL: &str = "read _; kill -\"$1\" \"$2\"; kill -CONT \"$2\"; sleep 1; rm -rf \"$3\"";
         let mut heir = Command::new("sh");
         heir.args(["-c", WILL, "heir", &end.as_raw().to_string(), &server.id().to_string()]);
-        heir.arg(folder).process_group(0);
+        system::in_own_group(heir.arg(folder));
         heir.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Ok(Self(heir.spawn()?))
     }

@@ -22,6 +22,7 @@ pub mod redis_cluster;
 pub mod redis_sentinel;
 pub mod s3;
 mod server;
+mod system;
 mod template;
 pub mod this_program;
 mod until;

@@ -3,9 +3,8 @@
 use std::process::Command;
 
 use anyhow::Result;
-use rustix::process::geteuid;
 
-use crate::{Place, Server, chosen, mysql, server::Recipe, template};
+use crate::{Place, Server, chosen, mysql, server::Recipe, system, template};
 
 /// A `mariadbd` whose user `root` has no password, with these options besides. Starts
 /// MySQL instead if [`chosen::MYSQL`] is set.
@@ -28,7 +27,7 @@ impl Recipe for MariaDb {
     const NAME: &'static str = "mariadbd";
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        if geteuid().is_root() {
+        if system::is_root() {
             let mut own = Command::new("chown");
             let owned = own.arg("mysql:").arg(&place.folder).status()?;
             anyhow::ensure!(owned.success(), "there is no user mysql");
@@ -65,5 +64,5 @@ fn own_tmpdir(place: &Place) -> String {
 
 /// MariaDB changes to another user by itself.
 fn as_user() -> Option<&'static str> {
-    geteuid().is_root().then_some("--user=mysql")
+    system::is_root().then_some("--user=mysql")
 }

@@ -7,9 +7,8 @@ use std::{
 };
 
 use anyhow::Result;
-use rustix::process::geteuid;
 
-use crate::{Place, Server, server::Recipe, template};
+use crate::{Place, Server, server::Recipe, system, template};
 
 /// Starts the `mysqld` in the folder `programs` with these additional options. Its user `root` has no
 /// password.
@@ -31,7 +30,7 @@ impl MySql {
     fn mysqld(&self, place: &Place) -> Command {
         let mut mysqld = Command::new(&self.mysqld);
         // `--no-defaults` must come first. An unprivileged user may not reach the installation.
-        mysqld.arg("--no-defaults").args(geteuid().is_root().then_some("--user=root"));
+        mysqld.arg("--no-defaults").args(system::is_root().then_some("--user=root"));
         mysqld.arg(format!("--datadir={}", place.folder.join("data").display()));
         mysqld.arg(format!("--tmpdir={}", place.folder.display()));
         mysqld.arg("--innodb-redo-log-capacity=8M");

@@ -2,15 +2,19 @@
 
 use std::{
     fs,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use anyhow::{Context as _, Result};
-use rustix::process::{Signal, geteuid};
 
-use crate::{Place, Server, chosen, output::output, server::Recipe, template};
+use crate::{
+    Place, Server, chosen,
+    output::output,
+    server::Recipe,
+    system::{self, Signal},
+    template,
+};
 
 /// A `postgres` whose superuser is `postgres`, without a password, with these settings besides.
 ///
@@ -106,7 +110,7 @@ impl Recipe for Postgres {
         self.files.iter().try_for_each(|(name, content)| {
             let file = place.folder.join("data").join(name);
             fs::write(&file, content)?;
-            fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
+            system::make_private(&file)?;
             give(&file)
         })
     }
@@ -179,7 +183,7 @@ fn create_data(program: &Path, args: &[&str], folder: &Path) -> Result<()> {
 
 /// Gives a file or folder to the user that the servers run as.
 fn give(path: &Path) -> Result<()> {
-    if geteuid().is_root() {
+    if system::is_root() {
         let owned = Command::new("chown").arg("postgres:").arg(path).status()?;
         anyhow::ensure!(owned.success(), "there is no user postgres");
     }
@@ -188,7 +192,7 @@ fn give(path: &Path) -> Result<()> {
 
 /// PostgreSQL refuses to run as root.
 fn unprivileged(program: &Path) -> Command {
-    if !geteuid().is_root() {
+    if !system::is_root() {
         return Command::new(program);
     }
     let mut command = Command::new("setpriv");

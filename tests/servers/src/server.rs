@@ -11,13 +11,14 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustix::{
-    fs::statvfs,
-    process::{Pid, Signal, kill_process},
-};
 use tempfile::TempDir;
 
-use crate::{family::Family, heir::Heir, until::until};
+use crate::{
+    family::Family,
+    heir::Heir,
+    system::{self, Signal},
+    until::until,
+};
 
 /// How often to look whether a server serves, and the pause between. Two minutes are far more than
 /// any needs, but the machine may be busy.
@@ -80,6 +81,7 @@ pub(crate) trait Recipe: Send + Sync + 'static {
 impl Server {
     /// Starts one, and returns when it serves.
     pub(crate) fn start<R: Recipe>(recipe: R) -> Result<Self> {
+        ensure!(cfg!(unix), "cannot start {}: the test servers need Unix", R::NAME);
         for _ in 0..ATTEMPTS {
             let folder = folder()?;
             let [port, peer_port] = free_ports()?;
@@ -131,7 +133,7 @@ impl Server {
     /// It has already ended, or does not end.
     pub fn shut_down(&mut self) -> Result<()> {
         ensure!(self.process.try_wait()?.is_none(), "{} has already ended", self.name);
-        kill_process(Pid::from_child(&self.process), self.shutdown)?;
+        system::signal(self.process.id(), self.shutdown)?;
         until("the server has shut down", || Ok(self.process.try_wait()?.is_some()))
     }
 
@@ -193,7 +195,7 @@ fn folder() -> Result<TempDir> {
     const ROOM: u64 = 4 << 30;
     let mut folder = tempfile::Builder::new();
     folder.prefix("tenure-test-");
-    let roomy = statvfs(MEMORY).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= ROOM);
+    let roomy = system::free_bytes(MEMORY).is_ok_and(|free| free >= ROOM);
     Ok(if roomy { folder.tempdir_in(MEMORY)? } else { folder.tempdir()? })
 }
 

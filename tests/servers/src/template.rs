@@ -8,7 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::process::geteuid;
+
+use crate::system;
 
 /// Fills the folder `data` from the template for the server `program`. If there is none yet, `create`
 /// fills it, and a copy becomes the template. Templates are kept beside the test's executable.
@@ -16,7 +17,7 @@ pub(crate) fn fill(data: &Path, program: &Path, create: impl FnOnce() -> Result<
     let templates = env::current_exe()?.with_file_name("server-templates");
     let version = Command::new(program).arg("--version").output();
     let version = version.with_context(|| format!("cannot run {}", program.display()))?.stdout;
-    let key = (program, version, geteuid().as_raw());
+    let key = (program, version, system::user_id());
     let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(key);
     let template = templates.join(format!("{key:016x}"));
     if template.exists() {

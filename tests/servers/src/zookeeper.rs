@@ -67,6 +67,20 @@ pub fn leads(server: &Server) -> bool {
     mode(server).as_deref() == Some("leader")
 }
 
+/// Returns the version that the server reports.
+///
+/// # Errors
+///
+/// It does not answer.
+pub fn version(server: &Server) -> Result<String> {
+    let mut version = None;
+    until("ZooKeeper reports its version", || {
+        version = reported(server, "Zookeeper version: ");
+        Ok(version.is_some())
+    })?;
+    Ok(version.unwrap_or_default())
+}
+
 /// A ZooKeeper to be.
 #[derive(Clone, Debug)]
 #[must_use = "it runs from `start` on"]
@@ -175,7 +189,13 @@ impl Recipe for ZooKeeper {
 
     fn serves(&self, place: &Place, _: &str) -> bool {
         let port = if self.is_secure { place.peer_port } else { place.port };
-        ask(port, b"ruok").is_ok_and(|answer| answer == "imok")
+        // `ruok` is answered as soon as the port is open, before clients are accepted. A member of
+        // an ensemble gets no further until the others have started.
+        if self.lines.iter().any(|line| line.starts_with("server.")) {
+            ask(port, b"ruok").is_ok_and(|answer| answer == "imok")
+        } else {
+            ask(port, b"srvr").is_ok_and(|answer| answer.contains("Mode: "))
+        }
     }
 }
 
@@ -184,8 +204,12 @@ const CONFIGURATION: &str = "zoo.cfg";
 
 /// What it is to the others; `None` while it is nothing.
 fn mode(server: &Server) -> Option<String> {
+    reported(server, "Mode: ")
+}
+
+fn reported(server: &Server, label: &str) -> Option<String> {
     let answer = ask(server.port(), b"srvr").ok()?;
-    Some(answer.lines().find_map(|line| line.strip_prefix("Mode: "))?.to_owned())
+    Some(answer.lines().find_map(|line| line.strip_prefix(label))?.to_owned())
 }
 
 /// A server that has only begun to listen may never answer.
