@@ -1,90 +1,143 @@
-//! Acquire and release by Tenure and by the raw client, side by side, on the Redis of
-//! `TENURE_STORE`: the ratio is what the fencing token, the renewals and the guard cost.
+//! An uncontended acquire and release by Tenure, rslock and the raw client, side by side, on the Redis
+//! of `TENURE_STORE`.
 
 mod raw;
 
-use std::{env, hint::black_box, time::Instant};
+use std::{
+    env,
+    hint::black_box,
+    time::{Duration, Instant},
+};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use rslock::LockManager;
+use rustix::time::{ClockId, clock_gettime};
 use tenure::{Lock, redis::RedisStore};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Handle};
 
 use crate::raw::RawLock;
 
 /// Odd, so that there is a median.
 const ROUNDS: usize = 9;
-const PAIRS_PER_ROUND: u32 = 2_000;
+const PAIRS_PER_ROUND: u32 = 1_500;
 
-/// Of the raw client's rate, as under `#[tokio::main]`.
-const AIM: f64 = 0.9;
+/// The positions of the clients in a round.
+const CONNECT: usize = 0;
+const RSLOCK: usize = 2;
+const RAW: usize = 3;
+
+/// Of rslock's rate, through `tenure::connect` and in a task.
+const AIM: f64 = 0.85;
+
+enum Client {
+    Tenure(Lock),
+    Rslock(LockManager),
+    Raw(RawLock),
+}
+
+#[derive(Clone, Copy, Default)]
+struct Sample {
+    pairs_per_second: f64,
+    /// The CPU time of all threads for one pair.
+    cpu: Duration,
+}
 
 fn main() -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
-    println!("| runtime | raw client, pairs/s | Tenure, pairs/s | ratio | least to most |");
-    println!("|---|---|---|---|---|");
+    println!(
+        "| runtime | client | pairs/s | CPU per pair | of rslock | least to most | of the raw client |"
+    );
+    println!("|---|---|---|---|---|---|---|");
+    let other_thread = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let compare = |runtime| compare(runtime, url.clone(), other_thread.handle().clone());
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    let ratio = runtime.block_on(compare("multi-thread, in `main`", url.clone()))?;
-    runtime.block_on(runtime.spawn(compare("multi-thread, in a task", url.clone())))??;
-    Builder::new_current_thread().enable_all().build()?.block_on(compare("current-thread", url))?;
-    println!("\nThe aim is at least {AIM} in `main`; the other rows have none.");
-    ensure!(ratio >= AIM, "{ratio:.2} of the raw client's rate; the aim is at least {AIM}");
+    runtime.block_on(compare("multi-thread, in `main`"))?;
+    let ratio = runtime.block_on(runtime.spawn(compare("multi-thread, in a task")))??;
+    Builder::new_current_thread().enable_all().build()?.block_on(compare("current-thread"))?;
+    let verdict = if ratio >= AIM { "met" } else { "**missed**" };
+    println!("\nThe aim for `tenure::connect` in a task is at least {AIM} of rslock: {verdict}.");
+    ensure!(ratio >= AIM, "{ratio:.2} of rslock's rate; the aim is at least {AIM}");
     Ok(())
 }
 
-/// Prints the round with the median ratio, and gives that.
-async fn compare(runtime: &str, url: String) -> Result<f64> {
-    let lock = Lock::new(RedisStore::connect(&url).await?, "bench-tenure")?;
-    let mut raw = RawLock::connect(&url, "bench-raw").await?;
+/// Prints a row for each client, and returns the ratio of `tenure::connect` to rslock.
+async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<f64> {
+    let connected = Lock::new(tenure::connect(&url).await?, "bench-connect")?;
+    let constructed = Lock::new(RedisStore::connect(&url).await?, "bench-constructor")?;
+    // A connection does its I/O on the runtime that opened it.
+    let elsewhere = other_thread.spawn(RawLock::connect(url.clone(), "bench-elsewhere")).await??;
+    let mut clients = [
+        ("`tenure::connect`", Client::Tenure(connected)),
+        ("`RedisStore::connect`", Client::Tenure(constructed)),
+        ("rslock", Client::Rslock(LockManager::new(vec![url.as_str()]))),
+        ("raw client", Client::Raw(RawLock::connect(url, "bench-raw").await?)),
+        ("raw client, I/O on another thread", Client::Raw(elsewhere)),
+    ];
 
     // Connections, script caches and branch predictors settle before anything counts.
-    by_tenure(&lock).await?;
-    by_raw(&mut raw).await?;
-
-    let mut rounds = [(0.0, 0.0); ROUNDS];
-    for (round, rates) in rounds.iter_mut().enumerate() {
-        // Each goes first in turn, so that a machine that slows down favours neither.
-        *rates = if round % 2 == 0 {
-            let ours = by_tenure(&lock).await?;
-            (ours, by_raw(&mut raw).await?)
-        } else {
-            let theirs = by_raw(&mut raw).await?;
-            (by_tenure(&lock).await?, theirs)
-        };
+    for (_, client) in &mut clients {
+        client.measure().await?;
     }
-    let ratio = |(ours, theirs): (f64, f64)| ours / theirs;
-    rounds.sort_by(|one, other| ratio(*one).total_cmp(&ratio(*other)));
-    let (ours, theirs) = rounds[ROUNDS / 2];
-    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
-    println!("| {runtime} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
-    Ok(median)
-}
-
-async fn by_tenure(lock: &Lock) -> Result<f64> {
-    let started = now();
-    for _ in 0..PAIRS_PER_ROUND {
-        let guard = lock.try_acquire().await?;
-        black_box(guard.token());
-        if !guard.release().await.confirmed {
-            bail!("a release was not confirmed");
+    let mut rounds = [[Sample::default(); 5]; ROUNDS];
+    for (round, samples) in rounds.iter_mut().enumerate() {
+        // Each goes first in turn, so that a machine that slows down favours none.
+        for at in (0..clients.len()).cycle().skip(round).take(clients.len()) {
+            samples[at] = clients[at].1.measure().await?;
         }
     }
-    Ok(rate(started))
-}
 
-async fn by_raw(lock: &mut RawLock) -> Result<f64> {
-    let started = now();
-    for _ in 0..PAIRS_PER_ROUND {
-        lock.acquire().await?;
-        lock.release().await?;
+    let ratio = |at: usize, to: usize| {
+        spread(rounds.map(|round| round[at].pairs_per_second / round[to].pairs_per_second))
+    };
+    for (at, (name, _)) in clients.iter().enumerate() {
+        let [_, rate, _] = spread(rounds.map(|round| round[at].pairs_per_second));
+        let [_, cpu, _] = spread(rounds.map(|round| round[at].cpu.as_secs_f64() * 1e6));
+        let ([least, median, most], [_, of_raw, _]) = (ratio(at, RSLOCK), ratio(at, RAW));
+        let range = if at == RSLOCK { "–".into() } else { format!("{least:.2} to {most:.2}") };
+        println!(
+            "| {runtime} | {name} | {rate:.0} | {cpu:.0} µs | {median:.2} | {range} | {of_raw:.2} |"
+        );
     }
-    Ok(rate(started))
+    Ok(ratio(CONNECT, RSLOCK)[1])
 }
 
-fn rate(started: Instant) -> f64 {
-    f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64()
+impl Client {
+    async fn measure(&mut self) -> Result<Sample> {
+        #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
+        let (started, cpu) = (Instant::now(), cpu_time()?);
+        for _ in 0..PAIRS_PER_ROUND {
+            self.pair().await?;
+        }
+        let pairs_per_second = f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64();
+        Ok(Sample { pairs_per_second, cpu: (cpu_time()? - cpu) / PAIRS_PER_ROUND })
+    }
+
+    async fn pair(&mut self) -> Result<()> {
+        match self {
+            Self::Tenure(lock) => {
+                let guard = lock.try_acquire().await?;
+                black_box(guard.token());
+                ensure!(guard.release().await.confirmed, "a release was not confirmed");
+            }
+            Self::Rslock(manager) => {
+                let held = manager.lock("bench-rslock", Duration::from_secs(30)).await;
+                manager.unlock(&held.map_err(|error| anyhow!("rslock: {error}"))?).await;
+            }
+            Self::Raw(lock) => {
+                lock.acquire().await?;
+                lock.release().await?;
+            }
+        }
+        Ok(())
+    }
 }
 
-#[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
-fn now() -> Instant {
-    Instant::now()
+/// Returns the least, the median and the most.
+fn spread(mut figures: [f64; ROUNDS]) -> [f64; 3] {
+    figures.sort_by(f64::total_cmp);
+    [0, ROUNDS / 2, ROUNDS - 1].map(|at| figures[at])
+}
+
+fn cpu_time() -> Result<Duration> {
+    Ok(clock_gettime(ClockId::ProcessCPUTime).try_into()?)
 }

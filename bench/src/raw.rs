@@ -10,7 +10,7 @@ pub(crate) struct RawLock {
 }
 
 impl RawLock {
-    pub(crate) async fn connect(url: &str, name: &'static str) -> Result<Self> {
+    pub(crate) async fn connect(url: String, name: &'static str) -> Result<Self> {
         let connection = Client::open(url)?.get_multiplexed_async_connection().await?;
         let compare_and_delete = Script::new(
             "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end

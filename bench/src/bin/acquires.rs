@@ -1,10 +1,8 @@
 //! Acquires a second on the PostgreSQL lease table of `TENURE_STORE`, with many in flight.
 //!
-//! Arguments, each with a default: acquires in flight (256), and seconds for each case (5). This file
-//! uses only the API of the first release, so it can be copied into a checkout of that release for
-//! comparison.
+//! Prints a table in Markdown.
 
-use std::{env, process, time::Duration};
+use std::{env, ops::Range, process, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use futures_util::future::try_join_all;
@@ -13,6 +11,9 @@ use tenure::{
     postgres::{PostgresStore, init},
 };
 use tokio::{runtime::Builder, time::Instant};
+
+/// How long each case runs.
+const TIME: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Case {
@@ -26,24 +27,28 @@ enum Case {
 
 fn main() -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
-    let (in_flight, time) = (argument(1, 256)?, Duration::from_secs(argument(2, 5)?));
     Builder::new_multi_thread().enable_all().build()?.block_on(async {
         init(&url).await?;
         let store = PostgresStore::connect(&url).await?;
-        println!("acquires a second with {in_flight} in flight");
+        println!("| locks | acquires/s, one task | acquires/s, 256 tasks |\n|---|---|---|");
         for (case, label) in [
             (Case::SameName, "released, same name"),
             (Case::NewName, "released, new names"),
             (Case::Keep, "kept, new names"),
         ] {
-            let begun = Instant::now();
-            let task = |task| tokio::spawn(work(store.clone(), case, task, begun + time));
-            let counts = try_join_all((0..in_flight).map(task)).await?;
-            let count: u32 = counts.into_iter().sum::<Result<_>>()?;
-            println!("{label:>20} {:>9.0}", f64::from(count) / begun.elapsed().as_secs_f64());
+            let (one, many) = (rate(&store, case, 0..1).await?, rate(&store, case, 1..257).await?);
+            println!("| {label} | {one:.0} | {many:.0} |");
         }
         Ok(())
     })
+}
+
+/// Returns the acquires a second of these tasks together. Each task has lock names of its own.
+async fn rate(store: &PostgresStore, case: Case, tasks: Range<u64>) -> Result<f64> {
+    let begun = Instant::now();
+    let task = |task| tokio::spawn(work(store.clone(), case, task, begun + TIME));
+    let count: u32 = try_join_all(tasks.map(task)).await?.into_iter().sum::<Result<_>>()?;
+    Ok(f64::from(count) / begun.elapsed().as_secs_f64())
 }
 
 /// Acquires until `end`, and returns how often.
@@ -52,7 +57,7 @@ async fn work(store: PostgresStore, case: Case, task: u64, end: Instant) -> Resu
     while Instant::now() < end {
         let round = if case == Case::SameName { 0 } else { count };
         let name = format!("bench-acquires-{}-{}-{task}-{round}", process::id(), case as u8);
-        let lock = Lock::builder(store.clone(), name).term(Duration::from_secs(600)).build()?;
+        let lock = Lock::builder(store.clone(), name).ttl(Duration::from_secs(600)).build()?;
         let guard = lock.try_acquire().await?;
         if case == Case::Keep {
             kept.push(guard);
@@ -64,10 +69,4 @@ async fn work(store: PostgresStore, case: Case, task: u64, end: Instant) -> Resu
     // Dropping the guards would start their releases while other tasks still acquire.
     std::mem::forget(kept);
     Ok(count)
-}
-
-fn argument(index: usize, default: u64) -> Result<u64> {
-    env::args().nth(index).map_or(Ok(default), |given| {
-        given.parse().with_context(|| format!("argument {index}: {given} is not a number"))
-    })
 }

@@ -3,13 +3,18 @@
 //! The arguments are numbers of leases, by default 100000 and 1000000. Each runs in a new process,
 //! which acquires the leases, holds them until each was renewed, and releases them.
 
-use std::{env, fs, process::Command, time::Duration};
+#[path = "../memory.rs"]
+mod memory;
+
+use std::{env, process::Command, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rustix::time::{ClockId, clock_gettime};
 use tenure::{Guard, Lock};
 use tokio::{runtime::Builder, time::sleep};
+
+use crate::memory::memory_kib;
 
 /// Bytes for each lease, at most.
 const AIM: u64 = 1_100;
@@ -43,7 +48,7 @@ async fn measure(count: u64) -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
     let store = tenure::connect(&url).await?;
     let acquire = |number| {
-        let lock = Lock::builder(store.clone(), format!("bench-{count}-{number}")).term(TERM);
+        let lock = Lock::builder(store.clone(), format!("bench-{count}-{number}")).ttl(TERM);
         async { anyhow::Ok(lock.build()?.try_acquire().await?) }
     };
     let (memory, started) = (memory_kib("VmRSS:")?, cpu_micros());
@@ -64,13 +69,6 @@ async fn measure(count: u64) -> Result<()> {
     println!("| {count} | {bytes} | {acquiring:.1} | {releasing:.1} |");
     ensure!(bytes < AIM, "{bytes} bytes for each lease; the aim is under {AIM}");
     Ok(())
-}
-
-fn memory_kib(field: &str) -> Result<u64> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let value =
-        status.lines().find_map(|line| line.strip_prefix(field)).context("no memory use")?;
-    Ok(value.trim_end_matches("kB").trim().parse()?)
 }
 
 fn cpu_micros() -> f64 {

@@ -91,7 +91,7 @@ impl Load {
                 if overloaded { &load.overloaded } else { &load.failed }.fetch_add(1, Relaxed);
             };
             let name = format!("bench-overload-{}-{number}", process::id());
-            let lock = Lock::builder(self.store.clone(), name).term(self.term).on_failure(count);
+            let lock = Lock::builder(self.store.clone(), name).ttl(self.term).on_failure(count);
             if let Ok(guard) = lock.build()?.acquire_timeout(self.end - Instant::now()).await {
                 self.granted.fetch_add(1, Relaxed);
                 guards.push(guard);

@@ -31,7 +31,7 @@ fn main() -> Result<()> {
     let term = Duration::from_millis(argument(3, 3_000)?);
     let bench = Bench { url, locks, hold, term };
 
-    println!("{locks} locks of a term of {term:?}, held for {hold:?} each way");
+    println!("{locks} locks with a TTL of {term:?}, held for {hold:?} each way");
     println!("{:>20} {:>9} {:>13} {:>9}", "", "renewals", "µs a renewal", "scripts");
     println!("on the current-thread runtime");
     let single = Builder::new_current_thread().enable_all().build()?.block_on(bench.compare())?;
@@ -75,7 +75,7 @@ impl Bench {
         let mut server = Server::connect(&self.url).await?;
         let others = server.connections().await?;
         let store = RedisStore::connect(&self.url).await?;
-        let lock = |key| Lock::builder(store.clone(), key).term(self.term).build();
+        let lock = |key| Lock::builder(store.clone(), key).ttl(self.term).build();
         let locks: Vec<Lock> = self.keys().map(lock).collect::<Result<_, _>>()?;
         let guards: Vec<Guard> = try_join_all(locks.iter().map(Lock::try_acquire)).await?;
 

@@ -6,13 +6,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
-use tenure::{
-    Guard, Lock, Store,
-    etcd::EtcdStore,
-    postgres::{self, PostgresAdvisoryStore, PostgresStore},
-    redis::RedisStore,
-    zookeeper::ZooKeeperStore,
-};
+use tenure::{Guard, Lock};
 use tokio::runtime::Builder;
 
 use crate::{
@@ -37,19 +31,10 @@ pub(crate) fn run(contender: &str, clients: usize, url: &str) -> Result<()> {
     let outcome = Builder::new_multi_thread().enable_all().build()?.block_on(async {
         match contender {
             "blpop" => among(clients, async || Token::connect(url).await).await,
-            "redis-fair" => {
-                let url = format!("{url}?queue=fair");
-                among(clients, async || lock(RedisStore::connect(&url).await?)).await
-            }
-            "redis" => among(clients, async || lock(RedisStore::connect(url).await?)).await,
             "pg_advisory_lock" => among(clients, async || Advisory::connect(url).await).await,
-            "postgres-advisory" => {
-                postgres::init(url).await?;
-                among(clients, async || lock(PostgresAdvisoryStore::connect(url).await?)).await
-            }
-            "postgres" => among(clients, async || lock(PostgresStore::connect(url).await?)).await,
-            "etcd" => among(clients, async || lock(EtcdStore::connect(url).await?)).await,
-            "zookeeper" => among(clients, async || lock(ZooKeeperStore::connect(url).await?)).await,
+            "redis-fair" => by_tenure(clients, &format!("{url}?queue=fair")).await,
+            "postgres-advisory" => by_tenure(clients, &url.replacen(':', "+advisory:", 1)).await,
+            "redis" | "postgres" | "etcd" | "zookeeper" => by_tenure(clients, url).await,
             _ => bail!("there is no {contender}"),
         }
     })?;
@@ -57,8 +42,9 @@ pub(crate) fn run(contender: &str, clients: usize, url: &str) -> Result<()> {
     Ok(())
 }
 
-fn lock(store: impl Store) -> Result<Lock> {
-    Ok(Lock::new(store, "bench-contended")?)
+async fn by_tenure(clients: usize, url: &str) -> Result<Outcome> {
+    tenure::init(url).await?;
+    among(clients, async || Ok(Lock::new(tenure::connect(url).await?, "bench-contended")?)).await
 }
 
 impl Contender for Lock {

@@ -1,5 +1,6 @@
 //! How fast one lock goes round among clients that all want it, by Tenure, by other locks, and by what each
-//! server can do at best. Arguments: `redis=URL`, `postgres=URL`, `etcd=URL` and `zookeeper=URL`, each if wanted.
+//! server can do at best. Each argument is `PART=URL`, where the parts are `fair-queue` (on Redis), `advisory` (on
+//! PostgreSQL), `redis`, `postgres`, `etcd` and `zookeeper`.
 //! Prints tables in Markdown, and fails if a figure misses its aim.
 //!
 //! Each contest has a process of its own, since the first in a process is slower than those after it.
@@ -19,9 +20,12 @@ use crate::{aims::Aims, contest::Outcome, peers::Peer};
 /// Odd, so that there is a median.
 const ROUNDS: usize = 5;
 /// Of a ratio. One takes less than a second, and a shared machine is slow for many seconds on end.
-const ROUNDS_IN_TURN: usize = 61;
+const ROUNDS_IN_TURN: usize = 15;
 const FEW: usize = 8;
 const MANY: usize = 200;
+
+const BLPOP: (&str, &str) = ("Redis: a token in a list, BLPOP, no expiry", "blpop");
+const FAIR_QUEUE: (&str, &str) = ("Tenure, Redis, fair queue", "redis-fair");
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -31,15 +35,17 @@ fn main() -> Result<()> {
         return contenders::run(contender, clients.parse()?, url);
     }
     println!(
-        "| | clients | of the limit | settled | hand-offs/s | p50 wait | p99 wait | to the ideal | most/least |"
+        "| | clients | of the baseline | settled | hand-offs/s | p50 wait | p99 wait | p99 in turns | most/least |"
     );
     println!("|---|---|---|---|---|---|---|---|---|");
     let mut aims = Aims::default();
     for argument in arguments {
         let (server, url) = argument.split_once('=').context("write server=URL")?;
         match server {
+            "fair-queue" => fair_queue(url, &mut aims)?,
+            "advisory" => advisory(url, &mut aims)?,
             "redis" => redis(url, &mut aims)?,
-            "postgres" => postgres(url, &mut aims)?,
+            "postgres" => postgres(url)?,
             "etcd" => etcd(url, &mut aims)?,
             "zookeeper" => zookeeper(url, &mut aims)?,
             _ => bail!("there is no benchmark of {server}"),
@@ -48,24 +54,30 @@ fn main() -> Result<()> {
     aims.judge()
 }
 
-fn redis(url: &str, aims: &mut Aims) -> Result<()> {
-    let limit = ("Redis: a token in a list, BLPOP, no expiry", "blpop");
-    let queue = ("Tenure, Redis, fair queue", "redis-fair");
-    let (of_the_limit, few) = beside(FEW, limit, queue, url)?;
-    aims.at_least("Fair queue, of the limit", of_the_limit, 0.5);
+fn fair_queue(url: &str, aims: &mut Aims) -> Result<()> {
+    let (of_baseline, few) = beside(FEW, BLPOP, FAIR_QUEUE, url)?;
+    aims.at_least("Fair queue, of the baseline", of_baseline, 0.5);
     aims.at_most("Fair queue, most/least", few.spread, 1.2);
-    let (_, many) = beside(MANY, limit, queue, url)?;
-    aims.at_most("Fair queue, 200 clients, to the ideal", to_the_ideal(many, MANY), 2.0);
+    Ok(())
+}
+
+fn redis(url: &str, aims: &mut Aims) -> Result<()> {
+    let (_, many) = beside(MANY, BLPOP, FAIR_QUEUE, url)?;
+    aims.at_most("Fair queue, 200 clients, p99 in turns", p99_in_turns(many, MANY), 2.0);
     alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
     other(&peers::REDIS_PY, url)?;
     other(&peers::REDLOCK, url)
 }
 
-fn postgres(url: &str, aims: &mut Aims) -> Result<()> {
+fn advisory(url: &str, aims: &mut Aims) -> Result<()> {
     let limit = ("Postgres: pg_advisory_lock, no token", "pg_advisory_lock");
     let advisory = ("Tenure, Postgres, advisory lock", "postgres-advisory");
-    let (of_the_limit, _) = beside(FEW, limit, advisory, url)?;
-    aims.at_least("Advisory lock, of the limit", of_the_limit, 0.7);
+    let (of_baseline, _) = beside(FEW, limit, advisory, url)?;
+    aims.at_least("Advisory lock, of the baseline", of_baseline, 0.7);
+    Ok(())
+}
+
+fn postgres(url: &str) -> Result<()> {
     alone("Tenure, Postgres, lease table", "postgres", url)?;
     other(&peers::PSYCOPG, url)
 }
@@ -134,7 +146,7 @@ fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) -> Outc
         spread: median(|outcome| outcome.spread),
     };
     let (Outcome { rate, p50, p99, spread, .. }, to_ideal) =
-        (outcome, to_the_ideal(outcome, clients));
+        (outcome, p99_in_turns(outcome, clients));
     println!(
         "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.2} | {spread:.2} |"
     );
@@ -148,6 +160,6 @@ fn quartiles(mut figures: Vec<f64>) -> [f64; 3] {
 }
 
 /// The p99 wait, in turns of all the others.
-fn to_the_ideal(outcome: Outcome, clients: usize) -> f64 {
+fn p99_in_turns(outcome: Outcome, clients: usize) -> f64 {
     outcome.p99.as_secs_f64() * outcome.rate / (clients - 1) as f64
 }

@@ -1,0 +1,153 @@
+//! Many tasks of one process at one semaphore on Redis, beside npm `redis-semaphore`. Prints tables in
+//! Markdown, and fails if a figure misses its aim.
+//!
+//! Usage: `crowd REDIS_PORT`, with a server on 127.0.0.1 that has no other client. Each run is a new
+//! process.
+
+#[cfg_attr(not(test), expect(dead_code, reason = "these aims are all upper bounds"))]
+#[path = "contended/aims.rs"]
+mod aims;
+#[path = "../memory.rs"]
+mod memory;
+
+use std::{
+    env,
+    process::{Command, Stdio},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
+
+use anyhow::{Result, bail, ensure};
+use tenure::Semaphore;
+use tokio::{
+    runtime::Runtime,
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+
+use crate::{aims::Aims, memory::memory_kib};
+
+const HOLD: Duration = Duration::from_millis(20);
+
+/// The tasks, the limit and the grants in all.
+type Workload = [u32; 3];
+
+/// The most tasks with which the peer is run. It polls, and would not finish with more.
+const MOST_PEER_TASKS: u32 = 1_000;
+
+struct Outcome {
+    requests: f64,
+    /// The longest wait, divided by the time in which every task would have one turn.
+    turns_waited: f64,
+    /// For each task. The peer does not report it.
+    bytes: f64,
+}
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let numbers: Vec<u32> = arguments.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
+    match numbers[..] {
+        [port] => compare(port),
+        [port, tasks, limit, grants, _] => {
+            Runtime::new()?.block_on(take_turns(port, [tasks, limit, grants]))
+        }
+        _ => bail!("usage: crowd REDIS_PORT"),
+    }
+}
+
+fn compare(port: u32) -> Result<()> {
+    println!(
+        "| tasks | limit | library | grants/s | requests a grant | longest wait, in turns | bytes a task |"
+    );
+    println!("|---|---|---|---|---|---|---|");
+    let beside_peer = |workload: Workload| {
+        let ours = run("Tenure", &mut Command::new(env::current_exe()?), port, workload)?;
+        if workload[0] <= MOST_PEER_TASKS {
+            let program = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/crowd.cjs");
+            run("npm redis-semaphore", Command::new("node").arg(program), port, workload)?;
+        }
+        anyhow::Ok(ours)
+    };
+    let small = beside_peer([100, 4, 2_000])?;
+    let large = beside_peer([1_000, 50, 2_000])?;
+    let highest = beside_peer([1_000, 128, 2_000])?;
+    let tenfold = beside_peer([10_000, 50, 20_000])?;
+
+    let mut aims = Aims::default();
+    aims.at_most("100 tasks, limit 4: requests a grant", small.requests, 4.0);
+    aims.at_most("100 tasks, limit 4: longest wait, in turns", small.turns_waited, 2.0);
+    aims.at_most("1,000 tasks, limit 50: requests a grant", large.requests, 4.0);
+    aims.at_most("1,000 tasks, limit 128: requests a grant", highest.requests, 4.0);
+    aims.at_most(
+        "Ten times the tasks: requests, as a ratio",
+        tenfold.requests / large.requests,
+        1.05,
+    );
+    aims.at_most("Ten times the tasks: bytes, as a ratio", tenfold.bytes / large.bytes, 1.05);
+    aims.judge()
+}
+
+/// Runs `program`, which prints its time, its longest wait and perhaps its bytes, and prints its row.
+fn run(library: &str, program: &mut Command, port: u32, workload: Workload) -> Result<Outcome> {
+    let ([tasks, limit, grants], before) = (workload, scripts(port)?);
+    program.args([port, tasks, limit, grants].map(|it| it.to_string()));
+    let output = program.arg(HOLD.as_millis().to_string()).stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "{library}: {}", output.status);
+    let printed = str::from_utf8(&output.stdout)?.split_whitespace().map(str::parse);
+    let figures: Vec<f64> = printed.collect::<Result<_, _>>()?;
+    let [seconds, longest, ..] = figures[..] else { bail!("{library} printed no figures") };
+
+    let rate = f64::from(grants) / seconds;
+    let requests = (scripts(port)? - before) / f64::from(grants);
+    let turns_waited = longest / (f64::from(tasks) / rate);
+    let bytes = figures.get(2).map(|bytes| bytes / f64::from(tasks));
+    let shown = bytes.map_or_else(|| "–".to_owned(), |bytes| format!("{bytes:.0}"));
+    println!(
+        "| {tasks} | {limit} | {library} | {rate:.0} | {requests:.2} | {turns_waited:.2} | {shown} |"
+    );
+    Ok(Outcome { requests, turns_waited, bytes: bytes.unwrap_or(f64::NAN) })
+}
+
+/// Returns how many scripts the server has run. Both libraries send nothing else for a grant.
+fn scripts(port: u32) -> Result<f64> {
+    let mut connection = redis::Client::open(url(port))?.get_connection()?;
+    let info: String = redis::cmd("INFO").arg("commandstats").query(&mut connection)?;
+    let calls = |line: &str| {
+        let (_, rest) = line.strip_prefix("cmdstat_eval")?.split_once(":calls=")?;
+        rest.split(',').next()?.parse::<f64>().ok()
+    };
+    Ok(info.lines().filter_map(calls).sum())
+}
+
+async fn take_turns(port: u32, [tasks, limit, grants]: Workload) -> Result<()> {
+    let store = tenure::connect(&url(port)).await?;
+    let (left, mut running) = (Arc::new(AtomicI64::new(grants.into())), JoinSet::new());
+    let (memory, started) = (memory_kib("VmRSS:")?, Instant::now());
+    for _ in 0..tasks {
+        let (permits, left) =
+            (Semaphore::new(store.clone(), "bench-crowd", limit)?, Arc::clone(&left));
+        running.spawn(async move {
+            let mut longest = Duration::ZERO;
+            while left.fetch_sub(1, Ordering::Relaxed) > 0 {
+                let asked = Instant::now();
+                let permit = permits.acquire().await?;
+                longest = longest.max(asked.elapsed());
+                sleep(HOLD).await;
+                ensure!(permit.release().await.confirmed, "a release was not confirmed");
+            }
+            Ok(longest)
+        });
+    }
+    let waits: Vec<_> = running.join_all().await.into_iter().collect::<Result<_>>()?;
+    let longest = waits.into_iter().max().unwrap_or_default();
+    let bytes = (memory_kib("VmHWM:")? - memory) * 1_024;
+    println!("{} {} {bytes}", started.elapsed().as_secs_f64(), longest.as_secs_f64());
+    Ok(())
+}
+
+fn url(port: u32) -> String {
+    format!("redis://127.0.0.1:{port}")
+}
