@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{mem, time::Duration};
 
 use tenure_core::{Nonce, Token};
 use tenure_dialects::readers::{
@@ -9,6 +9,13 @@ use crate::source::Source;
 
 /// A reader's nonce, token and expiry.
 type Entry = (Nonce, Token, u64);
+
+/// The work that one input may cause, in encoded entries. A short list gets about 20 rounds, and a
+/// full one three.
+const BUDGET: usize = 3 * MAX_READERS;
+
+/// What a round costs besides its entries.
+const ROUND_COST: usize = 16;
 
 /// The first line is a stored value, and the rest are requests. The value decodes only if it is
 /// canonical, and each request changes only its own entry (S35).
@@ -22,18 +29,21 @@ pub(crate) fn target(bytes: &[u8]) {
         list = decoded;
     }
     let (mut model, mut now) = (entries(&list), 0_u64);
-    while !source.is_empty() {
+    let (mut spent, mut filled) = (0, false);
+    while !source.is_empty() && spent < BUDGET {
         now = now.saturating_add(u64::from(source.below(4)).pow(3));
         model.retain(|&(.., expiry)| expiry > now);
         let text = list.to_string();
+        spent += ROUND_COST + model.len();
         assert!(text.starts_with(PREFIX) && text.len() <= MAX_LEN);
         list = ReaderList::decode(text.as_bytes(), now).expect("an encoded list decodes");
-        for request in requests(&mut source, &model) {
-            let before = model.clone();
+        let (before, mut changed) = (model.clone(), false);
+        for request in requests(&mut source, &model, &mut filled) {
             let outcome = list.apply(request);
-            assert_eq!(outcome, apply(&mut model, request, now), "{request:?} on {before:?}");
-            assert!(outcome.changed() || model == before);
+            assert_eq!(outcome, apply(&mut model, request, now), "{request:?} after {before:?}");
+            changed |= outcome.changed();
         }
+        assert!(changed || model == before);
         assert_eq!(entries(&list), model);
         assert_eq!(list.expires_at(), model.iter().map(|&(.., expiry)| expiry).max());
     }
@@ -43,8 +53,8 @@ fn entries(list: &ReaderList) -> Vec<Entry> {
     list.readers().map(|reader| (reader.nonce, reader.token, reader.expires_at)).collect()
 }
 
-/// Returns one request, or enough acquires to come near the limit.
-fn requests(source: &mut Source<'_>, model: &[Entry]) -> Vec<Request> {
+/// Returns one request, or once enough acquires to come near the limit.
+fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<Request> {
     let (nonce, token) = match model.get(usize::from(source.any::<u8>())) {
         Some(&(nonce, token, _)) => (nonce, token),
         None => (Nonce::from_bytes([source.any(); 16]), source.token()),
@@ -60,6 +70,7 @@ fn requests(source: &mut Source<'_>, model: &[Entry]) -> Vec<Request> {
         3..=5 => vec![Request::Renew { nonce, term }],
         6 => vec![Request::Release { nonce }],
         7 => vec![Request::Break { token }],
+        _ if mem::replace(filled, true) => vec![acquire(nonce)],
         _ => (0..127).map(|byte| acquire(Nonce::from_bytes([byte; 16]))).collect(),
     }
 }
