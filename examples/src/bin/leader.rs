@@ -15,7 +15,7 @@ async fn main() -> anyhow::Result<()> {
     let address = env::args().nth(1).context("usage: leader ADDRESS")?;
     let shutdown = on_signal()?;
     let store = tenure::connect(env::var("TENURE_STORE")?).await?;
-    let lock = Lock::builder(store, "scheduler").term(Duration::from_secs(15)).build()?;
+    let lock = Lock::builder(store, "scheduler").ttl(Duration::from_secs(15)).build()?;
     let election = Election::new(lock)?;
 
     // A leader can lose its lease at any time, and then becomes a candidate again.

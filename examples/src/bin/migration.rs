@@ -16,7 +16,7 @@ async fn main() -> anyhow::Result<()> {
     let store = tenure::connect(env::var("TENURE_STORE")?).await?;
 
     // Wait for the other instance instead of skipping, so that the schema is ready afterwards.
-    let lock = Lock::builder(store, "migrations").term(Duration::from_secs(300)).build()?;
+    let lock = Lock::builder(store, "migrations").ttl(Duration::from_secs(300)).build()?;
     let wait = Duration::from_secs(600);
     let applied = lock.with_timeout(wait, async |guard| migrate(&mut db, guard).await).await??;
     println!("applied {applied} migrations");

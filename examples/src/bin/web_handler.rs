@@ -28,7 +28,7 @@ async fn ship_order(
     Path(id): Path<u64>,
 ) -> Result<String, StatusCode> {
     let lock = Lock::builder(store, format!("order:{id}"))
-        .term(Duration::from_secs(10))
+        .ttl(Duration::from_secs(10))
         .at_most(Duration::from_secs(60))
         .build()
         .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
