@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, evidence, invariants, links, mutants,
+    api, bench, docs, evidence, invariants, links, mutants,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -42,7 +42,9 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
     report.step("check: the evidence pages name existing tests", evidence::names_existing_tests);
     report.step("check: the docs' links and page sizes", links::check);
+    report.step("check: the site's sidebar has every page", docs::lists_every_page);
     report.step("check: the page of figures", verification::page_is_current);
+    report.step("check: the summary of the benchmarks", bench::page::summary_is_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
     report.step("check: the places of the mutants", sabotage::finds_every_place);
     report.step("check: the store mutants match their sources", store_mutants::match_their_sources);

@@ -28,7 +28,7 @@ pub(crate) fn steps(report: &mut Report) {
 }
 
 /// Unpacks a released commit into a temporary folder.
-pub(crate) fn released_source(commit: &str) -> Result<TempDir> {
+fn released_source(commit: &str) -> Result<TempDir> {
     // Outside the checkout, where cargo does not take it for a part of this workspace.
     let source = tempfile::tempdir()?;
     let archive = source.path().join("source.tar");

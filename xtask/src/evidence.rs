@@ -1,4 +1,4 @@
-//! Checks that the pages in `docs/evidence`, which link each claim to its tests, stay true.
+//! Checks that the pages in `tests/evidence`, which link each claim to its tests, stay true.
 
 use std::fs;
 
@@ -15,7 +15,7 @@ pub(crate) fn names_existing_tests() -> Result<()> {
         names.push(entry?.file_name());
     }
     for name in names {
-        let page = format!("docs/evidence/{}", name.display());
+        let page = format!("tests/evidence/{}", name.display());
         let text = read(&page);
         let tests = named_tests(&text);
         if tests.is_empty() {

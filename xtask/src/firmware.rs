@@ -14,6 +14,8 @@ const TARGET: &str = "thumbv7m-none-eabi";
 
 /// What a lease, a fence and the Redis dialect may take of the flash, beyond an empty program; in bytes.
 const FLASH: u64 = 28 * 1024;
+/// The benchmark's aim for the same figure, in KiB.
+const FLASH_AIM: u64 = 22;
 /// What one lease may take of the RAM, in bytes.
 const RAM: u64 = 528;
 
@@ -25,6 +27,24 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
         shell::build(&["tenure-firmware"])?;
         run(command(target().join("debug/tenure-firmware")).arg(built("tenure-firmware")))
     });
+}
+
+/// Measures the flash that both programs take beyond an empty one, as a Markdown table.
+pub(crate) fn flash(figures: &mut String) -> Result<()> {
+    build(Compiler::find())?;
+    let empty = size("empty")?.flash;
+    let (lease, whole) = (size("lease")?.flash - empty, size("tenure-firmware")?.flash - empty);
+    let is_met = lease <= FLASH_AIM * 1024;
+    let verdict = if is_met { "met" } else { "missed" };
+    let [lease, whole] = [lease, whole].map(|bytes| bytes as f64 / 1024.0);
+    *figures = format!(
+        "| Program | flash, KiB | aim | |\n|---|---|---|---|\n\
+         | A lease, a fence and the Redis dialect | {lease:.1} | at most {FLASH_AIM} | {verdict} |\n\
+         | The whole test firmware | {whole:.1} | | |\n"
+    );
+    print!("{figures}");
+    ensure!(is_met, "the flash misses its aim");
+    Ok(())
 }
 
 fn build(compiler: Compiler) -> Result<()> {

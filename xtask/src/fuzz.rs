@@ -1,8 +1,6 @@
 //! The fuzz targets. The ordinary test run only replays what they found: see tests/fuzz-replay.
 
 use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
     fs::{self, File},
     path::PathBuf,
     process::Command,
@@ -11,7 +9,8 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 
 use crate::{
-    figures,
+    cpu_time, figures,
+    fuzz_log::{self, Run},
     report::{self, Report},
     setup,
     shell::{command, root, run, success, target},
@@ -39,11 +38,12 @@ const TARGETS: [&str; 19] = [
     "role",
 ];
 
+/// Five minutes for each target.
+pub(crate) const SOAK_SECONDS: u64 = 300 * TARGETS.len() as u64;
+
 /// What a target may keep in the repository.
 const CORPUS: usize = 40;
 const CORPUS_BYTES: u64 = 100_000;
-
-const FIGURES: &str = "fuzz";
 
 /// `--seconds N [TARGET]`, or `--minimise`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
@@ -86,12 +86,15 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
     for needed in [&corpus(target), &found(target), &crashes] {
         fs::create_dir_all(needed)?;
     }
-    run(cargo_fuzz("build")?.arg(target))?;
+    let origin = figures::origin()?;
+    build(target)?;
     let mut fuzz = Command::new(program(target));
     fuzz.arg(found(target)).arg(corpus(target)).arg(longest_input(target));
     fuzz.arg(format!("-max_total_time={seconds}")).arg("-print_final_stats=1");
     fuzz.arg(format!("-artifact_prefix={}/", crashes.display()));
-    let status = fuzz.stderr(File::create(&log)?).status()?;
+    let mut fuzzer = fuzz.stderr(File::create(&log)?).spawn()?;
+    let cpu_seconds = cpu_time::at_exit(&fuzzer).unwrap_or_default().as_secs();
+    let status = fuzzer.wait()?;
     let log = fs::read(&log)?;
     let log = String::from_utf8_lossy(&log);
     if !status.success() {
@@ -105,34 +108,7 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
         log.lines().find_map(|line| line.strip_prefix("stat::number_of_executed_units:"));
     let executions = executions.context("libFuzzer printed no figures")?.trim().parse()?;
     println!("{target}: {executions} executions");
-    note(target, executions, seconds)
-}
-
-/// Adds to the figures of all runs so far.
-fn note(target: &str, executions: u64, seconds: u64) -> Result<()> {
-    let figures = figures::read(FIGURES).unwrap_or_default();
-    let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    for line in figures.lines().filter(|line| !line.starts_with('#')) {
-        if let [name, executions, seconds] = line.split_whitespace().collect::<Vec<_>>()[..]
-            && TARGETS.contains(&name)
-        {
-            sums.insert(name, (executions.parse()?, seconds.parse()?));
-        }
-    }
-    let sum = sums.entry(target).or_default();
-    *sum = (sum.0 + executions, sum.1 + seconds);
-
-    let mut text = String::from(
-        "# Executions of each fuzz target without an open finding, and the seconds that they took.\n\
-         # Written by `cargo xtask fuzz`, which adds what it ran.\n",
-    );
-    for (name, (executions, seconds)) in &sums {
-        writeln!(text, "{name:<20} {executions:>12} {seconds:>8}")?;
-    }
-    let (executions, seconds) =
-        sums.values().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-    writeln!(text, "{:<20} {executions:>12} {seconds:>8}", "total")?;
-    figures::write(FIGURES, &text)
+    fuzz_log::record(target, Run { executions, seconds, cpu_seconds, origin })
 }
 
 /// Puts the best of what was found in the place of the committed corpus.
@@ -144,7 +120,7 @@ fn merge(target: &str) -> Result<()> {
     fs::create_dir_all(&merged)?;
     fs::create_dir_all(found(target))?;
     fs::create_dir_all(corpus(target))?;
-    run(cargo_fuzz("build")?.arg(target))?;
+    build(target)?;
     let mut merge = Command::new(program(target));
     merge.args(["-set_cover_merge=1", longest_input(target)]).arg(&merged);
     merge.arg(found(target)).arg(corpus(target));
@@ -176,12 +152,15 @@ fn merge(target: &str) -> Result<()> {
 }
 
 /// Without a sanitiser: nothing here is `unsafe`, and what else they find costs half the speed.
-fn cargo_fuzz(subcommand: &str) -> Result<Command> {
+fn build(name: &str) -> Result<()> {
     let mut fuzz = command(setup::CARGO_FUZZ.program()?);
-    fuzz.args([subcommand, "--fuzz-dir", "fuzz", "--sanitizer", "none"]);
+    fuzz.args(["build", "--fuzz-dir", "fuzz", "--sanitizer", "none", name]);
+    // Tracing comparisons takes two thirds of this target's time, and its corpus has valid lists.
+    if name == "readers" {
+        fuzz.arg("--no-trace-compares");
+    }
     // libFuzzer's instrumentation is unstable; a released compiler takes it only when told so.
-    fuzz.env("RUSTC_BOOTSTRAP", "1").env("CARGO_TARGET_DIR", folder());
-    Ok(fuzz)
+    run(fuzz.env("RUSTC_BOOTSTRAP", "1").env("CARGO_TARGET_DIR", folder()))
 }
 
 fn program(name: &str) -> PathBuf {

@@ -1,25 +1,24 @@
-//! `docs/invariants.md` says where each invariant is tested. It must stay true.
+//! `tests/invariants.md` says where each invariant is tested. It must stay true.
 
 use std::fs;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 
 use crate::shell::root;
 
-/// The rules, and where each is tested, from the root of the workspace.
+/// The rules, from the root of the workspace.
 pub(crate) const DOCS: &str = "docs/invariants.md";
 
-/// Heads the table of where.
-pub(crate) const WHERE: &str = "\n## Where each is tested\n";
+/// The table of each rule's tests.
+pub(crate) const TESTS: &str = "tests/invariants.md";
 
 /// Every number has a row. In a row the files are there, and speak of the number, or hold the tests
 /// that are named after them.
 pub(crate) fn are_tested_where_the_docs_say() -> Result<()> {
-    let docs = fs::read_to_string(root().join(DOCS))?;
-    let (_, table) = docs.split_once(WHERE).context("no such section")?;
-    let wrong: Vec<String> = numbers().filter_map(|number| fault(table, &number)).collect();
+    let table = fs::read_to_string(root().join(TESTS))?;
+    let wrong: Vec<String> = numbers().filter_map(|number| fault(&table, &number)).collect();
     if !wrong.is_empty() {
-        bail!("{DOCS}: {}", wrong.join("; "));
+        bail!("{TESTS}: {}", wrong.join("; "));
     }
     Ok(())
 }
@@ -53,7 +52,7 @@ fn fault(table: &str, number: &str) -> Option<String> {
 
 /// The number of every rule.
 pub(crate) fn numbers() -> impl Iterator<Item = String> {
-    let series = [('S', 45), ('L', 11), ('D', 8), ('C', 6)];
+    let series = [('S', 45), ('L', 13), ('D', 8), ('C', 6)];
     series.into_iter().flat_map(|(letter, last)| (1..=last).map(move |n| format!("{letter}{n}")))
 }
 
@@ -74,6 +73,6 @@ mod tests {
 
     #[test]
     fn all_numbers_are_asked_for() {
-        assert_eq!(numbers().count(), 70);
+        assert_eq!(numbers().count(), 72);
     }
 }

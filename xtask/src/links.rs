@@ -1,4 +1,7 @@
 //! Checks the Markdown files: relative links and their anchors resolve, and pages stay short.
+//!
+//! A package's README is also read on a registry's page and in rustdoc, where no relative link
+//! resolves. It names a page by its path from the root, in code, and that path is checked instead.
 
 use std::{fs, path::Path};
 
@@ -23,11 +26,35 @@ pub(crate) fn check() -> Result<()> {
         if limited && text.len() > PAGE_LIMIT {
             wrong.push(format!("{file} has {} bytes; the limit is {PAGE_LIMIT}", text.len()));
         }
+        if is_published(&file) {
+            wrong.extend(unpublishable(root(), &text).map(|fault| format!("{file}: {fault}")));
+        }
         let broken = links(&text).into_iter().filter(|link| !resolves(&path, link));
         wrong.extend(broken.map(|link| format!("{file}: broken link {link}")));
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
     Ok(())
+}
+
+/// Returns whether a file is the README of a crate that is published, or of a binding.
+fn is_published(file: &str) -> bool {
+    let Some(folder) = file.strip_suffix("/README.md") else { return false };
+    let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml"));
+    folder.starts_with("bindings-") || manifest.is_ok_and(|text| !text.contains("publish = false"))
+}
+
+/// Describes the links that would break on a registry's page, and the named pages that do not exist.
+fn unpublishable(root: &Path, text: &str) -> impl Iterator<Item = String> {
+    let relative = links(text).into_iter().filter(|it| !it.starts_with('#') && !it.contains("://"));
+    let missing = Parser::new_ext(text, Options::ENABLE_TABLES).filter_map(|event| {
+        let Event::Code(code) = event else { return None };
+        let is_path = code.split('#').next()?.ends_with(".md")
+            || ["docs/", "examples/", "bindings-"].iter().any(|it| code.starts_with(it));
+        (is_path && !resolves(&root.join("README.md"), &code))
+            .then(|| format!("there is no {code}"))
+    });
+    let advice = "breaks on a registry's page: give the path from the root in code instead";
+    relative.map(move |link| format!("the link {link} {advice}")).chain(missing)
 }
 
 fn resolves(page: &Path, link: &str) -> bool {
@@ -80,6 +107,17 @@ mod tests {
         fs::write(&page, "# The `term`, or TTL\n```\n# code\n```").unwrap();
         assert!(resolves(&page, "a.md#the-term-or-ttl") && resolves(&page, "#the-term-or-ttl"));
         assert!(!resolves(&page, "#code") && !resolves(&page, "b.md"));
+    }
+
+    #[test]
+    fn a_published_readme_names_existing_pages_and_does_not_link_to_them() {
+        let root = tempfile::tempdir().unwrap();
+        fs::write(root.path().join("a.md"), "# Top").unwrap();
+        let faults = |text| unpublishable(root.path(), text).count();
+        assert_eq!(faults("`a.md#top` [b](#c) [d](https://example.org) [`Lock`]"), 0);
+        for text in ["[a](a.md)", "[a](Lock::new)", "`a.md#end`", "`b.md`", "`docs/b`"] {
+            assert_eq!(faults(text), 1, "{text}");
+        }
     }
 
     #[test]

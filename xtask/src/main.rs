@@ -12,6 +12,8 @@ mod cpu_time;
 mod cross;
 mod crowd;
 mod determinism;
+mod dist;
+mod docs;
 mod elections;
 mod evidence;
 mod examples;
@@ -19,13 +21,16 @@ mod failover;
 mod figures;
 mod firmware;
 mod fuzz;
+mod fuzz_log;
 mod interop;
 mod invariants;
+mod languages;
 mod links;
 mod model;
 mod mutants;
 mod package;
 mod portability;
+mod portable_command;
 mod python;
 mod readme;
 mod record_release;
@@ -41,6 +46,7 @@ mod suites;
 mod tsql;
 mod verification;
 mod wasm;
+mod wine;
 
 use std::{env, process::ExitCode};
 
@@ -51,14 +57,16 @@ Test tiers
   test                    the quick tests; needs only Rust
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
-                          or protocol, c, python, wasm or embedded
+                          or protocol, portable, c, dotnet, go, python, wasm or embedded
   ci                      every crate's tests on real servers, the bindings, lints and simulation
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, command,
-                          compat, package, wheel, forks, examples, c, portability
+                          compat, package, wheel, forks, examples, c, dotnet, go, dist, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
-                          default) or `soak` needs; may run `sudo apt-get install`
+                          default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
+                          that part of `long`, `dist-build` for `cargo xtask dist`,
+                          `dist-tools` for `cargo xtask dist TARGET`, and `docs` for the manual
 
 Single steps
   check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
@@ -92,7 +100,8 @@ Single steps
   interop                 contend with other projects' locks
   cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
                           Debian's compiler
-  portability             compile for Windows, macOS, thumbv6m and riscv32imc
+  portability [wine]      compile for Windows, macOS, thumbv6m and riscv32imc, and run tests
+                          under Wine; or only the latter
   determinism             replay the recorded traces natively, on wasm32 and on thumbv7m
   firmware                measure the example firmware, and run it in QEMU against Redis
   c [PART]                test the C libraries as CI does; or only `examples` (with the client's
@@ -100,11 +109,17 @@ Single steps
                           `installed [--debug]` or `sanitisers`
   c install PREFIX [--features STORES] [--debug] [--no-client]
                           install the C client and the sans-IO C library
-  wasm                    build, pack and test the npm package
-  site                    build the page that demonstrates fencing
+  dotnet pack [--features STORES] [--debug]
+                          build the NuGet packages for this machine into target/nuget
+  wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
+  site                    build and test only the page that demonstrates fencing
 
 Other
+  docs [--pages]          build the manual as a site into target/docs, and check its links; --pages
+                          reuses the npm package and the fencing page of the last build
   release                 record the interfaces and stored data of this commit in tests/released
+  dist [TARGET…]          build the release files for these Rust targets into target/dist; by
+                          default those for x86-64 Linux, the sdist, the crates and the npm package
   package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
@@ -125,6 +140,7 @@ fn main() -> ExitCode {
         ["soak"] => suites::soak(),
         ["api"] => api::is_compatible(),
         ["release"] => record_release::run_on_head(),
+        ["dist", targets @ ..] => dist::write(targets),
         ["package"] => package::all().map(drop),
         ["check"] => report::of(check::steps),
         ["check", "--ci"] => report::of(check::lints),
@@ -144,7 +160,16 @@ fn main() -> ExitCode {
         ["determinism"] => report::of(|report| determinism::step(report, cross::Compiler::find())),
         ["firmware"] => report::of(|report| firmware::steps(report, cross::Compiler::find())),
         ["wasm"] => report::of(wasm::steps),
-        ["portability"] => report::of(portability::steps),
+        ["wasm", "--docs"] => report::of(|report| {
+            wasm::steps(report);
+            report.step("docs: the site and its links", docs::build_pages);
+        }),
+        ["docs"] => docs::build(),
+        ["docs", "--pages"] => docs::build_pages(),
+        ["portability"] => suites::long(&["portability"]),
+        ["portability", "wine"] => {
+            setup::require("portability").and_then(|()| report::of(wine::steps))
+        }
         ["site"] => wasm::site(),
         ["interop"] => report::of(interop::steps),
         ["chaos", args @ ..] => chaos::run_with(args),
@@ -153,6 +178,7 @@ fn main() -> ExitCode {
         ["failover", args @ ..] => failover::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
         ["c", args @ ..] => c::run_with(args),
+        ["dotnet", "pack", options @ ..] => languages::dotnet::pack(options),
         ["servers", "--", command, args @ ..] => servers::run("redis", command, args),
         ["servers", name, "--", command, args @ ..] => servers::run(name, command, args),
         ["servers", name] => servers::wait(name),

@@ -15,7 +15,7 @@ use crate::{
 };
 
 const FIGURES: &str = "mutants";
-const SURVIVORS: &str = "docs/mutants-survivors.md";
+const SURVIVORS: &str = "tests/mutants-survivors.md";
 
 /// Runs it, or takes the output folders of runs that together tried everything, and keeps what came of
 /// it.
@@ -31,7 +31,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     every_survivor_is_explained()
 }
 
-/// What is missed has a row in `docs/mutants-survivors.md`, and nothing else has.
+/// What is missed has a row in `tests/mutants-survivors.md`, and nothing else has.
 pub(crate) fn every_survivor_is_explained() -> Result<()> {
     let missed: Vec<String> = recorded()?.missed.into_keys().collect();
     let page = fs::read_to_string(root().join(SURVIVORS))?;

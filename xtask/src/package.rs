@@ -36,6 +36,13 @@ pub(crate) struct Crate {
     metadata: Value,
 }
 
+impl Crate {
+    /// Returns where [`all`] writes its package.
+    pub(crate) fn file(&self) -> PathBuf {
+        target().join(format!("package/{}-{}.crate", self.name, self.version))
+    }
+}
+
 /// Lists the crates that are published.
 pub(crate) fn published() -> Result<Vec<Crate>> {
     #[derive(Deserialize)]
@@ -105,9 +112,8 @@ fn from_git() -> Result<()> {
 
 fn unpack(package: &Crate, into: &Path) -> Result<PathBuf> {
     let name = format!("{}-{}", package.name, package.version);
-    let archive = target().join("package").join(format!("{name}.crate"));
     // With the present time, since cargo judges by file times whether its last build is current.
-    run(command("tar").arg("-xmf").arg(archive).current_dir(into))?;
+    run(command("tar").arg("-xmf").arg(package.file()).current_dir(into))?;
     let folder = into.join(&name);
     for file in ["LICENSE-MIT", "LICENSE-APACHE", "README.md"] {
         let text = fs::read(folder.join(file)).with_context(|| format!("{name} has no {file}"))?;

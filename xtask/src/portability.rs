@@ -1,5 +1,5 @@
-//! Type-checks the library for Windows and macOS, and builds the `no_std` crates for more
-//! microcontrollers. Nothing is run on those targets.
+//! Type-checks the library, the bindings and the quick tests for Windows and macOS, and builds the
+//! `no_std` crates for more microcontrollers. This runs nothing on those targets; `wine` does.
 //!
 //! The compiler comes from conda-forge, and is the oldest one that the workspace supports.
 
@@ -12,25 +12,38 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{
+    ci,
     cross::CRATES,
     report::Report,
-    shell::{command, output, run, succeeds, target, tools},
+    shell::{command, output, root, run, succeeds, target, tools},
 };
 
 const VERSION: &str = env!("CARGO_PKG_RUST_VERSION");
 /// Names the prefix of an existing toolchain that has what [`install`] installs.
 const INSTALLATION: &str = "TENURE_PORTABILITY_RUST";
 
-const SYSTEMS: [&str; 2] = ["x86_64-pc-windows-msvc", "x86_64-apple-darwin"];
+const WINDOWS: &str = "x86_64-pc-windows-msvc";
+const MACOS: &str = "x86_64-apple-darwin";
+const SYSTEMS: [&str; 2] = [WINDOWS, MACOS];
+const COMMAND: &str = "--package=tenure-cli";
 const MICROCONTROLLERS: [&str; 2] = ["thumbv6m-none-eabi", "riscv32imc-unknown-none-elf"];
 
 pub(crate) fn steps(report: &mut Report) {
     for system in SYSTEMS {
-        report.step(&format!("portability: {system}"), || {
-            check_library(system, &[])?;
-            check_library(system, &["--all-features"])
+        report.step(&format!("portability: {system}, the library and the bindings"), || {
+            run(check(system)?.arg("--package=tenure"))?;
+            let packages = ["tenure", "tenure-python", "tenure-c", "tenure-c-client"];
+            let packages = packages.map(|name| format!("--package={name}"));
+            run(check(system)?.args(packages).arg("--all-features"))
+        });
+        report.step(&format!("portability: {system}, xtask and the quick tests"), || {
+            let mut check = check(system)?;
+            check.args(ci::quick_selection(system == WINDOWS));
+            run(check.args(["--package=xtask", "--package=tenure-sim", "--all-targets"]))
         });
     }
+    report.step("portability: the command for macOS", || run(check(MACOS)?.arg(COMMAND)));
+    report.step("portability: the command for Windows is refused", refuses_the_command);
     for name in MICROCONTROLLERS {
         report.step(&format!("portability: {name}"), || {
             let mut build = cargo("build", name)?;
@@ -57,17 +70,37 @@ pub(crate) fn install() -> Result<()> {
     run(create.args(packages.map(|package| format!("{package}={VERSION}"))))
 }
 
-fn check_library(system: &str, features: &[&str]) -> Result<()> {
+/// Checks that a build of the command for Windows fails with one error, which names that system.
+fn refuses_the_command() -> Result<()> {
+    let mut check = check(WINDOWS)?;
+    let outcome = check.args([COMMAND, "--no-default-features", "--color=never"]).output()?;
+    let said = String::from_utf8_lossy(&outcome.stderr);
+    let summaries = ["error: could not compile", "error: build script logged errors"];
+    let is_summary = |line: &&str| summaries.iter().any(|summary| line.starts_with(summary));
+    let errors = said.lines().filter(|line| line.starts_with("error") && !is_summary(line));
+    let is_one = matches!(*errors.collect::<Vec<_>>(), [error] if error.contains("Windows"));
+    ensure!(is_one && !outcome.status.success(), "expected one error about Windows:\n{said}");
+    Ok(())
+}
+
+/// Returns `cargo check` for `system`, with warnings as errors.
+fn check(system: &str) -> Result<Command> {
     let mut check = cargo("check", system)?;
+    check.arg(format!("--config=target.{system}.rustflags=['-Dwarnings']"));
+    // The stable ABI needs no interpreter of the target.
+    check.env("PYO3_NO_PYTHON", "1");
     // These scripts compile C for the target, which needs its SDK. A type check needs no C.
     for library in native_libraries()? {
         // `universal` selects the bindings that aws-lc-sys ships for every target.
         check.args(["--config", &format!("target.{system}.{library}.rustc-cfg=['universal']")]);
     }
-    run(check.args(["--package", "tenure"]).args(features))
+    // Other scripts also generate Rust, or cannot be overridden. They run without compiling their C.
+    let no_compiler = root().join("xtask/no-c-compiler.sh");
+    check.envs(["CC", "AR"].map(|tool| (format!("{tool}_{system}"), &no_compiler)));
+    Ok(check)
 }
 
-/// Returns the `links` names of the dependencies that contain C code.
+/// Returns the `links` names of the dependencies whose build scripts need the SDK.
 fn native_libraries() -> Result<Vec<String>> {
     let metadata = ["metadata", "--format-version=1", "--locked", "--all-features"];
     let metadata: serde_json::Value =
@@ -76,7 +109,7 @@ fn native_libraries() -> Result<Vec<String>> {
     let native = |package: &&serde_json::Value| {
         matches!(
             package["name"].as_str(),
-            Some("ring" | "aws-lc-sys" | "aws-lc-rs" | "openssl-sys" | "libsqlite3-sys")
+            Some("ring" | "aws-lc-sys" | "aws-lc-rs" | "openssl-sys")
         )
     };
     Ok(packages
@@ -89,15 +122,23 @@ fn native_libraries() -> Result<Vec<String>> {
 
 /// Returns this toolchain's cargo, for the target `name`.
 pub(crate) fn cargo(subcommand: &str, name: &str) -> Result<Command> {
-    ensure!(is_installed(), "Rust {VERSION} is missing: run `cargo xtask setup portability`");
-    let mut cargo = command(prefix().join("bin/cargo"));
-    // What rustup and the cargo that runs xtask put there belongs to another compiler.
-    cargo.env_remove("LD_LIBRARY_PATH").env("RUSTC", prefix().join("bin/rustc"));
+    let mut cargo = program("cargo")?;
+    cargo.env("RUSTC", prefix().join("bin/rustc"));
     cargo.env("CARGO_TARGET_DIR", target().join("portability")).env("CARGO_INCREMENTAL", "0");
-    cargo.args([subcommand, "--locked", "--keep-going", "--target", name]);
+    cargo.args([subcommand, "--locked", "--target", name]);
+    cargo.args((subcommand != "test").then_some("--keep-going"));
     Ok(cargo)
 }
 
-fn prefix() -> PathBuf {
+/// Returns one of this toolchain's programs.
+pub(crate) fn program(name: &str) -> Result<Command> {
+    ensure!(is_installed(), "Rust {VERSION} is missing: run `cargo xtask setup portability`");
+    let mut program = command(prefix().join("bin").join(name));
+    // What rustup and the cargo that runs xtask put there belongs to another compiler.
+    program.env_remove("LD_LIBRARY_PATH");
+    Ok(program)
+}
+
+pub(crate) fn prefix() -> PathBuf {
     env::var_os(INSTALLATION).map_or_else(|| tools().join(format!("rust-{VERSION}")), PathBuf::from)
 }

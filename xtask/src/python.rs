@@ -2,6 +2,7 @@
 
 use std::{
     env::{self, consts},
+    ffi::OsStr,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -25,7 +26,7 @@ pub(crate) fn steps(report: &mut Report) {
     });
     report.step("python: pytest", || {
         let mut python = module(&setup::python()?);
-        pytest(python.env("PYTHONPATH", debug_package()?))
+        pytest(python.env("PYTHONPATH", debug_package()?), &debug_command()?)
     });
 }
 
@@ -34,15 +35,16 @@ pub(crate) fn fork_steps(report: &mut Report) {
     report.step("python: a thousand forks", || {
         let mut python = module(&setup::python()?);
         python.env("PYTHONPATH", debug_package()?).env("TENURE_TEST_FORKS", "1000");
-        pytest(python.env("PYTEST_ADDOPTS", "tests/test_fork.py"))
+        pytest(python.env("PYTEST_ADDOPTS", "tests/test_fork.py"), &debug_command()?)
     });
 }
 
 /// Tests the wheel and an install from git, each in a new virtual environment.
 pub(crate) fn install_steps(report: &mut Report) {
-    report.step("python: the wheel", || test_installed(&wheel()?.display().to_string()));
+    report.step("python: the wheel", || test_installed(wheel()?.as_ref(), &debug_command()?, &[]));
     report.step("python: pip install from git", || {
-        test_installed(&format!("git+file://{}#subdirectory=bindings-python", root().display()))
+        let url = format!("git+file://{}#subdirectory=bindings-python", root().display());
+        test_installed(url.as_ref(), &debug_command()?, &[])
     });
 }
 
@@ -92,24 +94,44 @@ fn debug_package() -> Result<PathBuf> {
     Ok(folder)
 }
 
-fn test_installed(requirement: &str) -> Result<()> {
+/// Installs `requirement` in a new virtual environment, and runs the tests there beside the command
+/// `tenure`. pip and the tests get `variables`.
+pub(crate) fn test_installed(
+    requirement: &OsStr,
+    tenure: &Path,
+    variables: &[(&str, &OsStr)],
+) -> Result<()> {
     let outside = tempfile::tempdir()?;
-    run(command("python3").args(["-m", "venv"]).arg(outside.path()))?;
-    let python = outside.path().join("bin/python");
-    run(pip_install(&python).arg(requirement).env("CARGO_TARGET_DIR", target()))?;
-    // Before the tests' packages are installed, which could hide a missing dependency.
-    let smoke_test = "import tenure; tenure.connect('./locks').lock('job').acquire().release()";
-    run(command(&python).args(["-c", smoke_test]).current_dir(outside.path()))?;
+    let python = install_and_lock(requirement, outside.path(), variables)?;
     run(pip_install(&python).arg("--requirement").arg(source().join("tests/requirements.txt")))?;
-    pytest(&mut module(&python))
+    pytest(module(&python).envs(variables.iter().copied()), tenure)
 }
 
-fn pytest(python: &mut Command) -> Result<()> {
-    shell::build(&["tenure"])?;
+/// Makes `folder` a virtual environment with nothing but `requirement`, takes a lock with it, and
+/// returns its Python. The tests' packages could hide a missing dependency.
+pub(crate) fn install_and_lock(
+    requirement: &OsStr,
+    folder: &Path,
+    variables: &[(&str, &OsStr)],
+) -> Result<PathBuf> {
+    run(command("python3").args(["-m", "venv"]).arg(folder))?;
+    let python = folder.join("bin/python");
+    let mut pip = pip_install(&python);
+    run(pip.arg(requirement).env("CARGO_TARGET_DIR", target()).envs(variables.iter().copied()))?;
+    let smoke_test = "import tenure; tenure.connect('./locks').lock('job').acquire().release()";
+    run(command(&python).args(["-c", smoke_test]).current_dir(folder))?;
+    Ok(python)
+}
+
+fn pytest(python: &mut Command, tenure: &Path) -> Result<()> {
     let (_postgres, url) = servers::start("postgres")?;
-    python.env("TENURE_TEST_POSTGRES_URL", url);
-    python.env("TENURE_TEST_COMMAND", target().join("debug/tenure"));
+    python.env("TENURE_TEST_POSTGRES_URL", url).env("TENURE_TEST_COMMAND", tenure);
     run(python.args(["pytest", "--quiet"]))
+}
+
+fn debug_command() -> Result<PathBuf> {
+    shell::build(&["tenure"])?;
+    Ok(target().join("debug/tenure"))
 }
 
 fn pip_install(python: &Path) -> Command {

@@ -43,16 +43,20 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
 /// The cargo that runs us.
 pub(crate) fn cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = command(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // `cargo run` sets these for xtask. The build script of `ring` watches them, so each change between
-    // `cargo xtask` and plain `cargo` would compile every store again.
+    forget_own_package(&mut command);
+    command.args(args);
+    command
+}
+
+/// Removes the variables that `cargo run` sets for xtask. The build script of `ring` watches them, so
+/// each change between `cargo xtask` and plain `cargo` would compile every store again.
+pub(crate) fn forget_own_package(command: &mut Command) {
     for (name, _) in env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|it| name.to_string_lossy().starts_with(it))
         {
             command.env_remove(name);
         }
     }
-    command.args(args);
-    command
 }
 
 /// `cargo test` for these packages. A test binary that hangs is stopped, with the servers that it

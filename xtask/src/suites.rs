@@ -5,13 +5,14 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, c, chaos, check, ci, compat,
     cross::{self, Compiler},
-    crowd, determinism, elections, examples, failover, firmware, fuzz, interop, model, package,
-    portability, python, readme,
+    crowd, determinism, dist, elections, examples, failover, firmware, fuzz, interop,
+    languages::{dotnet, go},
+    model, package, portability, portable_command, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
     shell::{self, cargo, cargo_test},
-    sim, store_mutants, wasm,
+    sim, store_mutants, wasm, wine,
 };
 
 /// How long the randomised tests run.
@@ -46,7 +47,10 @@ Not run, because they need more than Rust or take longer:
   cargo xtask test STORE       one store on a real server: redis, postgres, mysql, sqlserver,
                                etcd, zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite
   cargo xtask test protocol    more simulation, the model checker and the mutants (needs only Rust)
+  cargo xtask test portable    the command with the process handling of macOS
   cargo xtask test c           the C libraries
+  cargo xtask test dotnet      the .NET packages
+  cargo xtask test go          the Go module
   cargo xtask test python      the Python package
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
@@ -69,10 +73,10 @@ pub(crate) fn quick() -> Result<()> {
 }
 
 fn quick_steps(report: &mut Report) {
-    readme::steps(report);
-    let mut tests = cargo_test(&ci::QUICK_PACKAGES.map(|name| format!("--package={name}")));
-    tests.args(["--package=tenure-catalogue", "--no-default-features"]);
-    tests.arg("--features=tenure/file,tenure-core/heapless,tenure-core/serde");
+    if cfg!(unix) {
+        readme::steps(report);
+    }
+    let mut tests = cargo_test(&ci::quick_selection(cfg!(windows)));
     // Without servers, optimising these takes longer than it saves.
     for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
         tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
@@ -98,6 +102,9 @@ pub(crate) fn part(name: &str) -> Result<()> {
             report.tests("tests: the C libraries", &mut cargo_test(&crates));
             c::steps(report, c::CALLS);
         }),
+        "portable" => Box::new(portable_command::steps),
+        "dotnet" => Box::new(dotnet::steps),
+        "go" => Box::new(go::steps),
         "python" => Box::new(python::steps),
         "wasm" => Box::new(wasm::steps),
         "embedded" => Box::new(|report| {
@@ -108,8 +115,8 @@ pub(crate) fn part(name: &str) -> Result<()> {
             let store = behaviour::store_of(name).with_context(|| {
                 let stores = behaviour::STORES.join(", ");
                 format!(
-                    "unknown part `{name}`; the parts are {stores}, protocol, c, python, wasm, \
-                     embedded"
+                    "unknown part `{name}`; the parts are {stores}, protocol, portable, c, dotnet, \
+                     go, python, wasm, embedded"
                 )
             })?;
             Box::new(|report| behaviour::store_steps(report, store))
@@ -129,7 +136,7 @@ pub(crate) fn ci() -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 21] = [
+const LONG: [(&str, Steps); 24] = [
     ("quick", |report, _| quick_steps(report)),
     ("ci", |report, length| ci::steps(report, false, length.seeds)),
     ("features", |report, _| check::features(report)),
@@ -156,7 +163,13 @@ const LONG: [(&str, Steps); 21] = [
     ("forks", |report, _| python::fork_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
-    ("portability", |report, _| portability::steps(report)),
+    ("dotnet", |report, _| dotnet::install_step(report)),
+    ("go", |report, _| go::install_step(report)),
+    ("dist", |report, _| dist::steps(report)),
+    ("portability", |report, _| {
+        portability::steps(report);
+        wine::steps(report);
+    }),
 ];
 
 /// Runs the named parts of the long suite, or all of it.
@@ -168,7 +181,12 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
-    setup::require(if names == ["failover"] { "failover" } else { "long" })?;
+    let has_own_setup = |name| ["failover", "dist", "portability", "dotnet", "go"].contains(name);
+    if names.iter().all(has_own_setup) {
+        names.iter().try_for_each(|name| setup::require(name))?;
+    } else {
+        setup::require("long")?;
+    }
     shell::share_one_build();
     report::of(|report| parts.iter().for_each(|steps| steps(report, NORMAL)))
 }
@@ -180,7 +198,7 @@ pub(crate) fn soak() -> Result<()> {
     report::of(|report| {
         LONG.iter().for_each(|(_, steps)| steps(report, SOAK));
         check::dependencies(report);
-        fuzz::steps(report, 1_800);
+        fuzz::steps(report, fuzz::SOAK_SECONDS);
         bench::steps(report);
     })
 }

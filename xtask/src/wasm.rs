@@ -49,13 +49,13 @@ const SHRINK: &str =
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
 /// Where `npm pack` leaves it, in the target folder.
-const TARBALL: &str = concat!("wasm/tenure-", env!("CARGO_PKG_VERSION"), ".tgz");
+pub(crate) const TARBALL: &str = concat!("wasm/tenure-", env!("CARGO_PKG_VERSION"), ".tgz");
 
 /// The recorded traces of `tests/vectors`, for the tests to replay.
 const TRACES: &str = "wasm/traces.json";
 
 /// The page that shows a pause with and without a fence.
-const PAGE: &str = "site/index.html";
+pub(crate) const PAGE: &str = "site/index.html";
 
 /// Builds the page, and opens each preset as a reader does.
 pub(crate) fn site() -> Result<()> {
@@ -135,7 +135,8 @@ pub(crate) fn package() -> Result<()> {
     run(install.arg(target().join(TARBALL)))
 }
 
-fn page() -> Result<()> {
+/// Builds [`PAGE`] from the built package.
+pub(crate) fn page() -> Result<()> {
     fs::create_dir_all(target().join("site"))?;
     let mut tsc = command("node");
     run(tsc.current_dir(folder()).args(["node_modules/typescript/bin/tsc", "-p", "site"]))?;

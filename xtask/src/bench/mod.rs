@@ -1,13 +1,15 @@
 //! The benchmarks, and their figures on the benchmark page.
 
-mod released;
+mod command;
+mod origin;
+pub(crate) mod page;
 
 use std::{fs, process::Command};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
-    python,
+    firmware, python,
     report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
@@ -17,19 +19,27 @@ use crate::{
 /// A benchmark appends its figures, as Markdown, to the string.
 type Benchmark = fn(&mut String) -> Result<()>;
 
-/// Each name marks the place of its figures on the page.
-const BENCHMARKS: &[(&str, Benchmark)] = &[
-    ("pairs", |figures| on_server("redis", "tenure-bench", figures)),
-    ("blocking", |figures| on_server("redis", "blocking", figures)),
-    ("renewals", |figures| as_text(figures, |text| on_server("redis", "renewals", text))),
-    ("leases", |figures| on_server("redis", "leases", figures)),
-    ("overload", |figures| as_text(figures, |text| on_server("postgres", "overload", text))),
-    ("released", released::compare),
-    ("javascript", in_node),
-    ("downloads", downloads),
-    ("python", in_python),
-    ("contended", contended),
-    ("sharing", sharing),
+/// Each name marks the place of its figures on the page. The list has the servers that it uses.
+const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
+    ("pairs", &["redis"], |figures| on_server("redis", "tenure-bench", figures)),
+    ("blocking", &["redis"], |figures| on_server("redis", "blocking", figures)),
+    ("renewals", &["redis"], |figures| {
+        as_text(figures, |text| on_server("redis", "renewals", text))
+    }),
+    ("leases", &["redis"], |figures| on_server("redis", "leases", figures)),
+    ("acquires", &["postgres"], |figures| on_server("postgres", "acquires", figures)),
+    ("overload", &["postgres"], |figures| {
+        as_text(figures, |text| on_server("postgres", "overload", text))
+    }),
+    ("javascript", &["redis"], in_node),
+    ("downloads", &[], downloads),
+    ("flash", &[], firmware::flash),
+    ("python", &["redis"], in_python),
+    ("command", &["redis"], command::compare),
+    ("hand-offs", &["redis", "postgres"], hand_offs),
+    ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
+    ("sharing", &["redis", "zookeeper"], sharing),
+    ("crowd", &["redis"], crowd),
 ];
 
 /// Runs the named benchmarks, or all.
@@ -37,9 +47,9 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
     if names.is_empty() {
         return report::of(steps);
     }
-    let all: Vec<_> = BENCHMARKS.iter().map(|(name, _)| *name).collect();
+    let all: Vec<_> = BENCHMARKS.iter().map(|(name, ..)| *name).collect();
     ensure!(names.iter().all(|name| all.contains(name)), "the benchmarks are {}", all.join(", "));
-    let chosen = BENCHMARKS.iter().filter(|(name, _)| names.contains(name));
+    let chosen = BENCHMARKS.iter().filter(|(name, ..)| names.contains(name));
     report::of(|report| chosen.for_each(|benchmark| step(report, *benchmark)))
 }
 
@@ -49,26 +59,15 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("bench: instructions for one renewal", renewal);
 }
 
-fn step(report: &mut Report, (name, benchmark): (&str, Benchmark)) {
+fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchmark)) {
     report.step(&format!("bench: {name}"), || {
-        let mut figures = String::new();
+        let (mut figures, origin) = (String::new(), origin::line(servers)?);
         let outcome = benchmark(&mut figures);
         if !figures.is_empty() {
-            write_figures(name, &figures)?;
+            page::write(name, &format!("{}\n\n{origin}", figures.trim_end()))?;
         }
         outcome
     });
-}
-
-fn write_figures(name: &str, figures: &str) -> Result<()> {
-    let path = root().join("docs/benchmarks.md");
-    let (page, start) = (fs::read_to_string(&path)?, format!("<!-- {name} -->"));
-    let (before, rest) = page.split_once(&start).with_context(|| format!("no {start}"))?;
-    let (_, after) = rest.split_once("<!-- end -->").context("no <!-- end -->")?;
-    Ok(fs::write(
-        path,
-        format!("{before}{start}\n\n{}\n\n<!-- end -->{after}", figures.trim_end()),
-    )?)
 }
 
 /// Puts the output of `benchmark` in a code block.
@@ -81,11 +80,18 @@ fn as_text(figures: &mut String, benchmark: Benchmark) -> Result<()> {
     outcome
 }
 
+/// Returns the command that runs a program of `tenure-bench`. All have the same features, so that
+/// they share one build.
+fn program(name: &str) -> Command {
+    let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package=tenure-bench"]);
+    bench.args(["--features=rslock", "--bin", name, "--"]);
+    bench
+}
+
 /// Runs a program of `tenure-bench` on a server of its own.
-fn on_server(server: &str, program: &str, printed: &mut String) -> Result<()> {
+fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
-    let bench = ["run", "--release", "--quiet", "--locked", "--package", "tenure-bench", "--bin"];
-    record(cargo(bench).args([program, "--features=rslock"]).env("TENURE_STORE", url), printed)
+    record(program(name).env("TENURE_STORE", url), printed)
 }
 
 /// The npm package and two other libraries, in one process and on one Redis.
@@ -109,10 +115,18 @@ fn in_python(printed: &mut String) -> Result<()> {
     record(bench.arg(url), printed)
 }
 
+/// One lock goes round in Redis's fair queue, and as a PostgreSQL advisory lock.
+fn hand_offs(printed: &mut String) -> Result<()> {
+    let (_redis, redis) = servers::start("redis")?;
+    let (_postgres, postgres) = servers::start("postgres")?;
+    let mut bench = program("contended");
+    record(bench.args([format!("fair-queue={redis}"), format!("advisory={postgres}")]), printed)
+}
+
 /// One lock goes round on each server.
 fn contended(printed: &mut String) -> Result<()> {
-    let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package", "tenure-bench"]);
-    bench.args(["--bin", "contended", "--"]).env("TENURE_PYTHON", setup::python()?);
+    let mut bench = program("contended");
+    bench.env("TENURE_PYTHON", setup::python()?);
     setup::require("long")?;
     bench.env("NODE_PATH", setup::node_packages());
     let mut running = Vec::new();
@@ -129,9 +143,17 @@ fn sharing(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
     let (zookeeper, _) = servers::start("zookeeper")?;
-    let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package", "tenure-bench"]);
-    bench.args(["--bin", "sharing", "--"]);
+    let mut bench = program("sharing");
     bench.args([redis.port(), zookeeper.port()].map(|port| port.to_string()));
+    record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
+}
+
+/// Many tasks of one process at a semaphore, beside redis-semaphore.
+fn crowd(printed: &mut String) -> Result<()> {
+    setup::require("ci")?;
+    let (redis, _) = servers::start("redis")?;
+    let mut bench = program("crowd");
+    bench.arg(redis.port().to_string());
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
 

@@ -8,7 +8,7 @@ use tenure_servers::redis;
 use super::{
     install::CLIENT,
     parallel::{self, Job, job},
-    toolchain::{C, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
+    toolchain::{C, CPP, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
 };
 use crate::{
     servers,
@@ -17,6 +17,9 @@ use crate::{
 
 pub(super) const BEHAVIOUR: &str = "bindings-c/client/tests/behaviour.c";
 pub(super) const HOSTILE: &str = "bindings-c/client/tests/hostile.c";
+pub(super) const COMPLETIONS: &str = "bindings-c/client/tests/completions.c";
+const ADMIN: &str = "bindings-c/client/tests/admin.c";
+const WRAPPER: &str = "bindings-c/client/tests/wrapper.cpp";
 const DAILY: &str = "bindings-c/client/examples/daily.c";
 const PROCESS: &str = "bindings-c/client/tests/process.c";
 
@@ -30,7 +33,19 @@ pub(super) fn shared() -> Result<()> {
     // ASan's allocator can deadlock in the child of a process with threads.
     let process = compiled("gcc", &C, PROCESS, &libraries)?;
     let daily = compiled("gcc", &sanitised, DAILY, &libraries)?;
-    let mut jobs = without_a_server(&behaviour, &hostile);
+    let completions = compiled("gcc", &sanitised, COMPLETIONS, &libraries)?;
+    let admin = compiled("gcc", &sanitised, ADMIN, &libraries)?;
+    let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
+    let wrapper = compiled("g++", &cpp, WRAPPER, &libraries)?;
+    let mut jobs = without_a_server(&behaviour, &hostile, &completions);
+    for (name, program) in
+        [("completions", &completions), ("administration", &admin), ("the C++ header", &wrapper)]
+    {
+        jobs.push(job(format!("{name} on redis"), move || {
+            let (_server, url) = servers::start("redis")?;
+            test(program, &[&url])
+        }));
+    }
     jobs.push(job("the README's scheduled job", || runs_once_a_day(&daily)));
     jobs.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
     jobs.push(job("signals, fork and exit", || as_a_guest(&process)));
@@ -63,10 +78,15 @@ pub(super) fn on_more_stores() -> Result<()> {
 }
 
 /// Returns the tests that need only the file store.
-pub(super) fn without_a_server<'a>(behaviour: &'a Path, hostile: &'a Path) -> Vec<Job<'a>> {
+pub(super) fn without_a_server<'a>(
+    behaviour: &'a Path,
+    hostile: &'a Path,
+    completions: &'a Path,
+) -> Vec<Job<'a>> {
     vec![
         job("hostile calls", || in_a_folder(hostile, &["8000"])),
         job("the core cases on a folder", || in_a_folder(behaviour, &[])),
+        job("completions on a folder", || in_a_folder(completions, &[])),
     ]
 }
 

@@ -1,13 +1,16 @@
 //! Builds the C libraries, and installs them with their headers and pkg-config files.
 
+#[cfg(unix)]
+use std::os::unix::fs::symlink;
+#[cfg(windows)]
+use std::os::windows::fs::symlink_file as symlink;
 use std::{
     fs,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::Command,
 };
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::shell::{cargo, root, run, run_build, selection, target};
 
@@ -15,17 +18,17 @@ use crate::shell::{cargo, root, run, run_build, selection, target};
 pub(super) const STATIC: &str = "-lgcc_s -lutil -lrt -lpthread -lm -ldl -lc";
 
 /// One of the two C libraries.
-pub(super) struct Library {
+pub(crate) struct Library {
     /// The name of its header and its library files.
-    name: &'static str,
+    pub(crate) name: &'static str,
     description: &'static str,
     folder: &'static str,
-    package: &'static str,
+    pub(crate) package: &'static str,
     /// The name of the files that cargo builds, without an extension.
-    artifact: &'static str,
+    pub(crate) artifact: &'static str,
 }
 
-pub(super) const SANS_IO: Library = Library {
+pub(crate) const SANS_IO: Library = Library {
     name: "tenure",
     description: "Distributed locks with fencing tokens, without I/O",
     folder: "bindings-c",
@@ -33,7 +36,7 @@ pub(super) const SANS_IO: Library = Library {
     artifact: "libtenure_c",
 };
 
-pub(super) const CLIENT: Library = Library {
+pub(crate) const CLIENT: Library = Library {
     name: "tenure_client",
     description: "Distributed locks with fencing tokens, on any store by URL",
     folder: "bindings-c/client",
@@ -49,7 +52,24 @@ pub(super) enum Profile {
 }
 
 /// Installs below `prefix` what the command-line `options` select: by default, both libraries.
-pub(super) fn with_options(prefix: &Path, mut options: &[&str]) -> Result<()> {
+pub(super) fn with_options(prefix: &Path, options: &[&str]) -> Result<()> {
+    let (profile, client, features) = parse(options)?;
+    SANS_IO.install(prefix, profile, &[])?;
+    if client {
+        CLIENT.install(prefix, profile, &features)?;
+    }
+    Ok(())
+}
+
+/// Like [`with_options`], for the client alone.
+pub(crate) fn client(prefix: &Path, options: &[&str]) -> Result<()> {
+    let (profile, client, features) = parse(options)?;
+    ensure!(client, "this needs the client: leave out --no-client");
+    CLIENT.install(prefix, profile, &features)
+}
+
+/// Returns the profile, whether the client is wanted, and the cargo options for its features.
+fn parse<'a>(mut options: &[&'a str]) -> Result<(Profile, bool, Vec<&'a str>)> {
     let (mut profile, mut client, mut features) = (Profile::Release, true, Vec::new());
     while let [option, rest @ ..] = options {
         options = rest;
@@ -63,16 +83,12 @@ pub(super) fn with_options(prefix: &Path, mut options: &[&str]) -> Result<()> {
             _ => bail!("invalid option `{option}`: use --debug, --no-client or --features LIST"),
         }
     }
-    SANS_IO.install(prefix, profile, &[])?;
-    if client {
-        CLIENT.install(prefix, profile, &features)?;
-    }
-    Ok(())
+    Ok((profile, client, features))
 }
 
 /// Installs the shared library that cargo builds for the client's tests. In a suite that has run the
 /// workspace's tests, this builds nothing.
-pub(super) fn client_of_the_tests(prefix: &Path) -> Result<()> {
+pub(crate) fn client_of_the_tests(prefix: &Path) -> Result<()> {
     let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
     run_build(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
     CLIENT.copy_shared(prefix, &target().join("debug/deps"), STATIC)
@@ -112,7 +128,7 @@ impl Library {
 
     /// Installs the header, the pkg-config file, and the shared library in the folder `built`.
     fn copy_shared(&self, prefix: &Path, built: &Path, private: &str) -> Result<()> {
-        let Self { name, description, artifact, .. } = self;
+        let Self { name, artifact, .. } = self;
         let (include, lib, soname) = (prefix.join("include"), prefix.join("lib"), self.soname()?);
         for folder in [&include, &lib.join("pkgconfig")] {
             fs::create_dir_all(folder).with_context(|| format!("cannot create {folder:?}"))?;
@@ -121,11 +137,22 @@ impl Library {
         let shared = built.join(format!("{artifact}.so"));
         replace(&lib.join(&soname), |place| fs::copy(shared, place).map(drop))?;
         replace(&lib.join(format!("lib{name}.so")), |place| symlink(&soname, place))?;
+        let pkg_config = lib.join(format!("pkgconfig/{}.pc", self.module()));
+        Ok(fs::write(pkg_config, self.pkg_config(private)?)?)
+    }
+
+    /// Returns the name by which pkg-config knows the library.
+    pub(crate) fn module(&self) -> String {
+        self.name.replace('_', "-")
+    }
+
+    /// Returns the pkg-config file. `private` has the linker options that the static library needs.
+    pub(crate) fn pkg_config(&self, private: &str) -> Result<String> {
+        let (Self { name, description, .. }, module) = (self, self.module());
         let version =
             ["MAJOR", "MINOR", "PATCH"].map(|part| self.number(&format!("VERSION_{part}")));
         let version = version.into_iter().collect::<Result<Vec<_>>>()?.join(".");
-        let module = name.replace('_', "-");
-        let text = format!(
+        Ok(format!(
             "prefix=${{pcfiledir}}/../..\n\
              includedir=${{prefix}}/include\n\
              libdir=${{prefix}}/lib\n\n\
@@ -135,24 +162,23 @@ impl Library {
              Cflags: -I${{includedir}}\n\
              Libs: -L${{libdir}} -l{name}\n\
              Libs.private: {private}\n"
-        );
-        Ok(fs::write(lib.join(format!("pkgconfig/{module}.pc")), text)?)
+        ))
     }
 
     /// A program asks the loader for the library by this name, and so for the ABI it was built for.
-    pub(super) fn soname(&self) -> Result<String> {
+    pub(crate) fn soname(&self) -> Result<String> {
         Ok(format!("lib{}.so.{}", self.name, self.number("ABI_VERSION")?))
     }
 
     /// Returns the value of the header's constant that ends with `suffix`.
-    fn number(&self, suffix: &str) -> Result<String> {
+    pub(crate) fn number(&self, suffix: &str) -> Result<String> {
         let start = format!("#define {}_{suffix} ", self.name.to_uppercase());
         let header = fs::read_to_string(self.header())?;
         let value = header.lines().find_map(|line| line.strip_prefix(&start));
         Ok(value.with_context(|| format!("the header has no {start}"))?.to_owned())
     }
 
-    pub(super) fn header(&self) -> PathBuf {
+    pub(crate) fn header(&self) -> PathBuf {
         root().join(self.folder).join(format!("include/{}.h", self.name))
     }
 }

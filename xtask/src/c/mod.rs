@@ -1,9 +1,9 @@
-//! The C libraries: installed, found by pkg-config alone, and used from C and other languages.
+//! The C libraries: installed, found by pkg-config alone, and used from C and C++.
 
 mod behaviour;
 mod client;
 mod hostile;
-mod install;
+pub(crate) mod install;
 mod life;
 mod parallel;
 mod programs;
@@ -13,7 +13,7 @@ mod sanitisers;
 mod stores;
 mod toolchain;
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use anyhow::{Result, bail, ensure};
 
@@ -21,6 +21,7 @@ use self::{
     install::{CLIENT, Profile, SANS_IO},
     life::Program,
     sanitisers::Sanitiser,
+    stores::Address,
     toolchain::{folder, prefix},
 };
 use crate::{
@@ -55,7 +56,7 @@ pub(crate) fn steps(report: &mut Report, calls: u64) {
     report.step("c: the core cases on every store", behaviour::on_every_store);
 }
 
-/// The steps that need a build of their own, or the .NET SDK.
+/// The steps that need a build of their own.
 pub(crate) fn long_steps(report: &mut Report, calls: u64) {
     report.step(&format!("c: {calls} sequences of hostile calls"), || hostile::calls(calls));
     installed_steps(report, Profile::Release);
@@ -87,7 +88,11 @@ fn installed_steps(report: &mut Report, profile: Profile) {
     });
     report.step("c: both static libraries in one program", client::linked_statically);
     report.step("c: the client's core cases on more stores", client::on_more_stores);
-    report.step("c: the C# example", || parallel::all(programs::c_sharp()?.tests()));
+}
+
+/// Tests a `hold` example in another language as those in C are tested.
+pub(crate) fn test_example(name: &'static str, hold: Command) -> Result<()> {
+    parallel::all(Program::new(name, Address::RedisUrl, hold).tests())
 }
 
 fn sanitiser_steps(report: &mut Report) {

@@ -7,18 +7,13 @@ use anyhow::Result;
 use super::{
     life::Program,
     stores::Address,
-    toolchain::{C, SANITISED, compiled, folder, pkg_config, pkg_config_static, with_libraries},
+    toolchain::{C, CPP, SANITISED, compiled, pkg_config, pkg_config_static, with_libraries},
 };
-use crate::{
-    setup,
-    shell::{command, root, run, target},
-};
+use crate::shell::command;
 
 pub(super) const REDIS: &str = "bindings-c/examples/redis.c";
 pub(super) const POSTGRES: &str = "bindings-c/examples/postgres.c";
 pub(super) const HOLD: &str = "bindings-c/client/examples/hold.c";
-
-const CPP: [&str; 5] = ["-xc++", "-Wall", "-Wextra", "-Werror", "-pedantic"];
 
 pub(super) fn sans_io() -> Result<Vec<Program>> {
     let (shared, archive) = (pkg_config(&["--libs", "tenure"])?, pkg_config_static(&["tenure"])?);
@@ -40,51 +35,17 @@ pub(super) fn sans_io() -> Result<Vec<Program>> {
     Ok(on_redis.into_iter().chain([Program::new("libpq", Address::Libpq, libpq)]).collect())
 }
 
-/// The client's examples in C, C++ and Go.
+/// The client's examples in C and C++.
 pub(super) fn client() -> Result<Vec<Program>> {
     let shared = pkg_config(&["--libs", "tenure-client"])?;
     let c = compiled("clang", &C, HOLD, &shared)?;
     let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
     let cpp = compiled("g++", &cpp, "bindings-c/client/examples/cpp/hold.cpp", &shared)?;
 
-    let (go, mut build) = (folder().join("go"), with_libraries("go"));
-    build.current_dir(root().join("bindings-c/client/examples/go"));
-    run(build
-        .env("GOCACHE", target().join("go"))
-        .args(["build", "-buildvcs=false", "-o"])
-        .arg(&go))?;
-
-    let programs = [("C client", c), ("C++ client", cpp), ("Go client", go)];
+    let programs = [("C client", c), ("C++ client", cpp)];
     Ok(programs
         .map(|(name, path)| Program::new(name, Address::RedisUrl, with_libraries(path)))
         .into())
-}
-
-pub(super) fn c_sharp() -> Result<Program> {
-    let (sdk, built) = (setup::dotnet()?, folder().join("c-sharp"));
-    let dotnet = || {
-        let mut dotnet = with_libraries(&sdk);
-        dotnet.env("DOTNET_CLI_HOME", &built).envs(
-            [
-                "DOTNET_CLI_TELEMETRY_OPTOUT",
-                "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE",
-                "DOTNET_NOLOGO",
-                "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT",
-            ]
-            .map(|name| (name, "true")),
-        );
-        dotnet.env("DOTNET_GENERATE_ASPNET_CERTIFICATE", "false");
-        dotnet
-    };
-    std::fs::create_dir_all(&built)?;
-    let mut build = dotnet();
-    build.args(["build", "bindings-c/client/examples/csharp", "--disable-build-servers"]);
-    // The example needs no package, and a local source keeps NuGet off the network.
-    build.args(["-p:NuGetAudit=false", "--source"]).arg(&built);
-    run(build.arg("--artifacts-path").arg(&built))?;
-    let mut program = dotnet();
-    program.arg(built.join("bin/hold/debug/hold.dll"));
-    Ok(Program::new("C# client", Address::RedisUrl, program))
 }
 
 fn valgrind(program: &Path) -> Command {

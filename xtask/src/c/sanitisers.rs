@@ -8,7 +8,7 @@ use std::{env::consts::ARCH, fs, path::PathBuf};
 use anyhow::{Context as _, Result};
 
 use super::{
-    client::{self, BEHAVIOUR, HOSTILE},
+    client::{self, BEHAVIOUR, COMPLETIONS, HOSTILE},
     install::{CLIENT, STATIC},
     parallel,
     toolchain::{C, SANITISED, compiled, folder},
@@ -50,7 +50,11 @@ impl Sanitiser {
                 )
             }
         };
-        parallel::all(client::without_a_server(&program(BEHAVIOUR)?, &program(HOSTILE)?))
+        parallel::all(client::without_a_server(
+            &program(BEHAVIOUR)?,
+            &program(HOSTILE)?,
+            &program(COMPLETIONS)?,
+        ))
     }
 
     /// Builds the static library, with only the file store.

@@ -8,6 +8,7 @@ use crate::shell::{command, output, run, target};
 
 pub(super) const C: [&str; 6] =
     ["-std=c11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-pedantic"];
+pub(super) const CPP: [&str; 5] = ["-xc++", "-Wall", "-Wextra", "-Werror", "-pedantic"];
 pub(super) const SANITISED: [&str; 3] =
     ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
 

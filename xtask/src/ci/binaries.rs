@@ -11,6 +11,13 @@ use serde::Deserialize;
 
 use crate::shell::{WORKSPACE, cargo, output, root, source_files};
 
+/// The tests that a build for Linux leaves out. `test portable` runs the first, and `wine` the others.
+const OTHER_PLATFORMS: [&str; 3] = [
+    "cli/tests/process_group.rs",
+    "adapters/file/src/platform/windows/",
+    "adapters/file/tests/windows.rs",
+];
+
 /// One test binary.
 pub(super) struct Binary {
     pub(super) package: String,
@@ -106,7 +113,8 @@ fn check_coverage(binaries: &[Binary], packages: &[Package]) -> Result<()> {
         compiled.extend(sources.filter_map(|file| root().join(file).canonicalize().ok()));
     }
     let mut missing = Vec::new();
-    for name in source_files()? {
+    let is_for_linux = |name: &String| !OTHER_PLATFORMS.iter().any(|path| name.starts_with(path));
+    for name in source_files()?.into_iter().filter(is_for_linux) {
         let file = root().join(&name);
         let manifest = file.ancestors().map(|it| it.join("Cargo.toml")).find(|it| it.exists());
         let is_member = packages.iter().any(|it| Some(&it.manifest_path) == manifest.as_ref());

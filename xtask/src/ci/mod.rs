@@ -28,6 +28,14 @@ pub(crate) const QUICK_PACKAGES: [&str; 10] = [
     "tenure-fuzz-replay",
 ];
 
+/// Returns the cargo arguments that select the quick tests. The command does not build on Windows.
+pub(crate) fn quick_selection(windows: bool) -> Vec<String> {
+    let packages = QUICK_PACKAGES.into_iter().filter(|name| !(windows && *name == "tenure-cli"));
+    let packages = packages.chain(["tenure-catalogue"]).map(|name| format!("--package={name}"));
+    let features = "--features=tenure/file,tenure-core/heapless,tenure-core/serde";
+    packages.chain(["--no-default-features".into(), features.into()]).collect()
+}
+
 /// How many jobs run at once, and how many tests in each. They mostly wait for servers and TTLs.
 const LANES: usize = 3;
 const TEST_THREADS: &str = "--test-threads=4";
@@ -55,7 +63,9 @@ pub(crate) fn steps(report: &mut Report, quick_has_run: bool, seeds: u32) {
     let mut tests = binaries.iter().map(test_job);
     let mut jobs: Vec<_> = tests.next().into_iter().collect();
     jobs.push(doc_tests());
-    jobs.extend(["wasm", "c", "test python"].map(xtask));
+    jobs.extend(
+        ["wasm --docs", "c", "test python", "test portable", "test dotnet", "test go"].map(xtask),
+    );
     jobs.extend(binaries.iter().filter_map(on_mysql));
     jobs.extend(tests);
 

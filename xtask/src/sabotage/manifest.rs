@@ -35,10 +35,15 @@ pub(super) fn with_switch(manifest: &str) -> Result<String> {
 /// The library's, without the store crates, which are not copied.
 pub(super) fn without_stores(manifest: &str) -> Result<String> {
     let mut manifest: Table = toml::from_str(manifest)?;
-    for part in ["features", "target", "example", "dev-dependencies"] {
+    for part in ["features", "example", "dev-dependencies"] {
         manifest.remove(part);
     }
-    table(&mut manifest, "dependencies")?.retain(|_, entry| entry.get("optional").is_none());
+    let drop_optional = |parent: &mut Table| {
+        table(parent, "dependencies").map(|all| all.retain(|_, it| it.get("optional").is_none()))
+    };
+    drop_optional(&mut manifest)?;
+    let targets = table(&mut manifest, "target")?.iter_mut();
+    targets.filter_map(|(_, target)| target.as_table_mut()).try_for_each(drop_optional)?;
     Ok(toml::to_string(&manifest)?)
 }
 

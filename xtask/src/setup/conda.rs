@@ -115,8 +115,13 @@ impl CurrentServer {
             "installing {name} needs micromamba: install that, or set {installation} to the folder \
              that contains {program}"
         );
-        let mut create = command("micromamba");
-        create.args(["create", "--quiet", "--yes", "--override-channels", "--channel"]);
-        shell::run(create.args(["conda-forge", self.package, "--prefix"]).arg(tools().join(name)))
+        create(name, &[self.package])
     }
+}
+
+/// Installs `packages` into the tools folder's environment `name`.
+pub(super) fn create(name: &str, packages: &[&str]) -> Result<()> {
+    let mut create = command("micromamba");
+    create.args(["create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]);
+    shell::run(create.args(packages).arg("--prefix").arg(tools().join(name)))
 }

@@ -1,25 +1,30 @@
 //! What each suite needs. Only `cargo xtask setup` installs; other commands name what is missing.
 
+mod actionlint;
 mod conda;
-mod dotnet;
 mod local;
-mod moto;
+mod sdk;
 mod system;
+mod venv;
 
-use std::thread;
+use std::{env, thread};
 
 use anyhow::{Result, anyhow, bail};
+use tenure_servers::chosen;
 
 pub(crate) use self::{
+    actionlint::actionlint_folder,
     conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
-    dotnet::dotnet,
     local::{
         CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, node_packages, npm, python,
         python_program,
     },
+    sdk::{DOTNET, GO, MDBOOK},
+    venv::DIST_TOOLS,
 };
 use self::{
     local::{CargoTool, NpmTree},
+    sdk::Sdk,
     system::Package,
 };
 use crate::{cross, portability};
@@ -30,16 +35,19 @@ enum Need {
     System(&'static [Package]),
     CrossTargets,
     PortableRust,
-    Dotnet,
+    Sdk(Sdk),
     Python,
     Moto,
+    DistTools,
+    Actionlint,
     Npm(NpmTree),
     Cargo(CargoTool),
     Server(CurrentServer),
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 13] = [
+const CI: [&str; 17] = [
+    "portable",
     "redis",
     "postgres",
     "mysql",
@@ -51,8 +59,11 @@ const CI: [&str; 13] = [
     "s3",
     "kubernetes",
     "c",
+    "dotnet",
+    "go",
     "python",
     "wasm",
+    "docs",
 ];
 
 fn needs(part: &str) -> Result<Vec<Need>> {
@@ -71,6 +82,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
     Ok(match part {
         "file" | "memory" | "sqlite" | "protocol" => Vec::new(),
         "redis" => vec![System(REDIS)],
+        "portable" => vec![System(REDIS), System(system::PROCESS_TOOLS)],
         "postgres" => vec![System(POSTGRES)],
         "mysql" => vec![System(MARIADB)],
         "sqlserver" => vec![System(OPENSSL), System(PYTHON), Python],
@@ -92,11 +104,33 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
-        "dotnet" => vec![Need::Dotnet],
-        "portability" => vec![Need::PortableRust],
+        "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
+        "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
+        "mdbook" => vec![Need::Sdk(MDBOOK)],
+        "docs" => all(
+            &["mdbook"],
+            &[
+                System(NODE),
+                System(PYTHON),
+                System(system::BINARYEN),
+                CrossTargets,
+                Npm(NpmTree::Package),
+            ],
+        )?,
+        "portability" => vec![System(REDIS), System(system::WINE), Need::PortableRust],
         "failover" => {
             all(&["redis", "postgres", "etcd"], &[System(ZOOKEEPER), System(system::HAPROXY)])?
         }
+        "dist-tools" if cfg!(target_os = "linux") => vec![System(PYTHON), Need::DistTools],
+        "dist-tools" => vec![Need::DistTools],
+        "dist-build" => all(
+            &["dist-tools"],
+            &[System(NODE), System(system::BINARYEN), CrossTargets, Npm(NpmTree::Package)],
+        )?,
+        "dist" => all(
+            &["dist-build", "python", "kubernetes"],
+            &[System(system::RELEASE_CHECKS), Need::PortableRust, Need::Actionlint],
+        )?,
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
             &[
@@ -106,7 +140,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "postgres-18",
                 "redis-8",
                 "valkey-9",
-                "dotnet",
+                "dist",
                 "portability",
             ],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
@@ -124,9 +158,11 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
         match need {
             Need::System(list) => packages.extend(system::missing(list)),
             Need::CrossTargets => packages.extend(cross::add_targets()),
-            Need::Dotnet
+            Need::Sdk(_)
             | Need::PortableRust
             | Need::Moto
+            | Need::DistTools
+            | Need::Actionlint
             | Need::Python
             | Need::Npm(_)
             | Need::Cargo(_)
@@ -151,10 +187,12 @@ fn install_locally(needs: &[Need]) -> Result<()> {
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
             Need::System(_) | Need::CrossTargets => {}
-            Need::Dotnet => dotnet::install()?,
+            Need::Sdk(sdk) => sdk.install()?,
             Need::PortableRust => portability::install()?,
             Need::Python => local::install_python()?,
-            Need::Moto => moto::install()?,
+            Need::Moto => venv::MOTO.install()?,
+            Need::DistTools => DIST_TOOLS.install()?,
+            Need::Actionlint => actionlint::install()?,
             Need::Npm(tree) => tree.install()?,
             Need::Cargo(tool) => tool.install()?,
             Need::Server(server) => server.install()?,
@@ -182,9 +220,13 @@ impl Need {
             Self::PortableRust => {
                 (portability::is_installed(), "Rust for Windows and macOS".into())
             }
-            Self::Dotnet => (dotnet().is_ok(), "the .NET SDK".into()),
+            Self::Sdk(sdk) => (sdk.program().is_ok(), sdk.name.into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
-            Self::Moto => (moto::is_installed(), "moto".into()),
+            Self::Moto => {
+                (env::var_os(chosen::MOTO).is_some() || venv::MOTO.is_installed(), "moto".into())
+            }
+            Self::DistTools => (DIST_TOOLS.is_installed(), "maturin and zig".into()),
+            Self::Actionlint => (actionlint::is_installed(), "actionlint".into()),
             Self::Npm(tree) => {
                 (tree.is_installed(), format!("the npm packages of {}", tree.list()))
             }

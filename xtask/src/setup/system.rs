@@ -22,6 +22,8 @@ const VERSION: &[&str] = &["--version"];
 pub(super) const REDIS: &[Package] = &[("redis-server", Runs("redis-server", VERSION))];
 pub(super) const POSTGRES: &[Package] =
     &[("postgresql", File("/usr/lib/postgresql")), ("pgbouncer", File("/usr/sbin/pgbouncer"))];
+pub(super) const PROCESS_TOOLS: &[Package] =
+    &[("procps", File("/bin/ps")), ("tini", Runs("tini", VERSION))];
 pub(super) const HAPROXY: &[Package] = &[("haproxy", File("/usr/sbin/haproxy"))];
 pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
 pub(super) const ETCD: &[Package] =
@@ -37,16 +39,29 @@ pub(super) const OPENSSL: &[Package] =
 pub(super) const OPENSSL_COMMAND: &[Package] = &[("openssl", Runs("openssl", &["version"]))];
 pub(super) const PYTHON: &[Package] =
     &[("python3-venv", Runs("python3", &["-c", "import ensurepip, venv"]))];
+pub(super) const BINARYEN: &[Package] = &[("binaryen", Runs("wasm-opt", VERSION))];
+pub(super) const RELEASE_CHECKS: &[Package] = &[
+    ("qemu-user", Runs("qemu-aarch64", VERSION)),
+    ("busybox-static", File("/usr/share/doc/busybox-static")),
+    ("gcc", Runs("gcc", VERSION)),
+    ("pkg-config", Runs("pkg-config", VERSION)),
+];
 pub(super) const NODE: &[Package] =
     &[("nodejs", Runs("node", VERSION)), ("npm", Runs("npm", VERSION))];
 pub(super) const BROWSER: &[Package] =
     &[("chromium", Runs("chromium", VERSION)), ("binaryen", Runs("wasm-opt", VERSION))];
 pub(super) const QEMU: &[Package] = &[("qemu-system-arm", Runs("qemu-system-arm", VERSION))];
+pub(super) const WINE: &[Package] = &[
+    ("wine", File("/usr/bin/wine")),
+    ("wine64", File("/usr/lib/wine/wine64")),
+    ("gcc-mingw-w64-x86-64-win32", Runs("x86_64-w64-mingw32-gcc-win32", VERSION)),
+];
+pub(super) const CGO: &[Package] =
+    &[("gcc", Runs("gcc", VERSION)), ("pkg-config", Runs("pkg-config", VERSION))];
 pub(super) const C_TOOLS: &[Package] = &[
     ("g++", Runs("g++", VERSION)),
     ("clang", Runs("clang", VERSION)),
     ("pkg-config", Runs("pkg-config", VERSION)),
-    ("golang-go", Runs("go", &["version"])),
     ("valgrind", Runs("valgrind", VERSION)),
     ("libpq-dev", Library("libpq")),
     ("libhiredis-dev", Library("hiredis")),

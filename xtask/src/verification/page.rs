@@ -5,17 +5,13 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, Result, bail};
 
 use super::{
+    age,
     deliberate::Sabotage,
     explored, faults, rules, simulated,
     table::{grouped, table},
-    values::{Values, origin},
+    values::Values,
 };
-use crate::{
-    figures::{read, transcript},
-    mutants,
-    report::Count,
-    shell::root,
-};
+use crate::{figures::transcript, fuzz_log, mutants, report::Count, shell::root};
 
 /// Each page's file name and template.
 const PAGES: [(&str, &str); 4] = [
@@ -36,6 +32,7 @@ pub(super) fn all() -> Result<Vec<(&'static str, String)>> {
     mutated(&mut values)?;
     replayed(&mut values)?;
     tested(&mut values)?;
+    age::values(&mut values)?;
     rules::values(&sabotage, &mut values)?;
     faults::values(&sabotage, &mut values)?;
     // Filled as one text, because a value need only be used on one of the pages.
@@ -44,21 +41,18 @@ pub(super) fn all() -> Result<Vec<(&'static str, String)>> {
 }
 
 fn fuzzed(values: &mut Values) -> Result<()> {
-    let figures = read("fuzz")?;
-    let last = origin(&figures).map(|origin| format!(", last {origin}")).unwrap_or_default();
-    values.insert("fuzz.origin", format!("over several commits{last}"));
-    let figures = figures.lines().filter(|line| !line.starts_with('#'));
-    let mut rows = Vec::new();
-    for line in figures {
-        let [target, executions, _] = line.split_whitespace().collect::<Vec<_>>()[..] else {
-            bail!("docs/figures/fuzz.txt: {line}");
-        };
-        rows.push([target.to_owned(), grouped(executions.parse()?)]);
-    }
-    let [_, all] = rows.pop().context("docs/figures/fuzz.txt is empty")?;
-    values.insert("fuzz.executions", all);
-    values.insert("fuzz.targets", rows.len().to_string());
-    values.insert("fuzz.table", table(["Target", "Executions"], rows));
+    let runs = fuzz_log::read()?;
+    let shortest = runs.values().map(|run| run.seconds).min().context("the fuzz log is empty")?;
+    values.insert("fuzz.seconds", grouped(shortest));
+    values.insert("fuzz.executions", grouped(runs.values().map(|run| run.executions).sum()));
+    values.insert("fuzz.targets", runs.len().to_string());
+    let rows = runs.into_iter().map(|(target, run)| {
+        let [executions, seconds, cpu] =
+            [run.executions, run.seconds, run.cpu_seconds].map(grouped);
+        [target, executions, seconds, cpu, run.origin]
+    });
+    let columns = ["Target", "Executions", "Seconds", "CPU seconds", "Recorded"];
+    values.insert("fuzz.table", table(columns, rows));
     values.insert("fuzz.corpus", files("fuzz/corpus")?.to_string());
     values.insert("fuzz.crashes", files("fuzz/crashes")?.to_string());
     Ok(())

@@ -17,8 +17,8 @@ const JUDGES: [(&str, &str); 5] = [
 ];
 
 pub(super) fn values(sabotage: &Sabotage, values: &mut Values) -> Result<()> {
-    let docs = fs::read_to_string(root().join(invariants::DOCS))?;
-    let (rules, places) = docs.split_once(invariants::WHERE).unwrap_or((&docs, ""));
+    let rules = &fs::read_to_string(root().join(invariants::DOCS))?;
+    let places = &fs::read_to_string(root().join(invariants::TESTS))?;
     let row = |text: &'_ str, number: &str| {
         let row = text.lines().find_map(|line| line.strip_prefix(&format!("| {number} | ")));
         row.unwrap_or_default().trim_end_matches('|').trim().to_owned()

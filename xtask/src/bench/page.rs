@@ -1,0 +1,151 @@
+//! The benchmark page: the figures of each benchmark, and the summary that is taken from them.
+
+use std::{fmt::Write as _, fs};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::shell::root;
+
+const PAGE: &str = "docs/benchmarks.md";
+
+/// A row of the summary. Its figure is a cell of a table.
+struct Headline {
+    /// What is measured. It links to the section.
+    title: &'static str,
+    benchmark: &'static str,
+    /// The first cells of the row.
+    row: &'static str,
+    column: &'static str,
+    /// What follows the figure.
+    unit: &'static str,
+}
+
+const HEADLINES: &[Headline] = &[
+    Headline {
+        title: "Acquire and release on Redis, in Rust",
+        benchmark: "pairs",
+        row: "multi-thread, in a task | `tenure::connect`",
+        column: "of rslock",
+        unit: "times rslock's rate",
+    },
+    Headline {
+        title: "The same in Python",
+        benchmark: "python",
+        row: "Tenure",
+        column: "of the faster peer",
+        unit: "times the rate of redis-py or python-redis-lock, whichever is faster",
+    },
+    Headline {
+        title: "The same in JavaScript",
+        benchmark: "javascript",
+        row: "Tenure, built-in client",
+        column: "of the faster peer",
+        unit: "times the rate of redis-semaphore or redlock, whichever is faster",
+    },
+    Headline {
+        title: "One lock among eight clients, in Redis's fair queue",
+        benchmark: "hand-offs",
+        row: "Tenure, Redis, fair queue",
+        column: "hand-offs/s",
+        unit: "hand-offs a second",
+    },
+    Headline {
+        title: "The same as a PostgreSQL advisory lock",
+        benchmark: "hand-offs",
+        row: "Tenure, Postgres, advisory lock",
+        column: "hand-offs/s",
+        unit: "hand-offs a second",
+    },
+    Headline {
+        title: "A semaphore on Redis, among eight clients",
+        benchmark: "sharing",
+        row: "Semaphore, times redis-semaphore's rate",
+        column: "measured",
+        unit: "times redis-semaphore's rate",
+    },
+    Headline {
+        title: "A semaphore on Redis, among 10,000 tasks",
+        benchmark: "crowd",
+        row: "10000 | 50 | Tenure",
+        column: "requests a grant",
+        unit: "requests a grant",
+    },
+    Headline {
+        title: "Memory, with a million leases",
+        benchmark: "leases",
+        row: "1000000",
+        column: "bytes each",
+        unit: "bytes a lease",
+    },
+    Headline {
+        title: "`tenure run NAME -- true` on Redis",
+        benchmark: "command",
+        row: "`tenure run NAME -- true`, Redis",
+        column: "times flock's",
+        unit: "times the time of `flock`",
+    },
+    Headline {
+        title: "A Cloudflare Worker with a Durable Object",
+        benchmark: "downloads",
+        row: "A Worker with a Durable Object",
+        column: "KiB",
+        unit: "KiB, gzipped",
+    },
+    Headline {
+        title: "A lease and a fence on a Cortex-M3",
+        benchmark: "flash",
+        row: "A lease, a fence and the Redis dialect",
+        column: "flash, KiB",
+        unit: "KiB of flash",
+    },
+];
+
+/// Replaces the figures of one benchmark, and updates the summary.
+pub(super) fn write(name: &str, figures: &str) -> Result<()> {
+    let path = root().join(PAGE);
+    let page = replace(&fs::read_to_string(&path)?, name, figures)?;
+    Ok(fs::write(path, with_summary(&page)?)?)
+}
+
+/// Fails if the summary differs from the tables.
+pub(crate) fn summary_is_current() -> Result<()> {
+    let page = fs::read_to_string(root().join(PAGE))?;
+    let expected = with_summary(&page)?;
+    let [_, summary, _] = split(&expected, "summary")?;
+    ensure!(page == expected, "the summary of {PAGE} must be:{summary}");
+    Ok(())
+}
+
+fn with_summary(page: &str) -> Result<String> {
+    let mut table = String::from("| Benchmark | Result |\n|---|---|\n");
+    for Headline { title, benchmark, row, column, unit } in HEADLINES {
+        let [before, figures, _] = split(page, benchmark)?;
+        let heading = before.lines().rev().find_map(|line| line.strip_prefix("## "));
+        let anchor = heading.context("no heading")?.to_lowercase().replace(' ', "-");
+        let figure = cell(figures, row, column)
+            .with_context(|| format!("{benchmark} has no \"{column}\" for \"{row}\""))?;
+        writeln!(table, "| [{title}](#{anchor}) | {figure} {unit} |")?;
+    }
+    replace(page, "summary", &table)
+}
+
+fn cell<'a>(tables: &'a str, row: &str, column: &str) -> Option<&'a str> {
+    let start = format!("| {row} |");
+    tables.split("\n\n").find_map(|table| {
+        let index = table.lines().next()?.split('|').position(|name| name.trim() == column)?;
+        Some(table.lines().find(|line| line.starts_with(&start))?.split('|').nth(index)?.trim())
+    })
+}
+
+fn replace(page: &str, name: &str, figures: &str) -> Result<String> {
+    let [before, _, after] = split(page, name)?;
+    Ok(format!("{before}<!-- {name} -->\n\n{}\n\n<!-- end -->{after}", figures.trim_end()))
+}
+
+/// Returns what is before, between and after the markers of `name`.
+fn split<'a>(page: &'a str, name: &str) -> Result<[&'a str; 3]> {
+    let start = format!("<!-- {name} -->");
+    let (before, rest) = page.split_once(&start).with_context(|| format!("no {start}"))?;
+    let (between, after) = rest.split_once("<!-- end -->").context("no <!-- end -->")?;
+    Ok([before, between, after])
+}

@@ -1,0 +1,81 @@
+//! The archive of both C libraries, shared and static, with their headers and pkg-config files.
+
+use std::fs;
+
+use anyhow::Result;
+
+use super::{
+    archive::{Archive, Name},
+    compiler::Compiler,
+    licences,
+    platform::{Platform, System},
+};
+use crate::{
+    c::install::{CLIENT, Library, SANS_IO},
+    shell::run,
+};
+
+pub(super) fn build(platform: Platform) -> Result<()> {
+    let compiler = Compiler::find(platform)?;
+    let libraries = [SANS_IO, CLIENT];
+    let needed = libraries.iter().map(|library| compile(library, &compiler, platform.system));
+    let needed = needed.collect::<Result<Vec<_>>>()?;
+
+    let mut archive = Archive::create(Name::new("tenure-c", platform))?;
+    for (library, needed) in libraries.iter().zip(needed) {
+        archive.file(&format!("include/{}.h", library.name), &library.header())?;
+        let pkg_config = format!("lib/pkgconfig/{}.pc", library.module());
+        archive.text(&pkg_config, &library.pkg_config(needed.trim())?)?;
+        add_binaries(&mut archive, library, &compiler, platform.system)?;
+    }
+    licences::add(&mut archive, "share/doc/tenure-c", CLIENT.package, platform)?;
+    archive.finish()
+}
+
+/// Builds the library, and returns the linker options that its static form needs.
+fn compile(library: &Library, compiler: &Compiler, system: System) -> Result<String> {
+    let needed = compiler.output("release").join(format!("{}.native-libs", library.artifact));
+    let mut build = compiler.cargo_rustc()?;
+    build.args(["--release", "--package", library.package, "--lib"]);
+    build.args(["--crate-type=cdylib,staticlib", "--", "-Cstrip=symbols"]);
+    build.arg(format!("--print=native-static-libs={}", needed.display()));
+    build.args(compiler.system_unwinder()?);
+    build.args(match system {
+        System::Musl | System::Glibc => {
+            Some(format!("-Clink-arg=-Wl,-soname,{}", library.soname()?))
+        }
+        System::MacOs => Some(format!("-Clink-arg=-Wl,-install_name,@rpath/{}", dylib(library)?)),
+        System::Windows => None,
+    });
+    run(&mut build)?;
+    Ok(fs::read_to_string(needed)?)
+}
+
+fn add_binaries(
+    archive: &mut Archive,
+    library: &Library,
+    compiler: &Compiler,
+    system: System,
+) -> Result<()> {
+    let (Library { name, artifact, .. }, built) = (library, compiler.output("release"));
+    let (versioned, extension) = match system {
+        System::Musl | System::Glibc => (library.soname()?, "so"),
+        System::MacOs => (dylib(library)?, "dylib"),
+        System::Windows => {
+            // The import library names the DLL, which therefore keeps cargo's name.
+            let stem = artifact.trim_start_matches("lib");
+            let file = |extension| built.join(format!("{stem}.{extension}"));
+            archive.executable(&format!("bin/{stem}.dll"), &file("dll"))?;
+            archive.file(&format!("lib/{name}.lib"), &file("dll.lib"))?;
+            return archive.file(&format!("lib/{name}_static.lib"), &file("lib"));
+        }
+    };
+    let file = |extension| built.join(format!("{artifact}.{extension}"));
+    archive.executable(&format!("lib/{versioned}"), &file(extension))?;
+    archive.symlink(&format!("lib/lib{name}.{extension}"), &versioned)?;
+    archive.file(&format!("lib/lib{name}.a"), &file("a"))
+}
+
+fn dylib(library: &Library) -> Result<String> {
+    Ok(format!("lib{}.{}.dylib", library.name, library.number("ABI_VERSION")?))
+}

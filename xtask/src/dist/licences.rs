@@ -1,0 +1,107 @@
+//! The licences in an archive: Tenure's own, and those of the code that is linked into it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env::consts::ARCH,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Result;
+use serde::Deserialize;
+
+use super::{
+    archive::Archive,
+    platform::{Platform, System},
+};
+use crate::{
+    setup::DIST_TOOLS,
+    shell::{cargo, command, output, root},
+};
+
+/// How the names of licence files begin, in capitals.
+const NAMES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"];
+
+#[derive(Deserialize)]
+struct Package {
+    name: String,
+    version: String,
+    license: Option<String>,
+    /// The registry. The workspace's own crates have none.
+    source: Option<String>,
+    manifest_path: PathBuf,
+}
+
+/// Adds the licences of `package` to the archive's `folder`.
+pub(super) fn add(
+    archive: &mut Archive,
+    folder: &str,
+    package: &str,
+    platform: Platform,
+) -> Result<()> {
+    for name in ["LICENSE-APACHE", "LICENSE-MIT"] {
+        archive.file(&format!("{folder}/{name}"), &root().join(name))?;
+    }
+    archive.text(&format!("{folder}/THIRD-PARTY-LICENSES"), &third_party(package, platform)?)
+}
+
+/// Like [`third_party`], for a library that is built for this Linux machine.
+pub(crate) fn for_this_machine(package: &str) -> Result<String> {
+    third_party(package, Platform::named(&format!("{ARCH}-unknown-linux-gnu"))?)
+}
+
+/// Lists the dependencies with their licences, and then each distinct text once.
+pub(super) fn third_party(package: &str, platform: Platform) -> Result<String> {
+    let mut page = "This software includes the following libraries.\n\n".to_owned();
+    let mut texts = BTreeMap::<String, BTreeSet<String>>::new();
+    for Package { name, version, license, manifest_path, .. } in dependencies(package, platform)? {
+        page += &format!("{name} {version}: {}\n", license.as_deref().unwrap_or("see below"));
+        for text in licence_texts(&manifest_path.with_file_name(""))? {
+            texts.entry(text).or_default().insert(name.clone());
+        }
+    }
+    if platform.system == System::Musl {
+        page += "musl: MIT\n";
+        for text in licence_texts(&zig_folder()?.join("lib/libc/musl"))? {
+            texts.entry(text).or_default().insert("musl".into());
+        }
+    }
+    for (text, names) in texts {
+        page += &format!("\n======== {}\n\n{text}\n", Vec::from_iter(names).join(", "));
+    }
+    Ok(page)
+}
+
+fn dependencies(package: &str, platform: Platform) -> Result<Vec<Package>> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        packages: Vec<Package>,
+    }
+    // Unlike `cargo metadata`, this resolves the features of one package.
+    let mut tree = cargo(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
+    let tree = output(tree.args(["--package", package, "--target", &platform.triple()]))?;
+    let metadata = output(&mut cargo(["metadata", "--locked", "--format-version=1"]))?;
+    let Metadata { mut packages } = serde_json::from_str(&metadata)?;
+    packages.retain(|it| {
+        let line = format!("{} v{}", it.name, it.version);
+        it.source.is_some() && tree.lines().any(|listed| listed == line)
+    });
+    Ok(packages)
+}
+
+fn licence_texts(folder: &Path) -> Result<Vec<String>> {
+    let mut texts = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let name = entry.file_name().display().to_string().to_uppercase();
+        if NAMES.iter().any(|start| name.starts_with(start)) && entry.path().is_file() {
+            texts.push(String::from_utf8_lossy(&fs::read(entry.path())?).trim().to_owned());
+        }
+    }
+    Ok(texts)
+}
+
+fn zig_folder() -> Result<PathBuf> {
+    let script = "import ziglang; print(ziglang.__path__[0])";
+    Ok(output(command(DIST_TOOLS.program("python")).args(["-c", script]))?.trim().into())
+}

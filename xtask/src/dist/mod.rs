@@ -1,0 +1,15 @@
+//! Writes the release files and their checksums into `target/dist`. Nothing is published.
+
+mod archive;
+mod c_libraries;
+mod checks;
+mod checksums;
+mod command;
+mod compiler;
+mod folders;
+pub(crate) mod licences;
+mod packages;
+mod plan;
+mod platform;
+
+pub(crate) use self::{checks::steps, plan::write};

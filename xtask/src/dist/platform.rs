@@ -1,0 +1,86 @@
+//! The targets that release files are built for.
+
+use std::env::consts::{ARCH, OS};
+
+use anyhow::{Context as _, Result, ensure};
+
+/// A Rust target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Platform {
+    arch: &'static str,
+    pub(super) system: System,
+}
+
+/// An operating system and its C library.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum System {
+    Musl,
+    Glibc,
+    MacOs,
+    Windows,
+}
+
+pub(super) const X86_64_MUSL: Platform = Platform { arch: "x86_64", system: System::Musl };
+pub(super) const X86_64_GLIBC: Platform = Platform { arch: "x86_64", system: System::Glibc };
+pub(super) const AARCH64_MUSL: Platform = Platform { arch: "aarch64", system: System::Musl };
+
+const KNOWN: [Platform; 7] = [
+    X86_64_MUSL,
+    X86_64_GLIBC,
+    AARCH64_MUSL,
+    Platform { arch: "aarch64", system: System::Glibc },
+    Platform { arch: "x86_64", system: System::MacOs },
+    Platform { arch: "aarch64", system: System::MacOs },
+    Platform { arch: "x86_64", system: System::Windows },
+];
+
+impl Platform {
+    pub(super) fn named(triple: &str) -> Result<Self> {
+        KNOWN.into_iter().find(|known| known.triple() == triple).with_context(|| {
+            let known = KNOWN.map(Self::triple).join(", ");
+            format!("unknown target `{triple}`; the targets are {known}")
+        })
+    }
+
+    pub(super) fn triple(self) -> String {
+        let rest = match self.system {
+            System::Musl => "unknown-linux-musl",
+            System::Glibc => "unknown-linux-gnu",
+            System::MacOs => "apple-darwin",
+            System::Windows => "pc-windows-msvc",
+        };
+        format!("{}-{rest}", self.arch)
+    }
+
+    pub(super) fn arch(self) -> &'static str {
+        self.arch
+    }
+
+    /// Returns the target of the command that this platform's users get, if there is one.
+    pub(super) fn of_the_command(self) -> Option<Self> {
+        match self.system {
+            System::Musl | System::Glibc => Some(Self { system: System::Musl, ..self }),
+            System::MacOs => Some(self),
+            System::Windows => None,
+        }
+    }
+
+    pub(super) fn runs_here(self) -> bool {
+        self.arch == ARCH && self.os() == OS
+    }
+
+    /// Fails for another operating system than this one, whose SDK would be missing.
+    pub(super) fn ensure_buildable(self) -> Result<()> {
+        let (triple, os) = (self.triple(), self.os());
+        ensure!(os == OS, "the files for {triple} can only be built on {os}, and this is {OS}");
+        Ok(())
+    }
+
+    fn os(self) -> &'static str {
+        match self.system {
+            System::Musl | System::Glibc => "linux",
+            System::MacOs => "macos",
+            System::Windows => "windows",
+        }
+    }
+}

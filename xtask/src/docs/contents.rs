@@ -1,0 +1,93 @@
+//! The sidebar: `docs/SUMMARY.md`, and a place for each page that it does not list.
+
+use std::{collections::BTreeSet, fs};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::page;
+use crate::shell::root;
+
+const SUMMARY: &str = "docs/SUMMARY.md";
+
+/// The lines of the sidebar, which has every page.
+pub(super) struct Contents(Vec<Line>);
+
+enum Line {
+    /// A heading, or an entry without a page.
+    Text(String),
+    /// The line up to its link's destination, and the page's path from the root.
+    Entry { start: String, file: String },
+}
+
+impl Contents {
+    /// Reads the list. A page that it lacks goes below the README of its folder, if that is a listed
+    /// index, and otherwise into a last group. The latter is an error for a page under `docs`.
+    pub(super) fn read(files: &BTreeSet<String>) -> Result<Self> {
+        let text = fs::read_to_string(root().join(SUMMARY))?;
+        let listed = Self(text.lines().map(Line::parse).collect());
+        let mut unlisted: Vec<_> = files.iter().filter(|file| page::is_page(file)).collect();
+        unlisted.retain(|file| listed.pages().all(|page| page != *file));
+
+        let mut lines = Vec::new();
+        for line in listed.0 {
+            let mut below = Vec::new();
+            if let Line::Entry { start, file } = &line
+                && let Some(folder) = file.strip_suffix("/README.md").filter(|it| *it != "docs")
+            {
+                let depth = (start.len() - start.trim_start().len()) / 2 + 1;
+                let is_beside = |it: &mut &String| page::folder(it) == folder;
+                below.extend(unlisted.extract_if(.., is_beside).map(|it| Line::titled(depth, it)));
+            }
+            lines.push(line);
+            lines.extend(below.into_iter().collect::<Result<Vec<_>>>()?);
+        }
+        let lost: Vec<_> = unlisted.iter().filter(|file| file.starts_with("docs/")).collect();
+        ensure!(lost.is_empty(), "{SUMMARY} does not list {lost:?}");
+        lines.push(Line::Text("- [Crates and tests]()".into()));
+        lines.extend(unlisted.iter().map(|file| Line::named(file)));
+        Ok(Self(lines))
+    }
+
+    pub(super) fn pages(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().filter_map(|line| match line {
+            Line::Entry { file, .. } => Some(file),
+            Line::Text(_) => None,
+        })
+    }
+
+    /// Returns the `SUMMARY.md` of the prepared copy, which ends with the pages of `sources`.
+    pub(super) fn summary(&self, sources: &BTreeSet<String>) -> String {
+        let group = Line::Text("- [Source files]()".into());
+        let sources: Vec<_> = sources.iter().map(|file| Line::named(file)).collect();
+        let text = |line: &Line| match line {
+            Line::Text(text) => format!("{text}\n"),
+            Line::Entry { start, file } => format!("{start}]({})\n", page::chapter(file)),
+        };
+        self.0.iter().chain([&group]).chain(&sources).map(text).collect()
+    }
+}
+
+impl Line {
+    fn parse(line: &str) -> Self {
+        match line.strip_suffix(')').and_then(|line| line.rsplit_once("](")) {
+            Some((start, link)) if !link.is_empty() => {
+                Self::Entry { start: start.into(), file: page::resolve(SUMMARY, link) }
+            }
+            Some(_) | None => Self::Text(line.into()),
+        }
+    }
+
+    /// Creates an entry with the page's own title.
+    fn titled(depth: usize, file: &str) -> Result<Self> {
+        let text = fs::read_to_string(root().join(file))?;
+        let title = text.lines().find_map(|line| line.strip_prefix("# "));
+        let title = title.with_context(|| format!("{file} has no title"))?;
+        Ok(Self::Entry { start: format!("{}- [{title}", "  ".repeat(depth)), file: file.into() })
+    }
+
+    /// Creates an entry of a group, with the file's path as its title.
+    fn named(file: &str) -> Self {
+        let name = file.trim_end_matches("/README.md").replace('_', "\\_");
+        Self::Entry { start: format!("  - [{name}"), file: file.into() }
+    }
+}

@@ -1,0 +1,119 @@
+//! The .NET packages.
+
+use std::{
+    env::consts::ARCH,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Result, bail};
+
+use super::{newcomer, workplace::Workplace};
+use crate::{
+    c::{self, install},
+    dist::licences,
+    report::Report,
+    setup,
+    shell::{root, run, target},
+};
+
+const SOURCE: &str = "bindings-dotnet";
+const PLACE: Workplace = Workplace("dotnet");
+
+/// The steps that CI runs.
+pub(crate) fn steps(report: &mut Report) {
+    report.step("dotnet: the C client and the command", || PLACE.prepare());
+    report.step("dotnet: the build, with the analysers", || run(&mut of_the_solution("build")?));
+    report.step("dotnet: tests", || run(&mut built("Tenure.Tests")?));
+    report.step("dotnet: the example", || c::test_example(".NET", built("Hold")?));
+}
+
+/// Writes both packages to `target/nuget`. The `options` are those of `cargo xtask c install`.
+pub(crate) fn pack(options: &[&str]) -> Result<()> {
+    pack_into(&target().join("nuget"), options)
+}
+
+/// Follows the README in a new application outside the checkout.
+pub(crate) fn install_step(report: &mut Report) {
+    report.step("dotnet: the README's example in a new application", || {
+        let (packages, outside) = (PLACE.emptied("packages")?, tempfile::tempdir()?);
+        pack_into(&packages, &["--features", "redis"])?;
+        let app = outside.path().join("nightly");
+        let dotnet = || {
+            let mut dotnet = dotnet()?;
+            // The library must come from the package, and the package from no cache.
+            dotnet
+                .env_remove("LD_LIBRARY_PATH")
+                .env("NUGET_PACKAGES", outside.path().join("cache"));
+            dotnet.current_dir(&app);
+            anyhow::Ok(dotnet)
+        };
+        fs::create_dir(&app)?;
+        fs::copy(root().join(SOURCE).join("nuget.config"), app.join("nuget.config"))?;
+        run(dotnet()?.args(["new", "console", "--no-restore", "--no-update-check"]))?;
+        fs::write(app.join("Program.cs"), newcomer::example(SOURCE, "csharp")?)?;
+        for package in ["Tenure", "Tenure.Hosting"] {
+            run(dotnet()?.args(["add", "package", package, "--source"]).arg(&packages))?;
+        }
+        run(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
+        newcomer::waits_for_the_command(|| {
+            let mut example = dotnet()?;
+            example.arg("built/nightly.dll");
+            Ok(example)
+        })
+    });
+}
+
+fn pack_into(folder: &Path, options: &[&str]) -> Result<()> {
+    let mut pack = of_the_solution("pack")?;
+    run(pack
+        .arg(format!("-p:TenureRuntimes={}", runtimes(options)?.display()))
+        .arg(format!("-p:PackageOutputPath={}", folder.display())))
+}
+
+/// Builds the C client, and returns a folder that has it where NuGet expects it.
+fn runtimes(options: &[&str]) -> Result<PathBuf> {
+    let identifier = match ARCH {
+        "x86_64" if cfg!(target_os = "linux") => "linux-x64",
+        "aarch64" if cfg!(target_os = "linux") => "linux-arm64",
+        _ => bail!("this needs 64-bit Linux; see TenureRuntimes in {SOURCE}/README.md"),
+    };
+    let (prefix, runtimes) = (PLACE.emptied("native")?, PLACE.emptied("runtimes")?);
+    install::client(&prefix, options)?;
+    let (native, library) = (runtimes.join(identifier).join("native"), "libtenure_client.so");
+    fs::create_dir_all(&native)?;
+    fs::copy(prefix.join("lib").join(library), native.join(library))?;
+    let licences = licences::for_this_machine(install::CLIENT.package)?;
+    fs::write(runtimes.join("LICENSE-THIRD-PARTY"), licences)?;
+    Ok(runtimes)
+}
+
+fn of_the_solution(subcommand: &str) -> Result<Command> {
+    let mut dotnet = dotnet()?;
+    dotnet.args([subcommand, SOURCE, "--disable-build-servers", "--artifacts-path"]);
+    dotnet.arg(PLACE.path("artifacts"));
+    Ok(dotnet)
+}
+
+/// Returns the command that runs a program of the solution.
+fn built(name: &str) -> Result<Command> {
+    let mut program = dotnet()?;
+    program.arg(PLACE.path(&format!("artifacts/bin/{name}/debug/{name}.dll")));
+    Ok(program)
+}
+
+/// Returns `dotnet`, with a home folder of its own and no requests to its makers.
+fn dotnet() -> Result<Command> {
+    let (mut dotnet, home) = (PLACE.command(setup::DOTNET.program()?), PLACE.path("home"));
+    fs::create_dir_all(&home)?;
+    dotnet.env("DOTNET_CLI_HOME", home).env("DOTNET_GENERATE_ASPNET_CERTIFICATE", "false");
+    let switches = [
+        "DOTNET_CLI_TELEMETRY_OPTOUT",
+        "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE",
+        "DOTNET_NOLOGO",
+        "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT",
+    ];
+    dotnet.envs(switches.map(|name| (name, "true")));
+    Ok(dotnet)
+}
