@@ -1,0 +1,76 @@
+# Builds the release files of a tag, and keeps them as artifacts of the run. It publishes nothing.
+# This workflow has been checked with actionlint, but has never run.
+name: Release files
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  dist:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # Without a target, `dist` also builds the sdist, the crates and the npm package.
+          - name: linux-x86_64
+            os: ubuntu-24.04
+            rust-targets: x86_64-unknown-linux-musl
+            setup: dist-build
+            targets: ""
+          - name: linux-aarch64
+            os: ubuntu-24.04
+            rust-targets: aarch64-unknown-linux-musl aarch64-unknown-linux-gnu
+            setup: dist-tools
+            targets: aarch64-unknown-linux-gnu
+          - name: macos
+            os: macos-15
+            rust-targets: aarch64-apple-darwin x86_64-apple-darwin
+            setup: dist-tools
+            targets: aarch64-apple-darwin x86_64-apple-darwin
+          - name: windows
+            os: windows-2025
+            rust-targets: x86_64-pc-windows-msvc
+            setup: dist-tools
+            targets: x86_64-pc-windows-msvc
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 120
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: Keep line endings and symbolic links on Windows
+        run: |
+          git config --global core.autocrlf false
+          git config --global core.symlinks true
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup update --no-self-update stable && rustup default stable
+      - run: rustup target add ${{ matrix.rust-targets }}
+      - run: cargo xtask setup ${{ matrix.setup }}
+      - run: cargo xtask dist ${{ matrix.targets }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.name }}
+          path: target/dist
+          if-no-files-found: error
+
+  # Each job above has a list of checksums for its own files only.
+  collect:
+    needs: dist
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - run: rm SHA256SUMS && sha256sum -- tenure* > SHA256SUMS
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: .
+          if-no-files-found: error
