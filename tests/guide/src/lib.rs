@@ -2,6 +2,7 @@
 //!
 //! - Every Rust block of the README, `docs/guide` and `docs/stores` is a doctest.
 //! - `tests/local.rs` runs the guide's shell blocks that need no server, and checks its TTL table.
+//!   It also checks that each block in another language is an excerpt of a tested program.
 //! - `tests/servers.rs` runs the other shell blocks and the fencing recipes on PostgreSQL and
 //!   Redis. Its module `process` checks blocking work, exit and fork with the program `holder`.
 //!

@@ -25,11 +25,10 @@ fn operations_explains_every_line_of_doctor() -> Result<()> {
     let path = "docs/guide/operations.md";
     let page = page(path)?;
     let rows = markdown::table(&page, "## Checking a store");
-    let explained = rows.iter().map(|row| row[0].trim_matches('`'));
-    let explained: Vec<_> = explained.filter(|label| !label.starts_with('-')).collect();
+    let explained: Vec<_> = rows.iter().map(|row| row[0].trim_matches('`')).collect();
 
     let report = Shell::for_page(path, &[])?.run("tenure doctor")?;
-    let lines = report.lines().filter(|line| !line.starts_with('-'));
+    let lines = report.lines().filter(|line| !line.starts_with("warning:"));
     let printed: Vec<_> = lines.filter_map(|line| Some(line.split_once(':')?.0)).collect();
     assert_eq!(explained, printed);
     Ok(())
@@ -80,5 +79,38 @@ fn rust_examples_have_no_hidden_lines() -> Result<()> {
             assert!(!(block.language == "rust" && hides), "{path}, under {:?}", block.heading);
         }
     }
+    Ok(())
+}
+
+/// The packages' own tests run `hold.c` and the first example of each README.
+#[test]
+fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
+    let first_example = |path, language: &str| {
+        let blocks = markdown::blocks(&page(path)?);
+        let block = blocks.into_iter().find(|block| block.language == language);
+        Ok::<_, anyhow::Error>(block.with_context(|| format!("{path} has no example"))?.code)
+    };
+    let lines = |code: &str| code.lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>();
+    let mut excerpts = 0;
+    for path in PAGES.iter().filter(|path| path.starts_with("docs/guide/")) {
+        for block in markdown::blocks(&page(path)?) {
+            let program = match block.language.as_str() {
+                "python" => first_example("bindings-python/README.md", "python")?,
+                "js" => first_example("bindings-wasm/README.md", "js")?,
+                "go" => first_example("bindings-go/README.md", "go")?,
+                "csharp" => first_example("bindings-dotnet/README.md", "csharp")?,
+                "c" => page("bindings-c/client/examples/hold.c")?,
+                // The recipes run here or in `tests/cli`; `text` and `console` show output.
+                "rust" | "sh" | "sql" | "lua" | "crontab" | "ini" | "dockerfile" | "text"
+                | "console" => continue,
+                other => panic!("{path}: nothing tests a block in {other:?}"),
+            };
+            let excerpt = lines(&block.code);
+            let found = lines(&program).windows(excerpt.len()).any(|window| window == excerpt);
+            assert!(found, "{path}, under {:?}: not an excerpt of\n{program}", block.heading);
+            excerpts += 1;
+        }
+    }
+    assert!(excerpts >= 5, "only {excerpts} excerpts were found");
     Ok(())
 }

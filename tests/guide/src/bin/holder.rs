@@ -24,7 +24,7 @@ fn main() -> Result<ExitCode> {
     };
     match scenario.as_str() {
         "blocking" => {
-            let lock = blocking::Lock::builder(blocking::connect(url)?, name).term(LONG_TERM);
+            let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(LONG_TERM);
             let _guard = lock.build()?.acquire()?;
         }
         "report" => report(url, name)?,
@@ -36,7 +36,7 @@ fn main() -> Result<ExitCode> {
 
 #[tokio::main]
 async fn async_main(scenario: &str, url: &str, name: &str) -> Result<ExitCode> {
-    let lock = Lock::builder(tenure::connect(url).await?, name).term(LONG_TERM).build()?;
+    let lock = Lock::builder(tenure::connect(url).await?, name).ttl(LONG_TERM).build()?;
     match scenario {
         "failing-work" => {
             let failed = lock.with(async |_| Err::<(), _>("the work failed")).await?;
@@ -68,7 +68,7 @@ async fn async_main(scenario: &str, url: &str, name: &str) -> Result<ExitCode> {
 
 /// Prints whether the lease is still held after the input.
 fn report(url: &str, name: &str) -> Result<()> {
-    let lock = blocking::Lock::builder(blocking::connect(url)?, name).term(SHORT_TERM).build()?;
+    let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(SHORT_TERM).build()?;
     let guard = lock.acquire()?;
     wait_for_input()?;
     println!("{:?}", guard.check().map_err(|lost| lost.reason));
@@ -78,7 +78,7 @@ fn report(url: &str, name: &str) -> Result<()> {
 /// Forks while it holds a lock and a permit. The child uses the same ones, and drops the guards.
 fn fork(url: &str, name: &str) -> Result<()> {
     let store = blocking::connect(url)?;
-    let lock = |name| blocking::Lock::builder(store.clone(), name).term(SHORT_TERM).build();
+    let lock = |name| blocking::Lock::builder(store.clone(), name).ttl(SHORT_TERM).build();
     let (parents, childs) = (lock(name.to_owned())?, lock(format!("{name}-child"))?);
     let guard = parents.acquire()?;
     let permits = blocking::Semaphore::from_lock(lock(format!("{name}-permits"))?, 2)?;

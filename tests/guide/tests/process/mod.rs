@@ -20,7 +20,7 @@ fn work_that_blocks_for_three_terms_keeps_its_lease() -> Result<()> {
     let server = redis::start(&[])?;
     let url = url("redis", &[server.port()]);
     let work = async |url: String, name: &'static str| {
-        let lock = Lock::builder(tenure::connect(&url).await?, name).term(TERM).build()?;
+        let lock = Lock::builder(tenure::connect(&url).await?, name).ttl(TERM).build()?;
         let block = async |_: &Guard| {
             tokio::task::yield_now().await;
             thread::sleep(TERM * 3);
