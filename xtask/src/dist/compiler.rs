@@ -152,9 +152,9 @@ fn cargo_home() -> Result<PathBuf> {
 fn renamed_folders() -> Result<Vec<String>> {
     let mut folders =
         vec![(root().to_owned(), "tenure"), (cargo_home()?.join("registry").join("src"), "crates")];
-    if !folders::build().starts_with(root()) {
-        folders.push((folders::build(), "target"));
-    }
+    // Debug information names zig's headers, with symbolic links resolved.
+    let movable = [(folders::build(), "target"), (shell::tools().canonicalize()?, "tools")];
+    folders.extend(movable.into_iter().filter(|(folder, _)| !folder.starts_with(root())));
     Ok(folders.iter().map(|(from, to)| format!("{}={to}", from.display())).collect())
 }
 
