@@ -13,7 +13,7 @@ use crate::failover::deployment::{
     Deployment, FIRST_PASSWORD, OUTAGE, Operation, SECOND_PASSWORD, freeze, hosts,
 };
 
-/// In a build without optimisation, SCRAM logins would take longer than the short jobs.
+/// Plain passwords, so that SCRAM's hashing does not add to the measured gaps.
 const LOGINS: &str = "host all app 127.0.0.1/32 password\n\
                       host all,replication postgres 127.0.0.1/32 trust\n";
 const RELOAD: &str = "SELECT pg_reload_conf()";

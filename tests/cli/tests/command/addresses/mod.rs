@@ -37,7 +37,7 @@ fn postgres_addresses() {
         execute(psql.args(statements.iter().flat_map(|statement| ["-c", statement])));
     };
     let create = |(user, password)| format!("CREATE USER {user} SUPERUSER PASSWORD '{password}'");
-    // SCRAM is slow in a debug build, and only channel binding needs it.
+    // Only channel binding needs SCRAM; the other users cover MD5.
     let mut setup =
         vec![create(("tls", PASSWORD.to_owned())), "SET password_encryption = md5".into()];
     setup.extend(users().map(create));
