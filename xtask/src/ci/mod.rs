@@ -58,6 +58,7 @@ pub(crate) fn steps(report: &mut Report, quick_has_run: bool, seeds: u32) {
         return;
     }
     binaries.retain(|binary| !(quick_has_run && is_quick(binary)));
+    let simulations: Vec<_> = binaries.extract_if(.., |binary| only_computes(binary)).collect();
     // The longest come first.
     binaries.sort_by_key(|binary| (!is_behaviour_suite(binary), !binary.is_integration));
     let mut tests = binaries.iter().map(test_job);
@@ -72,7 +73,8 @@ pub(crate) fn steps(report: &mut Report, quick_has_run: bool, seeds: u32) {
     // These never wait and depend on no timing, so they take the time that the tests leave.
     let (seeds, sharing_seeds) = (format!("sim --seeds {seeds}"), seeds / 50);
     let computing = ["check --ci", &seeds, &format!("sim-sharing --seeds {sharing_seeds}")];
-    report.jobs([(LANES, jobs), (1, computing.map(xtask).map(at_lowest_priority).into())]);
+    let computing = computing.map(xtask).into_iter().chain(simulations.iter().map(test_job));
+    report.jobs([(LANES, jobs), (1, computing.map(at_lowest_priority).collect())]);
 }
 
 fn build(report: &mut Report) -> Vec<Binary> {
@@ -86,6 +88,10 @@ fn build(report: &mut Report) -> Vec<Binary> {
 
 fn is_quick(binary: &Binary) -> bool {
     QUICK_PACKAGES.contains(&&*binary.package)
+}
+
+fn only_computes(binary: &Binary) -> bool {
+    ["tenure-sim", "tenure-sim-sharing", "tenure-model"].contains(&&*binary.package)
 }
 
 fn is_behaviour_suite(binary: &Binary) -> bool {
@@ -137,5 +143,8 @@ fn at_lowest_priority(Job { name, command: inner }: Job) -> Job {
     let mut command = command("nice");
     command.args(["-n", "19"]).arg(inner.get_program()).args(inner.get_args());
     command.envs(inner.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    if let Some(folder) = inner.get_current_dir() {
+        command.current_dir(folder);
+    }
     Job { name, command }
 }
