@@ -21,7 +21,6 @@ use tokio::{
 
 use self::{client::Round, remains::Allowed};
 use crate::{
-    AT_ONCE,
     crew::Crew,
     log::{Act, Event},
     stores::{Place, SLACK, connect, prepare, retry},
@@ -58,7 +57,8 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     let stores = trials::choose(only, |store| remains::signs_of_use(store).is_some())?;
     println!("seed {seed}");
     let run = move |store| async move { run(store, seed).await.context(format!("seed {seed}")) };
-    Ok(trials::run(stores, AT_ONCE, run))
+    // One store at a time: its 500 waiters and their server keep a processor busy.
+    Ok(trials::run(stores, 1, run))
 }
 
 async fn run(store: &'static Entry, seed: u64) -> Result<()> {
