@@ -250,6 +250,14 @@ fn release_goes_out_at_once_and_ends_validity() {
 }
 
 #[test]
+fn a_release_cancels_the_renewal_timer() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 1);
+    let release = machine.at(100, Input::Release).request();
+    assert_eq!(machine.reply(200, release.op, Reply::Released).wait, None);
+}
+
+#[test]
 fn already_gone_is_released() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
