@@ -477,7 +477,8 @@ static void a_failed_run_can_count(void)
 
 static void a_job_that_was_told_to_stop_is_not_recorded(void)
 {
-    tenure_client_options options = {.ttl_ms = 300000, .grace_ms = 60000, .at_most_ms = 61000};
+    /* Azure grants a TTL of at most 60 s, and the grace period must fit into it. */
+    tenure_client_options options = {.ttl_ms = 60000, .grace_ms = 25000, .at_most_ms = 26000};
     tenure_client_schedule schedule = {.start = DAY, .end = 2 * DAY};
     tenure_client_lease lease;
     if (!given.fences)

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use tenure_servers::redis;
+use tenure_servers::{redis, zookeeper};
 
 use super::{
     install::CLIENT,
@@ -109,7 +109,14 @@ fn exports_only_its_header() -> Result<()> {
 /// `variant` is a suffix of the URL's scheme, or its query.
 fn on_server<'a>(behaviour: &'a Path, server: &'a str, variant: &'a str) -> Job<'a> {
     job(format!("the core cases on {server}{variant}"), move || {
-        let (_server, url) = servers::start(server)?;
+        let (_server, url) = if server == "zookeeper" {
+            // Its default limit is below the longest grace period of the cases.
+            let started = zookeeper::start(&["maxSessionTimeout=60000"])?;
+            let url = tenure_servers::url(server, &[started.port()]);
+            (started, url)
+        } else {
+            servers::start(server)?
+        };
         let url = if variant.starts_with('+') {
             url.replacen(':', &format!("{variant}:"), 1)
         } else {
