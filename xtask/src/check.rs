@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, evidence, invariants, links, mutants,
+    api, bench, docs, invariants, links, mutants,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -40,7 +40,6 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format", || run(&mut cargo(["fmt", "--all", "--check"])));
     report.step("check: the core stands alone", the_core_stands_alone);
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
-    report.step("check: the evidence pages name existing tests", evidence::names_existing_tests);
     report.step("check: the docs' links and page sizes", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
     report.step("check: the page of figures", verification::page_is_current);

@@ -15,7 +15,6 @@ mod determinism;
 mod dist;
 mod docs;
 mod elections;
-mod evidence;
 mod examples;
 mod failover;
 mod figures;

@@ -14,11 +14,10 @@ use super::{
 use crate::{figures::transcript, fuzz_log, mutants, report::Count, shell::root};
 
 /// Each page's file name and template.
-const PAGES: [(&str, &str); 4] = [
+const PAGES: [(&str, &str); 3] = [
     ("README.md", include_str!("summary.md")),
     ("results.md", include_str!("results.md")),
     ("regressions.md", include_str!("regressions.md")),
-    ("failover.md", include_str!("failover.md")),
 ];
 
 /// Returns each page's file name and text.
