@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn pages_cover_every_held_lock_once() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         let create = |name: &str| File::create(temp.path().join(name)).unwrap();
         let held = ["a1", "a2", "a4", "a5", "a6", "b"].map(|name| create(&format!("{name}.lock")));
         held.iter().for_each(|file| file.lock().unwrap());

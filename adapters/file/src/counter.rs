@@ -205,7 +205,7 @@ mod tests {
     fn a_floor_that_is_being_replaced_is_not_taken_for_missing() {
         use std::{fs, thread, time::Duration};
 
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         let folder = Folder::open(temp.path()).unwrap();
         set_floor(&folder, Token::MAX).unwrap();
         assert!(temp.path().join(FLOOR_RENAME).exists());

@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn a_process_that_was_forked_meanwhile_does_not_keep_the_guard() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         let folder = Folder::open(temp.path()).unwrap();
         let _inherited = Guard::lock(&folder, "guard").unwrap().0.try_clone().unwrap();
         File::open(temp.path().join("guard")).unwrap().try_lock().unwrap();

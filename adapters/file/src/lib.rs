@@ -25,6 +25,8 @@ mod record;
 mod seen;
 mod status;
 mod store;
+#[cfg(test)]
+mod test_folder;
 mod windows_name;
 mod workers;
 

@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_look_does_not_pass_for_a_holder() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         let path = temp.path().canonicalize().unwrap();
         let folder = Folder::open(&path).unwrap();
         let name = FileName::of(&LockName::new("nightly").unwrap());

@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn no_exclusive_lock_outlasts_the_readers_guard() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         for (file, text) in [("a.lock", ""), ("a.token", "7\n"), ("a~reader-0", "")] {
             fs::write(temp.path().join(file), text).unwrap();
         }
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn nothing_is_removed_before_the_floor_is_durable() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         fs::write(temp.path().join("a.lock"), "").unwrap();
         fs::write(temp.path().join("a.token"), "7\n").unwrap();
         let folder = Folder::open(temp.path()).unwrap();

@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn a_pruners_test_for_readers_does_not_pass_for_a_writer() {
-        let temp = tempfile::tempdir().unwrap();
+        let temp = crate::test_folder::new();
         let folder = Folder::open(temp.path()).unwrap();
         let name = FileName::of(&LockName::new("a").unwrap());
         let [locked, file] = [(); 2].map(|()| LockFile::open(&folder, &name).unwrap());

@@ -580,7 +580,7 @@ mod tests {
         ];
         let errors =
             [(Cause::NoSpace, false, "free some space"), (Cause::ReadOnly, true, "read-only")];
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let mut last = grant(&store, &lock);
@@ -607,7 +607,7 @@ mod tests {
     /// The folder's own sync is the last thing that can fail before a token may be told.
     #[test]
     fn a_token_is_durable_before_it_is_told() {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         assert_eq!(grant(&store, &lock), 1);
@@ -618,7 +618,7 @@ mod tests {
 
     #[test]
     fn a_folder_that_cannot_be_made_is_unreachable() {
-        let parent = tempfile::tempdir().unwrap();
+        let parent = crate::test_folder::new();
         fault::inject(Doing::Create, Cause::ReadOnly);
         let error = FileStore::open(parent.path().join("locks")).unwrap_err();
         assert!(matches!(error, ConnectError::Unreachable(_)), "{error:?}");
@@ -628,7 +628,7 @@ mod tests {
     /// Whoever opened the old file must not use the counter of whoever opens the new one.
     #[test]
     fn a_lock_file_that_is_replaced_before_it_is_locked_is_not_granted() {
-        let store_folder = tempfile::tempdir().unwrap();
+        let store_folder = crate::test_folder::new();
         let store = FileStore::open(store_folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let name = FileName::of(&lock);
@@ -643,7 +643,7 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn a_grant_that_fails_leaves_no_lock_with_a_process_that_is_being_started() {
-        let store_folder = tempfile::tempdir().unwrap();
+        let store_folder = crate::test_folder::new();
         let store = FileStore::open(store_folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let (name, folder) = (FileName::of(&lock), store.inner.open_folder().unwrap());
@@ -659,7 +659,7 @@ mod tests {
     #[test]
     fn a_forked_child_keeps_no_lock_that_is_given_up_without_a_release() {
         for mode in [Mode::Exclusive, Mode::Shared] {
-            let folder = tempfile::tempdir().unwrap();
+            let folder = crate::test_folder::new();
             let store = FileStore::open(folder.path()).unwrap();
             let lock = LockName::new("nightly").unwrap();
             let key = Key { lock: lock.clone(), nonce: tenure_core::Nonce::from_bytes([7; 16]) };
@@ -676,7 +676,7 @@ mod tests {
 
     #[test]
     fn a_lock_that_keeps_others_from_reading_is_held() {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let Ok(Taken::Granted(_holding)) = store.inner.take(&lock, Mode::Exclusive) else {
@@ -695,7 +695,7 @@ mod tests {
     /// However long a disk hangs, two threads wait for it: who takes the lock, and who undoes that.
     #[test]
     fn a_disk_that_hangs_keeps_two_threads() {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         let notices = Notices::new(|_| {});
@@ -721,7 +721,7 @@ mod tests {
 
     #[test]
     fn a_renewal_does_not_wait_for_other_requests() {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let (lock, notices) = (LockName::new("nightly").unwrap(), Notices::new(|_| {}));
         let ask = |request| {
@@ -754,7 +754,7 @@ mod tests {
     /// A check that fails must not pass for a loss, nor for a renewal.
     #[test]
     fn a_renewal_that_cannot_be_checked_is_unknown() {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let key = Key {
             lock: LockName::new("nightly").unwrap(),

@@ -34,8 +34,12 @@ impl Fixture {
 
 /// Returns a folder that is on a disk, and that no other user may write to.
 pub(crate) fn temp_folder() -> TempDir {
-    if cfg!(windows) { TempDir::new() } else { TempDir::new_in(env!("CARGO_TARGET_TMPDIR")) }
-        .unwrap()
+    let folder =
+        if cfg!(windows) { TempDir::new() } else { TempDir::new_in(env!("CARGO_TARGET_TMPDIR")) };
+    let folder = folder.unwrap();
+    #[cfg(unix)]
+    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    folder
 }
 
 /// Deletes a file that is open. Wine, like older versions of Windows, keeps the name of such a file.
