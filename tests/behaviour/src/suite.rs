@@ -27,6 +27,12 @@ const CONCURRENCY: usize = 20;
 /// more would queue for so long that renewals time out.
 const UNCROWDED_CONCURRENCY: usize = 5;
 
+/// Limits the deployments that start at once. A start takes most of a server's processor time.
+static STARTS: Semaphore = Semaphore::const_new(2);
+
+/// Limits the concurrent cases that have servers of their own.
+static OWN_SERVERS: Semaphore = Semaphore::const_new(4);
+
 /// Runs the cases that apply to each subject, and takes the arguments of `cargo test`.
 ///
 /// Call it first in `main`: some cases start the program again as a second lock holder.
@@ -35,7 +41,6 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
     if let Some(outcome) = other_process::hold(subjects) {
         return outcome;
     }
-    let mut rigs = Vec::new();
     let mut trials = Vec::new();
     for subject in subjects {
         let shared = Arc::new(SharedRig::new(subject));
@@ -45,13 +50,10 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
                 run_case(case, &shared).map_err(|error| format!("{error:#}").into())
             }));
         }
-        rigs.push(shared);
     }
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(CONCURRENCY);
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    rigs.iter().for_each(|shared| shared.stop());
-    conclusion.exit_code()
+    libtest_mimic::run(&arguments, trials).exit_code()
 }
 
 /// Returns the names of the cases that apply to `subject`, as `store::module::case`.
@@ -69,10 +71,14 @@ fn cases_of(subject: &Subject) -> impl Iterator<Item = (String, Case)> {
 
 fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
     let own = case.needs.iter().any(|need| matches!(need, Need::OwnServers | Need::OwnRig));
-    let rig = if own { shared.subject.start()? } else { shared.get()? };
-    let mut ground = Ground::new(rig, shared.subject.clone(), case.name);
     let runtime = runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let _turn = if own { None } else { Some(runtime.block_on(shared.turns.acquire())?) };
+    let _turn = runtime.block_on(if own { &OWN_SERVERS } else { &shared.turns }.acquire())?;
+    let start = || {
+        let _turn = runtime.block_on(STARTS.acquire())?;
+        shared.subject.start()
+    };
+    let rig = if own { start()? } else { shared.get_or_start(start)? };
+    let mut ground = Ground::new(rig, shared.subject.clone(), case.name);
     let run =
         runtime.block_on(async { tokio::time::timeout(LIMIT, (case.run)(&mut ground)).await });
     // A blocked task must not keep the suite from finishing.
@@ -80,7 +86,8 @@ fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
     run.with_context(|| format!("not done after {LIMIT:?}"))?
 }
 
-/// The servers that a store's cases share, started by the first of them.
+/// The servers that a store's cases share. The first case starts them. Only the cases own this
+/// value, so the servers stop after the last one.
 struct SharedRig {
     subject: Subject,
     rig: Mutex<Option<Arc<dyn Rig>>>,
@@ -94,15 +101,11 @@ impl SharedRig {
         Self { subject: subject.clone(), rig: Mutex::default(), turns: Semaphore::new(turns) }
     }
 
-    fn get(&self) -> Result<Arc<dyn Rig>> {
+    fn get_or_start(&self, start: impl FnOnce() -> Result<Arc<dyn Rig>>) -> Result<Arc<dyn Rig>> {
         let mut rig = self.rig.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(rig) = &*rig {
             return Ok(Arc::clone(rig));
         }
-        Ok(Arc::clone(rig.insert(self.subject.start()?)))
-    }
-
-    fn stop(&self) {
-        self.rig.lock().unwrap_or_else(PoisonError::into_inner).take();
+        Ok(Arc::clone(rig.insert(start()?)))
     }
 }
