@@ -51,7 +51,8 @@ pub fn find(name: &str) -> Result<&'static Entry> {
 /// One durable server that grants leases with a TTL.
 const SERVER: Traits = Traits {
     fencing: Fencing::Durable,
-    term: Duration::from_secs(5),
+    // A request times out after a sixth of this, which ends a session lock.
+    term: Duration::from_secs(12),
     round_trips: Some([1, 1]),
     fenced: true,
     elections: true,
@@ -104,7 +105,6 @@ const FILE: Entry = Entry {
     needs_init: false,
     traits: Traits {
         tenancy: Tenancy::Session,
-        term: Duration::from_secs(8),
         round_trips: None,
         prunes: true,
         proxied: false,
@@ -124,7 +124,7 @@ const REDIS: Entry = Entry {
     feature: "redis",
     enabled: cfg!(feature = "redis"),
     needs_init: false,
-    traits: Traits { term: Duration::from_secs(4), ..FULL },
+    traits: FULL,
     start: || Ok(vec![redis::start(DURABLE)?]),
     url: |ports, _| url("redis", &ports[..1]),
 };
@@ -267,7 +267,6 @@ const ETCD: Entry = Entry {
         // A crash of Debian's version can take revisions back.
         fencing: Fencing::LostWithData,
         fairness: Fairness::Fifo,
-        term: Duration::from_secs(10),
         // HTTP/2 sends more than requests. The adapter's tests count those.
         round_trips: None,
         ..FULL
@@ -324,7 +323,6 @@ const AZURE_TABLE: Entry = Entry {
 /// for crowds.
 const RECORDS: Traits = Traits {
     failover: Failover::Keeps,
-    term: Duration::from_secs(12),
     holder_info: true,
     list: true,
     break_lock: true,
@@ -361,7 +359,6 @@ const SQLITE: Entry = Entry {
         // Its folder is in memory.
         fencing: Fencing::LostWithData,
         failover: Failover::Impossible,
-        term: Duration::from_secs(8),
         round_trips: None,
         proxied: false,
         served: false,

@@ -2,7 +2,7 @@
 //!
 //! `TENURE_TEST_STORE` selects one configuration, and `TENURE_TEST_FEATURE` all of one store.
 
-use std::{convert::Infallible, env, future::ready, process::ExitCode};
+use std::{convert::Infallible, env, future::ready, process::ExitCode, time::Duration};
 
 use anyhow::{Result, ensure};
 use tenure::{Tenancy, memory::MemoryStore};
@@ -53,6 +53,7 @@ fn memory() -> Subject {
     let store = MemoryStore::new();
     let subject = Subject::new("memory", move |_| ready(Ok::<_, Infallible>(store.clone())));
     subject.tickets(true).traits(Traits {
+        term: Duration::from_secs(12),
         elections: true,
         crowded: true,
         fenced: true,
