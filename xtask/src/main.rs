@@ -27,6 +27,7 @@ mod languages;
 mod links;
 mod model;
 mod mutants;
+mod oldest_rust;
 mod package;
 mod portability;
 mod portable_command;

@@ -1,30 +1,18 @@
 //! Type-checks the library, the bindings and the quick tests for Windows and macOS, and builds the
 //! `no_std` crates for more microcontrollers. This runs nothing on those targets; `wine` does.
-//!
-//! The compiler comes from conda-forge, and is the oldest one that the workspace supports.
 
-use std::{
-    env::{self, consts::ARCH},
-    path::PathBuf,
-    process::Command,
-};
+use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{
     ci,
     cross::CRATES,
+    oldest_rust::{MACOS, SYSTEMS, WINDOWS, cargo},
     report::Report,
-    shell::{command, output, root, run, succeeds, target, tools},
+    shell::{output, root, run},
 };
 
-const VERSION: &str = env!("CARGO_PKG_RUST_VERSION");
-/// Names the prefix of an existing toolchain that has what [`install`] installs.
-const INSTALLATION: &str = "TENURE_PORTABILITY_RUST";
-
-const WINDOWS: &str = "x86_64-pc-windows-msvc";
-const MACOS: &str = "x86_64-apple-darwin";
-const SYSTEMS: [&str; 2] = [WINDOWS, MACOS];
 const COMMAND: &str = "--package=tenure-cli";
 const MICROCONTROLLERS: [&str; 2] = ["thumbv6m-none-eabi", "riscv32imc-unknown-none-elf"];
 
@@ -52,22 +40,6 @@ pub(crate) fn steps(report: &mut Report) {
             run(build.args(CRATES).arg("--all-features"))
         });
     }
-}
-
-pub(crate) fn is_installed() -> bool {
-    prefix().join("bin/cargo").exists()
-}
-
-pub(crate) fn install() -> Result<()> {
-    ensure!(succeeds(command("micromamba").arg("--version")), "this needs micromamba");
-    let host = format!("{ARCH}-unknown-linux-gnu");
-    let libraries = SYSTEMS.into_iter().chain([&*host]).map(|name| format!("rust-std-{name}"));
-    let packages = libraries.chain(["rust".into(), "rust-src".into()]);
-    let mut create = command("micromamba");
-    create.args(["create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]);
-    // The system's C compiler serves.
-    create.arg("--no-deps").arg("--prefix").arg(prefix());
-    run(create.args(packages.map(|package| format!("{package}={VERSION}"))))
 }
 
 /// Checks that a build of the command for Windows fails with one error, which names that system.
@@ -118,27 +90,4 @@ fn native_libraries() -> Result<Vec<String>> {
         .filter_map(|it| it["links"].as_str())
         .map(From::from)
         .collect())
-}
-
-/// Returns this toolchain's cargo, for the target `name`.
-pub(crate) fn cargo(subcommand: &str, name: &str) -> Result<Command> {
-    let mut cargo = program("cargo")?;
-    cargo.env("RUSTC", prefix().join("bin/rustc"));
-    cargo.env("CARGO_TARGET_DIR", target().join("portability")).env("CARGO_INCREMENTAL", "0");
-    cargo.args([subcommand, "--locked", "--target", name]);
-    cargo.args((subcommand != "test").then_some("--keep-going"));
-    Ok(cargo)
-}
-
-/// Returns one of this toolchain's programs.
-pub(crate) fn program(name: &str) -> Result<Command> {
-    ensure!(is_installed(), "Rust {VERSION} is missing: run `cargo xtask setup portability`");
-    let mut program = command(prefix().join("bin").join(name));
-    // What rustup and the cargo that runs xtask put there belongs to another compiler.
-    program.env_remove("LD_LIBRARY_PATH");
-    Ok(program)
-}
-
-pub(crate) fn prefix() -> PathBuf {
-    env::var_os(INSTALLATION).map_or_else(|| tools().join(format!("rust-{VERSION}")), PathBuf::from)
 }

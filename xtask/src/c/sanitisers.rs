@@ -14,7 +14,7 @@ use super::{
     toolchain::{C, SANITISED, compiled, folder},
 };
 use crate::{
-    portability,
+    oldest_rust,
     shell::{command, output, run},
 };
 
@@ -65,7 +65,7 @@ impl Sanitiser {
         };
         let target = format!("{ARCH}-unknown-linux-gnu");
         let built = folder().with_file_name(format!("c-client-{name}"));
-        let mut build = portability::cargo("rustc", &target)?;
+        let mut build = oldest_rust::cargo("rustc", &target)?;
         build.args(["--package=tenure-c-client", "--lib", "--crate-type=staticlib"]).args(options);
         build.arg("--no-default-features").env("CARGO_TARGET_DIR", &built);
         // Sanitisers are unstable, and a released compiler accepts them only with this variable.

@@ -18,7 +18,7 @@ use super::{
     platform::{Platform, System},
 };
 use crate::{
-    portability,
+    oldest_rust,
     setup::DIST_TOOLS,
     shell::{self, command, output, root, run},
 };
@@ -43,11 +43,11 @@ impl Compiler {
             return Ok(Self { platform, sysroot, builds_std: false });
         }
         ensure!(
-            cfg!(target_os = "linux") && portability::is_installed(),
+            cfg!(target_os = "linux") && oldest_rust::is_installed(),
             "Rust has no standard library for {triple}: run `rustup target add {triple}`, or on \
              Linux `cargo xtask setup portability`"
         );
-        let sysroot = sysroot_of(portability::prefix().join("bin/rustc").into())?;
+        let sysroot = sysroot_of(oldest_rust::prefix().join("bin/rustc").into())?;
         Ok(Self { platform, sysroot, builds_std: true })
     }
 

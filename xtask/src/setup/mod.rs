@@ -27,7 +27,7 @@ use self::{
     sdk::Sdk,
     system::Package,
 };
-use crate::{cross, portability};
+use crate::{cross, oldest_rust};
 
 /// Something that a suite needs besides Rust.
 #[derive(Clone, Copy)]
@@ -188,7 +188,7 @@ fn install_locally(needs: &[Need]) -> Result<()> {
         match need {
             Need::System(_) | Need::CrossTargets => {}
             Need::Sdk(sdk) => sdk.install()?,
-            Need::PortableRust => portability::install()?,
+            Need::PortableRust => oldest_rust::install()?,
             Need::Python => local::install_python()?,
             Need::Moto => venv::MOTO.install()?,
             Need::DistTools => DIST_TOOLS.install()?,
@@ -218,7 +218,7 @@ impl Need {
             Self::System(list) => return system::missing(list).map(String::from).collect(),
             Self::CrossTargets => (cross::is_installed(), "Rust for thumbv7m and wasm32".into()),
             Self::PortableRust => {
-                (portability::is_installed(), "Rust for Windows and macOS".into())
+                (oldest_rust::is_installed(), "Rust for Windows and macOS".into())
             }
             Self::Sdk(sdk) => (sdk.program().is_ok(), sdk.name.into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),

@@ -7,7 +7,7 @@ use tenure_servers::redis;
 
 use crate::{
     behaviour::LOAD_CASE,
-    portability,
+    oldest_rust,
     report::Report,
     shell::{command, root, run, target},
 };
@@ -57,16 +57,16 @@ fn prepare() -> Result<()> {
     // `-Zbuild-std` does not build these two parts of the standard library.
     for name in ["rsbegin", "rsend"] {
         let source = format!("lib/rustlib/src/rust/library/rtstartup/{name}.rs");
-        let mut rustc = portability::program("rustc")?;
+        let mut rustc = oldest_rust::program("rustc")?;
         rustc.env("RUSTC_BOOTSTRAP", "1").args(["--target", TARGET, "--emit=obj", "--out-dir"]);
-        run(rustc.arg(folder()).arg(portability::prefix().join(source)))?;
+        run(rustc.arg(folder()).arg(oldest_rust::prefix().join(source)))?;
     }
     run(wine("wine").args(["wineboot", "--init"]))
 }
 
 /// Returns `cargo test` for all the test programs, so that the steps share one build.
 fn tests() -> Result<Command> {
-    let mut test = portability::cargo("test", TARGET)?;
+    let mut test = oldest_rust::cargo("test", TARGET)?;
     // conda-forge has no standard library for this target.
     test.env("RUSTC_BOOTSTRAP", "1").args(["-Zbuild-std", "--no-fail-fast"]);
     let folder = folder().display().to_string();
