@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		os.Exit(play(role, os.Args[1]))
 	}
 	// The tests mostly wait, so more of them can run than there are cores.
-	_ = flag.Set("test.parallel", "24")
+	_ = flag.Set("test.parallel", "8")
 	os.Exit(m.Run())
 }
 

@@ -1,6 +1,7 @@
-// Runs the tests whose names contain FILTER, or all of them, side by side.
-//     Tenure.Tests [FILTER]
+// Runs the tests whose names contain FILTER, or all of them, side by side, and reports in the format of Rust's tests.
+//     Tenure.Tests [FILTER | --exact NAME]
 // It needs redis-server on the PATH, and the path of the `tenure` command in TENURE.
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Reflection;
 using Tenure.Tests;
@@ -17,11 +18,13 @@ var cases = (
     from method in methods
     from kind in method.GetCustomAttribute<TestAttribute>()?.Stores ?? []
     let name = $"{method.DeclaringType!.Name}.{method.Name} [{kind}]"
-    where name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase)
+    where args is ["--exact", var exact]
+        ? name == exact
+        : name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase)
     select (name, kind, body: method.CreateDelegate<Func<Sandbox, Task>>())).ToList();
-var failed = 0;
+var failures = new ConcurrentQueue<string>();
 ThreadPool.SetMinThreads(16, 16);
-await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism = 12 }, async (test, _) =>
+await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism = 6 }, async (test, _) =>
 {
     var clock = Stopwatch.StartNew();
     try
@@ -33,9 +36,15 @@ await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism 
     }
     catch (Exception error)
     {
-        Interlocked.Increment(ref failed);
+        failures.Enqueue($"\n---- {test.name} ----\n{error.GetType().Name}: {error.Message}\n");
         Console.WriteLine($"FAILED  {test.name}\n    {error.ToString().ReplaceLineEndings("\n    ")}");
     }
 });
-Console.WriteLine($"{cases.Count - failed} passed, {failed} failed");
+var failed = failures.Count;
+if (failed > 0)
+{
+    Console.WriteLine($"\nfailures:\n{string.Concat(failures)}");
+}
+
+Console.WriteLine($"test result: {(failed > 0 ? "FAILED" : "ok")}. {cases.Count - failed} passed; {failed} failed;");
 return failed == 0 && cases.Count > 0 ? 0 : 1;

@@ -11,6 +11,21 @@ import tenure
 from support import PASSWORD, Redis
 
 
+def pytest_terminal_summary(terminalreporter):
+    """List the failures and totals in the format of Rust's tests, which `cargo xtask` reads."""
+    stats, write = terminalreporter.stats, terminalreporter.write_line
+    failures = stats.get("failed", []) + stats.get("error", [])
+    if failures:
+        write("\nfailures:")
+    for report in failures:
+        write(f"\n---- {report.nodeid} ----")
+        # The whole chain, since a timeout during clean-up can replace a failed assertion.
+        for _, crash, _ in getattr(report.longrepr, "chain", []):
+            write(f"Error: {crash.message if crash else 'unknown'}")
+    result, passed = "FAILED" if failures else "ok", len(stats.get("passed", []))
+    write(f"\ntest result: {result}. {passed} passed; {len(failures)} failed;")
+
+
 def provided(variable):
     assert variable in os.environ, f"{variable} is not set: run `cargo xtask test python`"
     return os.environ[variable]

@@ -1,22 +1,32 @@
-// A line for each test, the errors, and a last line that counts as cargo's does.
+// Reports in the format of Rust's tests: a line for each test, the list of failures, and the totals.
+import { basename } from "node:path";
 import { inspect } from "node:util";
 
+const FILTERED_OUT = "test name does not match pattern";
+
 export default async function* summary(events) {
-  const count = { passed: 0, failed: 0 };
+  let passed = 0;
+  const failures = [];
   for await (const { type, data } of events) {
-    // A group passes and fails with its tests.
-    if (data.details?.type === "suite") continue;
+    const error = data.details?.error;
+    // A group passes and fails with its tests, unless its own code has failed.
+    if (data.details?.type === "suite" && (!error || error.failureType === "subtestsFailed")) continue;
+    if (data.skip === FILTERED_OUT) continue;
     if (type === "test:pass" && !data.skip) {
-      count.passed++;
+      passed++;
       yield `test ${data.name} ... ok\n`;
     } else if (type === "test:pass" || type === "test:fail") {
-      count.failed++;
-      yield `test ${data.name} ... FAILED\n${inspect(data.details?.error ?? "skipped")}\n`;
+      const cause = error?.failureType === "testCodeFailure" ? error.cause : error?.failureType;
+      failures.push(`\n---- ${basename(data.file ?? "")}::${data.name} ----\n${cause?.message ?? inspect(cause)}\n`);
+      yield `test ${data.name} ... FAILED\n${inspect(error ?? "skipped")}\n`;
     } else if (type === "test:diagnostic" && /^(Error|Warning):/.test(data.message)) {
+      // An error outside every test must not hide behind a test that only timed out.
+      if (data.message.startsWith("Error:")) failures.push(`\n---- outside a test ----\n${data.message}\n`);
       yield `${data.message}\n`;
     } else if (type === "test:stderr") {
       yield data.message;
     }
   }
-  yield `test result: ${count.failed ? "FAILED" : "ok"}. ${count.passed} passed; ${count.failed} failed;\n`;
+  if (failures.length) yield `\nfailures:\n${failures.join("")}\n`;
+  yield `test result: ${failures.length ? "FAILED" : "ok"}. ${passed} passed; ${failures.length} failed;\n`;
 }

@@ -3,6 +3,7 @@
 mod api;
 mod behaviour;
 mod bench;
+mod bindings;
 mod c;
 mod chaos;
 mod check;
@@ -23,11 +24,14 @@ mod fuzz;
 mod fuzz_log;
 mod interop;
 mod invariants;
+mod jobs;
+mod lanes;
 mod languages;
 mod links;
 mod model;
 mod mutants;
 mod oldest_rust;
+mod ordinary_user;
 mod package;
 mod portability;
 mod portable_command;
@@ -43,6 +47,7 @@ mod shell;
 mod sim;
 mod store_mutants;
 mod suites;
+mod timing;
 mod tsql;
 mod verification;
 mod wasm;
@@ -58,7 +63,11 @@ Test tiers
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
                           or protocol, portable, c, dotnet, go, python, wasm or embedded
-  ci                      every crate's tests on real servers, the bindings, lints and simulation
+  ci [--strict] [FILTER]  every crate's tests on real servers, the bindings, lints and simulation;
+                          or only a binding, a package, or the Rust tests whose names contain
+                          FILTER. --strict does not repeat a test that timed out
+  ci --repeat N [--copies K] [FILTER]
+                          run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, command,
                           compat, package, wheel, forks, examples, c, dotnet, go, dist, portability
@@ -71,6 +80,9 @@ Test tiers
 Single steps
   check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
                           sets, and --quick compiles nothing
+  build BINDING           compile and lint c, dotnet, go, portable, python or wasm
+  programs BINDING [--exact NAME]
+                          test the programs that `build` has made for c, dotnet or go
   api                     compare the public Rust API with that of each release
   behaviour [--store NAME]
                           the behaviour suite on every store, on one, or on a current server
@@ -133,9 +145,14 @@ fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let outcome = match args.as_slice() {
-        ["test"] => suites::quick(),
+        ["test"] => suites::quick(false),
+        ["test", "--strict"] => suites::quick(true),
         ["test", part] => suites::part(part),
-        ["ci"] => suites::ci(),
+        ["ci", args @ ..] => suites::ci(args),
+        ["build", name] => bindings::find(name).and_then(|binding| report::of(binding.build)),
+        ["programs", "c", args @ ..] => c::test_programs(args),
+        ["programs", "dotnet", args @ ..] => languages::dotnet::test_example(args),
+        ["programs", "go", args @ ..] => languages::go::test_example(args),
         ["long", parts @ ..] => suites::long(parts),
         ["soak"] => suites::soak(),
         ["api"] => api::is_compatible(),
@@ -159,11 +176,8 @@ fn main() -> ExitCode {
         ["verification", args @ ..] => verification::run_with(args),
         ["determinism"] => report::of(|report| determinism::step(report, cross::Compiler::find())),
         ["firmware"] => report::of(|report| firmware::steps(report, cross::Compiler::find())),
-        ["wasm"] => report::of(wasm::steps),
-        ["wasm", "--docs"] => report::of(|report| {
-            wasm::steps(report);
-            report.step("docs: the site and its links", docs::build_pages);
-        }),
+        [name @ ("c" | "wasm")] => build_and_test(name),
+        ["wasm", "--docs"] => build_and_test("wasm").and_then(|()| docs::build_pages()),
         ["docs"] => docs::build(),
         ["docs", "--pages"] => docs::build_pages(),
         ["portability"] => suites::long(&["portability"]),
@@ -202,4 +216,9 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn build_and_test(name: &str) -> anyhow::Result<()> {
+    let binding = bindings::find(name)?;
+    report::of(|report| binding.steps(report))
 }

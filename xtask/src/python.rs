@@ -9,25 +9,40 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
+use tenure_servers::Server;
 
 use crate::{
+    jobs::{Harness, Job, Queues},
     report::Report,
     servers, setup,
     shell::{self, cargo, command, root, run, target},
 };
 
-/// Lints the package, and tests it with the library of a debug build.
-pub(crate) fn steps(report: &mut Report) {
+/// Where [`debug_package`] puts the package, in the target folder.
+const DEBUG_PACKAGE: &str = "python-package";
+
+/// Lints the package, and assembles it with the library of a debug build.
+pub(crate) fn build(report: &mut Report) {
     report.step("python: ruff and mypy", || {
         for tool in [&["ruff", "check"][..], &["ruff", "format", "--check"], &["mypy"]] {
             run(module(&setup::python()?).args(tool))?;
         }
         Ok(())
     });
-    report.step("python: pytest", || {
-        let mut python = module(&setup::python()?);
-        pytest(python.env("PYTHONPATH", debug_package()?), &debug_command()?)
+    report.step("python: the package and the command", || {
+        debug_package().and_then(|_| debug_command()).map(drop)
     });
+}
+
+pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
+    let job = Job::with_servers("tests: python", || {
+        let mut python = module(&setup::python()?);
+        python.env("PYTHONPATH", target().join(DEBUG_PACKAGE));
+        let postgres = prepare_pytest(&mut python, &target().join("debug/tenure"))?;
+        Ok((python, vec![postgres]))
+    });
+    queues.waiting.push(job.repeatable(Harness::Pytest, |_| true).limit(2_400));
+    Ok(())
 }
 
 /// Runs the tests of `fork` with their full number of forks.
@@ -87,7 +102,7 @@ fn debug_package() -> Result<PathBuf> {
         build.args(["--example", "nightly"]);
     }
     shell::run_build(&mut build)?;
-    let folder = emptied(target().join("python-package"))?;
+    let folder = emptied(target().join(DEBUG_PACKAGE))?;
     run(command("cp").arg("-R").arg(source().join("python/tenure")).arg(&folder))?;
     let library = format!("debug/{}tenure_python{}", consts::DLL_PREFIX, consts::DLL_SUFFIX);
     fs::copy(target().join(library), folder.join("tenure/_native.abi3.so"))?;
@@ -124,9 +139,16 @@ pub(crate) fn install_and_lock(
 }
 
 fn pytest(python: &mut Command, tenure: &Path) -> Result<()> {
-    let (_postgres, url) = servers::start("postgres")?;
+    let _postgres = prepare_pytest(python, tenure)?;
+    run(python)
+}
+
+/// Makes `python` run the tests, and returns the server that they need.
+fn prepare_pytest(python: &mut Command, tenure: &Path) -> Result<Server> {
+    let (postgres, url) = servers::start("postgres")?;
     python.env("TENURE_TEST_POSTGRES_URL", url).env("TENURE_TEST_COMMAND", tenure);
-    run(python.args(["pytest", "--quiet"]))
+    python.args(["pytest", "--quiet"]);
+    Ok(postgres)
 }
 
 fn debug_command() -> Result<PathBuf> {

@@ -1,10 +1,7 @@
 //! Runs steps, and lists their results and times.
 
 use std::{
-    fs, iter,
-    process::{Command, Stdio},
-    sync::{Mutex, mpsc},
-    thread,
+    process::Command,
     time::{Duration, Instant},
 };
 
@@ -23,6 +20,7 @@ pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
 #[derive(Default)]
 pub(crate) struct Report {
     steps: Vec<Step>,
+    flaky: Vec<String>,
 }
 
 impl Report {
@@ -47,22 +45,21 @@ impl Report {
         });
     }
 
-    /// Runs the jobs of all `queues` at the same time. Each queue has a number of lanes, and a lane
-    /// takes its queue's next job when it has finished one.
-    pub(crate) fn jobs(&mut self, queues: impl IntoIterator<Item = (usize, Vec<Job>)>) {
-        let queues = queues.into_iter().map(|(lanes, jobs)| (lanes, Mutex::new(jobs.into_iter())));
-        let queues: Vec<_> = queues.collect();
-        let (finished, steps) = mpsc::channel();
-        thread::scope(|scope| {
-            for queue in queues.iter().flat_map(|(lanes, queue)| iter::repeat_n(queue, *lanes)) {
-                let finished = finished.clone();
-                let next = || queue.lock().ok()?.next();
-                scope.spawn(move || {
-                    iter::from_fn(next).try_for_each(|job| finished.send(job.run()))
-                });
-            }
-        });
-        self.steps.extend(steps.try_iter());
+    /// Adds a step that has already run.
+    pub(crate) fn add(&mut self, step: Step) {
+        self.steps.push(step);
+    }
+
+    /// Records a test that passed only when it was repeated.
+    pub(crate) fn flaky(&mut self, name: &str, first_output: &str) {
+        self.flaky.push(format!("FLAKY {name}\n{}", indented(first_output.trim(), 4)));
+    }
+
+    /// Runs `steps`, and returns whether all of them passed.
+    pub(crate) fn passes(&mut self, steps: impl FnOnce(&mut Self)) -> bool {
+        let before = self.steps.len();
+        steps(self);
+        self.steps.iter().skip(before).all(|step| step.count.failed == 0)
     }
 
     /// Lists the steps; the last line counts what passed and what failed.
@@ -74,9 +71,10 @@ impl Report {
             let cpu = step.cpu.map(seconds).unwrap_or_default();
             println!("{outcome:>6} {:>9} {cpu:>9}  {}", seconds(step.took), step.name);
             if let Some(error) = &step.error {
-                println!("{:28}{error:#}", "");
+                print!("{}", indented(&format!("{error:#}"), 28));
             }
         }
+        self.flaky.iter().for_each(|test| print!("\n{test}"));
         let passed: u32 = self.steps.iter().map(|step| step.count.passed).sum();
         let failed: u32 = self.steps.iter().map(|step| step.count.failed).sum();
         println!("\n{passed} passed, {failed} failed");
@@ -95,47 +93,20 @@ impl Report {
     }
 }
 
-/// A command that runs beside others. Its output is shown when it has ended.
-pub(crate) struct Job {
-    pub(crate) name: String,
-    pub(crate) command: Command,
+fn indented(text: &str, width: usize) -> String {
+    text.lines().map(|line| format!("{:width$}{line}\n", "")).collect()
 }
 
-impl Job {
-    fn run(mut self) -> Step {
-        eprintln!("== started: {}", self.name);
-        let mut cpu = None;
-        let step = Step::run(&self.name, |count| {
-            let log = tempfile::NamedTempFile::new()?;
-            let command = self.command.stdin(Stdio::null());
-            command.stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
-            let mut child = command.spawn()?;
-            cpu = cpu_time::at_exit(&child);
-            let status = child.wait()?;
-            let output = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
-            println!("\n== {}\n{output}", self.name);
-            let as_one = Count { passed: status.success().into(), failed: 0 };
-            *count = Count::of_output(&output).unwrap_or(as_one);
-            shell::success(command, status)?;
-            if count.passed == 0 && !output.contains(" 0 filtered out") {
-                bail!("no test matches the job's filter");
-            }
-            Ok(())
-        });
-        Step { cpu, ..step }
-    }
-}
-
-struct Step {
+pub(crate) struct Step {
     name: String,
     took: Duration,
-    cpu: Option<Duration>,
-    count: Count,
-    error: Option<anyhow::Error>,
+    pub(crate) cpu: Option<Duration>,
+    pub(crate) count: Count,
+    pub(crate) error: Option<anyhow::Error>,
 }
 
 impl Step {
-    fn run(name: &str, step: impl FnOnce(&mut Count) -> Result<()>) -> Self {
+    pub(crate) fn run(name: &str, step: impl FnOnce(&mut Count) -> Result<()>) -> Self {
         let (started, mut count) = (now(), Count::default());
         let error = step(&mut count).err();
         count.failed = count.failed.max(error.is_some().into());
@@ -146,12 +117,12 @@ impl Step {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Count {
     pub(crate) passed: u32,
-    failed: u32,
+    pub(crate) failed: u32,
 }
 
 impl Count {
     /// Reads the total that [`Report::finish`] prints, or else adds up the summaries of tests.
-    fn of_output(output: &str) -> Option<Self> {
+    pub(crate) fn of_output(output: &str) -> Option<Self> {
         let total = output.lines().rev().find_map(|line| {
             let (passed, failed) = line.strip_suffix(" failed")?.split_once(" passed, ")?;
             Some(Self { passed: passed.parse().ok()?, failed: failed.parse().ok()? })
@@ -205,25 +176,6 @@ mod tests {
         let mut count = Count::default();
         count.add_summary("test result: something new");
         assert_eq!(count, Count { passed: 0, failed: 1 });
-    }
-
-    fn job(script: &str) -> Job {
-        let mut command = Command::new("sh");
-        command.args(["-c", script]);
-        Job { name: script.to_owned(), command }
-    }
-
-    #[test]
-    fn every_job_runs_and_is_counted() {
-        let mut report = Report::default();
-        let tests = "echo 'test result: ok. 3 passed; 0 failed;'";
-        let nested = format!("{tests}; echo '5 passed, 0 failed'");
-        report.jobs([(2, vec![job(tests), job("exit 1"), job(&nested)]), (1, vec![job("true")])]);
-        let mut counts: Vec<_> =
-            report.steps.iter().map(|step| (step.count.passed, step.count.failed)).collect();
-        counts.sort_unstable();
-        assert_eq!(counts, [(0, 1), (1, 0), (3, 0), (5, 0)]);
-        assert!(report.finish().is_err());
     }
 
     #[test]

@@ -3,16 +3,16 @@
 use anyhow::{Context as _, Result};
 
 use crate::{
-    behaviour, bench, c, chaos, check, ci, compat,
+    behaviour, bench, bindings, c, chaos, check, ci, compat,
     cross::{self, Compiler},
     crowd, determinism, dist, elections, examples, failover, firmware, fuzz, interop,
     languages::{dotnet, go},
-    model, package, portability, portable_command, python, readme,
+    model, ordinary_user, package, portability, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
     shell::{self, cargo, cargo_test},
-    sim, store_mutants, wasm, wine,
+    sim, store_mutants, timing, wine,
 };
 
 /// How long the randomised tests run.
@@ -60,11 +60,11 @@ Not run, because they need more than Rust or take longer:
 Each names what it is missing, and `cargo xtask setup PART` installs that.";
 
 /// Runs the tests that need only Rust. In `.ci/run`, they are those of the workspace build.
-pub(crate) fn quick() -> Result<()> {
+pub(crate) fn quick(strict: bool) -> Result<()> {
     if shell::is_build_shared() {
         return report::of(|report| {
             readme::steps(report);
-            ci::quick_steps(report);
+            ci::quick_steps(report, strict);
         });
     }
     let outcome = report::of(quick_steps);
@@ -76,13 +76,22 @@ fn quick_steps(report: &mut Report) {
     if cfg!(unix) {
         readme::steps(report);
     }
-    let mut tests = cargo_test(&ci::quick_selection(cfg!(windows)));
-    // Without servers, optimising these takes longer than it saves.
-    for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
-        tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
+    let tests = |args: &[&str]| {
+        let mut tests = cargo_test(&ci::quick_selection(cfg!(windows)));
+        // Without servers, optimising these takes longer than it saves.
+        for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
+            tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
+        }
+        tests.args(args);
+        tests
+    };
+    let mut untimed = tests(&["--", "--skip", behaviour::LOAD_CASE]);
+    untimed.args(timing::WITHOUT_SERVERS.map(|name| format!("--skip={name}")));
+    report.tests("tests: the core, the library and the command, without servers", &mut untimed);
+    if cfg!(unix) {
+        let mut timed = tests(&["--test=integration", "--", "--test-threads=1"]);
+        report.tests("tests: the kill-switch's timing", timed.args(timing::WITHOUT_SERVERS));
     }
-    tests.args(["--", "--skip", behaviour::LOAD_CASE]);
-    report.tests("tests: the core, the library and the command, without servers", &mut tests);
     sim::step(report, 1_000);
 }
 
@@ -97,16 +106,16 @@ pub(crate) fn part(name: &str) -> Result<()> {
             sim::step(report, NORMAL.seeds);
             protocol(report, NORMAL);
         }),
-        "c" => Box::new(|report| {
-            let crates = ["--package=tenure-c", "--package=tenure-c-client"];
-            report.tests("tests: the C libraries", &mut cargo_test(&crates));
-            c::steps(report, c::CALLS);
-        }),
-        "portable" => Box::new(portable_command::steps),
-        "dotnet" => Box::new(dotnet::steps),
-        "go" => Box::new(go::steps),
-        "python" => Box::new(python::steps),
-        "wasm" => Box::new(wasm::steps),
+        "c" | "portable" | "dotnet" | "go" | "python" | "wasm" => {
+            let binding = bindings::find(name)?;
+            Box::new(|report| {
+                if binding.name == "c" {
+                    let crates = ["--package=tenure-c", "--package=tenure-c-client"];
+                    report.tests("tests: the C libraries", &mut cargo_test(&crates));
+                }
+                binding.steps(report);
+            })
+        }
         "embedded" => Box::new(|report| {
             report.tests("tests: tenure-embassy", &mut cargo_test(&["--package=tenure-embassy"]));
             embedded(report);
@@ -128,17 +137,22 @@ pub(crate) fn part(name: &str) -> Result<()> {
 
 /// Runs every crate's tests, the bindings' tests and the lints. In `.ci/run`, it leaves out the
 /// tests that [`quick`] has run.
-pub(crate) fn ci() -> Result<()> {
+pub(crate) fn ci(args: &[&str]) -> Result<()> {
+    let options = ci::Options::parse(args)?;
     setup::require("ci")?;
-    report::of(|report| ci::steps(report, shell::is_build_shared(), NORMAL.seeds))
+    let quick_has_run = shell::is_build_shared() && options.is_whole_tier();
+    report::of(|report| ci::steps(report, options, quick_has_run, NORMAL.seeds))
 }
 
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
 const LONG: [(&str, Steps); 24] = [
-    ("quick", |report, _| quick_steps(report)),
-    ("ci", |report, length| ci::steps(report, false, length.seeds)),
+    ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
+    ("ci", |report, length| {
+        let options = ci::Options { strict: true, ..ci::Options::default() };
+        ci::steps(report, options, false, length.seeds);
+    }),
     ("features", |report, _| check::features(report)),
     ("protocol", protocol),
     ("servers", |report, _| {
@@ -181,9 +195,11 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
-    let has_own_setup = |name| ["failover", "dist", "portability", "dotnet", "go"].contains(name);
-    if names.iter().all(has_own_setup) {
-        names.iter().try_for_each(|name| setup::require(name))?;
+    let has_own_setup =
+        |name| ["ci", "failover", "dist", "portability", "dotnet", "go"].contains(name);
+    let needing_setup = names.iter().filter(|name| **name != "quick");
+    if needing_setup.clone().all(has_own_setup) {
+        needing_setup.clone().try_for_each(|name| setup::require(name))?;
     } else {
         setup::require("long")?;
     }

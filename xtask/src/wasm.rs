@@ -12,6 +12,7 @@ use tenure_servers::{etcd, redis};
 
 use crate::{
     cross::Compiler,
+    jobs::{Harness, Job, Queues, virtual_time},
     report::Report,
     setup,
     shell::{self, command, root, run, target},
@@ -61,26 +62,31 @@ pub(crate) const PAGE: &str = "site/index.html";
 pub(crate) fn site() -> Result<()> {
     package()?;
     page()?;
-    run(tests().arg("site.test.mjs"))?;
+    run(node_tests().arg("site.test.mjs"))?;
     println!("{}", target().join(PAGE).display());
     Ok(())
 }
 
-/// Builds the package, installs it from its tarball, and runs its tests.
-pub(crate) fn steps(report: &mut Report) {
+/// Builds the package and what its tests need, and installs it from its tarball.
+pub(crate) fn build(report: &mut Report) {
     lint(report);
     report.step("wasm: the npm package", package);
     report.step("wasm: the page", page);
     report.step("wasm: the command that contends with it", || shell::build(&["tenure"]));
     report.step("wasm: the recorded traces as JSON", traces);
-    let servers = (|| Ok((etcd::start(&[])?, redis::start(&[])?)))();
-    let (etcd, redis) = match servers {
-        Ok(servers) => servers,
-        Err(error) => return report.step("wasm: servers", || Err(error)),
-    };
-    let mut tests = tests();
-    tests.env("TENURE_ETCD", etcd.port().to_string()).env("TENURE_REDIS", redis.port().to_string());
-    report.tests("wasm: tests", tests.env("TENURE_PROGRAM", target().join("debug/tenure")));
+}
+
+pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
+    let job = Job::with_servers("tests: wasm", || {
+        let (etcd, redis, mut tests) = (etcd::start(&[])?, redis::start(&[])?, node_tests());
+        tests.env("TENURE_ETCD", etcd.port().to_string());
+        tests.env("TENURE_REDIS", redis.port().to_string());
+        tests.env("TENURE_PROGRAM", target().join("debug/tenure"));
+        Ok((tests, vec![etcd, redis]))
+    });
+    let uses_real_time = |test: &str| !virtual_time::in_javascript(&folder().join("tests"), test);
+    queues.waiting.push(job.repeatable(Harness::Node, uses_real_time).limit(2_400));
+    Ok(())
 }
 
 /// Writes the package's exports and types into `listings`.
@@ -107,7 +113,7 @@ pub(crate) fn lint(report: &mut Report) {
 }
 
 /// Runs the tests of the installed package that are named, or all.
-fn tests() -> Command {
+fn node_tests() -> Command {
     let mut tests = command("node");
     tests.current_dir(folder().join("tests")).args(["--expose-gc", "--test"]);
     tests.arg("--test-reporter=./summary.mjs");

@@ -1,54 +1,58 @@
 //! The core cases of the behaviour suite, through C and the client libraries that C programs have.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use tenure_servers::{Server, etcd, mariadb, redis};
 
 use super::{
-    parallel::{self, job},
+    parallel::{Test, passes, test},
     stores::{Address, Store},
     toolchain,
 };
-use crate::shell::{command, run};
+use crate::shell::command;
 
-pub(super) fn on_every_store() -> Result<()> {
-    let port = |server: &Server| server.port().to_string();
-    let (redis, mariadb, etcd) = (redis::start(&[])?, mariadb::start(&[])?, etcd::start(&[])?);
-    let (postgres, elections) = (Store::start(Address::Libpq)?, redis::start(&[])?);
-    let nodes = [redis::start(&[])?, redis::start(&[])?, redis::start(&[])?];
-    for (number, node) in (1..).zip(&nodes) {
-        seat(node, number)?;
-    }
+pub(super) fn on_every_store() -> Result<Vec<Test>> {
+    let on = |store, program: PathBuf, start: fn() -> Result<Vec<Server>>| {
+        test(format!("the sans-IO cases on {store}"), move || {
+            let servers = start()?;
+            run_cases(&program, servers.iter().map(|server| server.port().to_string()))
+        })
+    };
+    let hiredis = |defined| built("hiredis", &["hiredis"], defined);
     let queue = ["-DSTORE_WAITING=TENURE_WAITING_QUEUE", "-DSTORE_QUANTUM=1000000"];
-    let suites = [
-        ("Redis", built("hiredis", &["hiredis"], &[])?, vec![port(&redis)]),
-        (
-            "a quorum",
-            built("hiredis", &["hiredis"], &["-DNODES=3"])?,
-            nodes.iter().map(port).collect(),
-        ),
-        ("elections", built("hiredis", &["hiredis"], &["-DELECTION"])?, vec![port(&elections)]),
-        ("PostgreSQL", built("libpq", &["libpq"], &[])?, vec![postgres.address()]),
-        ("MariaDB", built("mariadb", &["libmariadb"], &[])?, vec![port(&mariadb)]),
-        ("etcd", built("etcd", &[], &queue)?, vec![port(&etcd)]),
-    ];
-    parallel::all(suites.map(|(store, program, addresses)| {
-        job(store, || run(command("timeout").arg("200").arg(program).args(addresses)))
-    }))
+    let libpq = built("libpq", &["libpq"], &[])?;
+    Ok(vec![
+        on("Redis", hiredis(&[])?, || Ok(vec![redis::start(&[])?])),
+        on("a quorum", hiredis(&["-DNODES=3"])?, || (1..=3).map(quorum_node).collect()),
+        on("an election", hiredis(&["-DELECTION"])?, || Ok(vec![redis::start(&[])?])),
+        on("MariaDB", built("mariadb", &["libmariadb"], &[])?, || Ok(vec![mariadb::start(&[])?])),
+        on("etcd", built("etcd", &[], &queue)?, || Ok(vec![etcd::start(&[])?])),
+        test("the sans-IO cases on PostgreSQL", move || {
+            let postgres = Store::start(Address::Libpq)?;
+            run_cases(&libpq, [postgres.address()])
+        }),
+    ])
 }
 
-pub(super) fn without_a_store() -> Result<()> {
+pub(super) fn without_a_store() -> Result<Test> {
     let libraries = toolchain::pkg_config(&["--libs", "tenure"])?;
     let options = [&toolchain::C[..], &toolchain::SANITISED].concat();
-    run(&mut command(toolchain::compiled("gcc", &options, "bindings-c/tests/rules.c", &libraries)?))
+    let program = toolchain::compiled("gcc", &options, "bindings-c/tests/rules.c", &libraries)?;
+    Ok(test("periods and time limits without I/O", move || run_cases(&program, [])))
 }
 
-/// Makes a server what a client in Rust makes it when it forms a quorum.
-fn seat(server: &Server, number: u8) -> Result<()> {
+fn run_cases(program: &Path, addresses: impl IntoIterator<Item = String>) -> Result<()> {
+    passes(command("timeout").arg("200").arg(program).args(addresses))
+}
+
+/// Starts a server, and marks it as a Rust client does when it forms a quorum.
+fn quorum_node(number: u8) -> Result<Server> {
+    let server = redis::start(&[])?;
     let (node, quorum) = (format!("{number:032x}"), format!("{:032x}", 9));
     let seat = ["HSET", "__tenure:1:quorum", "node", &node, "quorum", &quorum, "nodes", "3"];
-    redis::cli(server, &seat).map(drop)
+    redis::cli(&server, &seat)?;
+    Ok(server)
 }
 
 /// The cases with one of `bindings-c/tests/stores/`.

@@ -7,12 +7,12 @@ use tenure_servers::{redis, zookeeper};
 
 use super::{
     install::CLIENT,
-    parallel::{self, Job, job},
+    parallel::{self, Test, passes, test},
     toolchain::{C, CPP, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
 };
 use crate::{
     servers,
-    shell::{command, output, root, run},
+    shell::{command, output, root},
 };
 
 pub(super) const BEHAVIOUR: &str = "bindings-c/client/tests/behaviour.c";
@@ -23,9 +23,8 @@ const WRAPPER: &str = "bindings-c/client/tests/wrapper.cpp";
 const DAILY: &str = "bindings-c/client/examples/daily.c";
 const PROCESS: &str = "bindings-c/client/tests/process.c";
 
-/// Tests the shared library. The sanitisers see the C code, and the library's heap and leaks.
-pub(super) fn shared() -> Result<()> {
-    exports_only_its_header()?;
+/// Returns the shared library's tests. The sanitisers see the C code, and the library's heap and leaks.
+pub(super) fn shared() -> Result<Vec<Test>> {
     let libraries = pkg_config(&["--libs", "tenure", "tenure-client"])?;
     let sanitised = [&C[..], &SANITISED].concat();
     let behaviour = compiled("gcc", &sanitised, BEHAVIOUR, &libraries)?;
@@ -37,19 +36,20 @@ pub(super) fn shared() -> Result<()> {
     let admin = compiled("gcc", &sanitised, ADMIN, &libraries)?;
     let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
     let wrapper = compiled("g++", &cpp, WRAPPER, &libraries)?;
-    let mut jobs = without_a_server(&behaviour, &hostile, &completions);
+    let mut tests = without_a_server(&behaviour, &hostile, &completions);
     for (name, program) in
-        [("completions", &completions), ("administration", &admin), ("the C++ header", &wrapper)]
+        [("completions", completions), ("administration", admin), ("the C++ header", wrapper)]
     {
-        jobs.push(job(format!("{name} on redis"), move || {
+        tests.push(test(format!("{name} on redis"), move || {
             let (_server, url) = servers::start("redis")?;
-            test(program, &[&url])
+            run_program(&program, &[&url])
         }));
     }
-    jobs.push(job("the README's scheduled job", || runs_once_a_day(&daily)));
-    jobs.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
-    jobs.push(job("signals, fork and exit", || as_a_guest(&process)));
-    parallel::all(jobs)
+    tests.push(test("the README's scheduled job", move || runs_once_a_day(&daily)));
+    tests.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
+    tests.push(test("signals, fork and exit", move || as_a_guest(&process)));
+    tests.push(test("the client exports only its header", exports_only_its_header));
+    Ok(tests)
 }
 
 pub(super) fn linked_statically() -> Result<()> {
@@ -78,15 +78,12 @@ pub(super) fn on_more_stores() -> Result<()> {
 }
 
 /// Returns the tests that need only the file store.
-pub(super) fn without_a_server<'a>(
-    behaviour: &'a Path,
-    hostile: &'a Path,
-    completions: &'a Path,
-) -> Vec<Job<'a>> {
+pub(super) fn without_a_server(behaviour: &Path, hostile: &Path, completions: &Path) -> Vec<Test> {
+    let [behaviour, hostile, completions] = [behaviour, hostile, completions].map(Path::to_owned);
     vec![
-        job("hostile calls", || in_a_folder(hostile, &["8000"])),
-        job("the core cases on a folder", || in_a_folder(behaviour, &[])),
-        job("completions on a folder", || in_a_folder(completions, &[])),
+        test("hostile calls", move || in_a_folder(&hostile, &["8000"])),
+        test("the core cases on a folder", move || in_a_folder(&behaviour, &[])),
+        test("completions on a folder", move || in_a_folder(&completions, &[])),
     ]
 }
 
@@ -107,8 +104,9 @@ fn exports_only_its_header() -> Result<()> {
 }
 
 /// `variant` is a suffix of the URL's scheme, or its query.
-fn on_server<'a>(behaviour: &'a Path, server: &'a str, variant: &'a str) -> Job<'a> {
-    job(format!("the core cases on {server}{variant}"), move || {
+fn on_server(behaviour: &Path, server: &'static str, variant: &'static str) -> Test {
+    let behaviour = behaviour.to_owned();
+    test(format!("the core cases on {server}{variant}"), move || {
         let (_server, url) = if server == "zookeeper" {
             // Its default limit is below the longest grace period of the cases.
             let started = zookeeper::start(&["maxSessionTimeout=60000"])?;
@@ -122,7 +120,7 @@ fn on_server<'a>(behaviour: &'a Path, server: &'a str, variant: &'a str) -> Job<
         } else {
             url + variant
         };
-        test(behaviour, &[&url])
+        run_program(&behaviour, &[&url])
     })
 }
 
@@ -143,14 +141,14 @@ fn runs_once_a_day(daily: &Path) -> Result<()> {
 fn as_a_guest(process: &Path) -> Result<()> {
     let server = redis::start(&["--requirepass", "secret"])?;
     let url = |password| format!("redis://:{password}@127.0.0.1:{}", server.port());
-    test(process, &[&url("secret"), &url("hunter2")])
+    run_program(process, &[&url("secret"), &url("hunter2")])
 }
 
 fn in_a_folder(program: &Path, args: &[&str]) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    test(program, &[&[&*folder.path().to_string_lossy()], args].concat())
+    run_program(program, &[&[&*folder.path().to_string_lossy()], args].concat())
 }
 
-fn test(program: &Path, args: &[&str]) -> Result<()> {
-    run(command("timeout").args(["--signal=KILL", "300"]).arg(program).args(args))
+fn run_program(program: &Path, args: &[&str]) -> Result<()> {
+    passes(command("timeout").args(["--signal=KILL", "300"]).arg(program).args(args))
 }

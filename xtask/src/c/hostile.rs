@@ -1,6 +1,6 @@
 //! Calls at random, valid and hostile, with the library and the caller under ASAN.
 
-use std::env::consts::ARCH;
+use std::{env::consts::ARCH, path::PathBuf, process::Command};
 
 use anyhow::Result;
 
@@ -10,9 +10,21 @@ use super::{
 };
 use crate::shell::{command, root, run};
 
-/// So many sequences of calls. Each is a function of its number.
+/// Builds the program, and makes so many sequences of calls.
 pub(super) fn calls(sequences: u64) -> Result<()> {
-    let built = folder().with_file_name("c-sanitised");
+    build()?;
+    run(&mut program(sequences))
+}
+
+/// Returns the command that makes so many sequences of calls. Each is a function of its number.
+pub(super) fn program(sequences: u64) -> Command {
+    let mut program = command(build_folder().join("hostile"));
+    program.arg(sequences.to_string());
+    program
+}
+
+pub(super) fn build() -> Result<()> {
+    let built = build_folder();
     let target = format!("{ARCH}-unknown-linux-gnu");
     let mut build = SANS_IO.build(Profile::Release, "staticlib");
     // Sanitisers are unstable; a released compiler takes them only when told so.
@@ -24,6 +36,9 @@ pub(super) fn calls(sequences: u64) -> Result<()> {
     compile.args(["-std=c11", "-O2", "-Wall", "-Wextra", "-Werror", "-pedantic"]).args(SANITISED);
     compile.arg("-I").arg(root().join("bindings-c/include")).arg("bindings-c/tests/hostile.c");
     compile.arg(built.join(target).join("release/libtenure_c.a")).args(install::STATIC.split(' '));
-    run(compile.arg("-o").arg(&program))?;
-    run(command(program).arg(sequences.to_string()))
+    run(compile.arg("-o").arg(&program))
+}
+
+fn build_folder() -> PathBuf {
+    folder().with_file_name("c-sanitised")
 }

@@ -7,19 +7,23 @@
 use std::{
     io::{self, BufRead as _, BufReader},
     process::Command,
+    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
 
 use super::{
-    parallel::{Job, job},
+    parallel::{Test, test},
     stores::{Address, Store},
 };
-use crate::{report, shell::command};
+use crate::{report, shell};
 
 /// The TTL that every example sets.
 const TTL: Duration = Duration::from_secs(10);
+
+/// The test that puts an upper bound on real time.
+pub(super) const TIMED: &str = "stops in time without a server";
 
 /// An example, ready to run.
 pub(super) struct Program {
@@ -42,14 +46,18 @@ impl Program {
     }
 
     /// Returns its tests, each of which starts a server of its own.
-    pub(super) fn tests(&self) -> [Job<'_>; 3] {
+    pub(super) fn tests(self) -> [Test; 3] {
+        let program = Arc::new(self);
         [
             ("keeps its lease", Self::keeps_its_lease as fn(&Self, &Store) -> Result<()>),
             ("reports a loss", Self::reports_a_loss),
-            ("stops in time without a server", Self::stops_in_time),
+            (TIMED, Self::stops_in_time),
         ]
-        .map(|(name, test)| {
-            job(format!("{} {name}", self.name), move || test(self, &Store::start(self.address)?))
+        .map(|(name, body)| {
+            let program = Arc::clone(&program);
+            test(format!("{} {name}", program.name), move || {
+                body(&program, &Store::start(program.address)?)
+            })
         })
     }
 
@@ -86,12 +94,8 @@ impl Program {
     fn run(&self, store: &Store, work: Duration, disturb: impl Fn() -> Result<()>) -> Result<Run> {
         let (output, writer) = io::pipe()?;
         // The command is a temporary, so that its copies of `writer` are closed here.
-        let mut process = command("timeout")
-            .arg("120")
-            .arg(self.command.get_program())
-            .args(self.command.get_args())
+        let mut process = shell::under("timeout", &["120"], &self.command)
             .args([&store.address(), "lock", &work.as_secs().to_string()])
-            .envs(self.command.get_envs().filter_map(|(name, value)| Some((name, value?))))
             .stdout(writer.try_clone()?)
             .stderr(writer)
             .spawn()?;

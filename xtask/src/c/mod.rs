@@ -13,18 +13,20 @@ mod sanitisers;
 mod stores;
 mod toolchain;
 
-use std::{fs, path::Path, process::Command};
+use std::{path::Path, process::Command};
 
 use anyhow::{Result, bail, ensure};
 
 use self::{
     install::{CLIENT, Profile, SANS_IO},
-    life::Program,
+    life::{Program, TIMED},
+    parallel::Test,
     sanitisers::Sanitiser,
     stores::Address,
-    toolchain::{folder, prefix},
+    toolchain::{clean, folder, prefix},
 };
 use crate::{
+    jobs::{Harness, Job, Queues},
     report::{self, Report},
     shell::{command, output, run},
 };
@@ -32,15 +34,16 @@ use crate::{
 /// Sequences of hostile calls for every change.
 pub(crate) const CALLS: u64 = 100_000;
 
-/// Runs `cargo xtask c`.
+/// Runs `cargo xtask c PART`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     match *args {
-        [] => report::of(|report| steps(report, CALLS)),
         ["install", prefix, ref options @ ..] if !prefix.starts_with('-') => {
             install::with_options(Path::new(prefix), options)
         }
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
-        ["examples"] => report::of(|report| consumer_steps(report, Profile::Debug)),
+        ["examples"] => {
+            install_libraries(Profile::Debug).and_then(|()| parallel::all(consumer_tests()?))
+        }
         ["installed"] => report::of(|report| installed_steps(report, Profile::Release)),
         ["installed", "--debug"] => report::of(|report| installed_steps(report, Profile::Debug)),
         ["sanitisers"] => report::of(sanitiser_steps),
@@ -48,12 +51,32 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     }
 }
 
-/// The steps that CI runs.
-pub(crate) fn steps(report: &mut Report, calls: u64) {
-    consumer_steps(report, Profile::Release);
+pub(crate) fn build(report: &mut Report) {
+    report.step("c: the libraries, installed", || install_libraries(Profile::Release));
+    report.step("c: the examples and test programs", || all_tests().map(drop));
     report.step("c: without std nothing can panic", nothing_panics);
-    report.step(&format!("c: {calls} sequences of hostile calls"), || hostile::calls(calls));
-    report.step("c: the core cases on every store", behaviour::on_every_store);
+    report.step("c: the program that makes hostile calls", hostile::build);
+}
+
+pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
+    add_programs(queues, "c");
+    let name = format!("tests: c, {CALLS} sequences of hostile calls");
+    queues.background.push(Job::new(name, || Ok(hostile::program(CALLS))));
+    Ok(())
+}
+
+/// Adds the jobs of `cargo xtask programs BINDING`.
+pub(crate) fn add_programs(queues: &mut Queues, binding: &str) {
+    let job = Job::xtask(format!("programs {binding}"));
+    let mut timed = job.clone().select(["--test-threads=1", TIMED]);
+    timed.name += ": the kill-switch's timing";
+    queues.alone.push(timed);
+    queues.waiting.push(job.select(["--skip", TIMED]).repeatable(Harness::Libtest, |_| true));
+}
+
+/// Runs `cargo xtask programs c`.
+pub(crate) fn test_programs(args: &[&str]) -> Result<()> {
+    parallel::selected(all_tests()?, args)
 }
 
 /// The steps that need a build of their own.
@@ -63,21 +86,29 @@ pub(crate) fn long_steps(report: &mut Report, calls: u64) {
     sanitiser_steps(report);
 }
 
-/// Tests the examples and the client. `profile` is that of the sans-IO library.
-fn consumer_steps(report: &mut Report, profile: Profile) {
-    report.step("c: the libraries, installed", || {
-        clean()?;
-        SANS_IO.install(&prefix(), profile, &[])?;
-        install::client_of_the_tests(&prefix())
-    });
-    report.step("c: the examples, in each language and with each compiler", || {
-        let programs = [programs::sans_io()?, programs::client()?];
-        parallel::all(programs.iter().flatten().flat_map(Program::tests))?;
-        replication::of_the_example()?;
-        refusals::of_the_examples()
-    });
-    report.step("c: periods and time limits without I/O", behaviour::without_a_store);
-    report.step("c: the client's core cases, hostile calls, signals and fork", client::shared);
+/// `profile` is that of the sans-IO library.
+fn install_libraries(profile: Profile) -> Result<()> {
+    clean()?;
+    SANS_IO.install(&prefix(), profile, &[])?;
+    install::client_of_the_tests(&prefix())
+}
+
+/// Compiles the programs that are missing, and returns their tests.
+fn all_tests() -> Result<Vec<Test>> {
+    Ok(behaviour::on_every_store()?.into_iter().chain(consumer_tests()?).collect())
+}
+
+/// Like [`all_tests`], for the examples and the client.
+fn consumer_tests() -> Result<Vec<Test>> {
+    let mut tests = client::shared()?;
+    let examples = programs::sans_io()?.into_iter().chain(programs::client()?);
+    tests.extend(examples.flat_map(Program::tests));
+    tests.extend([
+        replication::of_the_example()?,
+        refusals::of_the_examples()?,
+        behaviour::without_a_store()?,
+    ]);
+    Ok(tests)
 }
 
 /// Tests what `cargo xtask c install` installs.
@@ -91,20 +122,13 @@ fn installed_steps(report: &mut Report, profile: Profile) {
 }
 
 /// Tests a `hold` example in another language as those in C are tested.
-pub(crate) fn test_example(name: &'static str, hold: Command) -> Result<()> {
-    parallel::all(Program::new(name, Address::RedisUrl, hold).tests())
+pub(crate) fn test_example(name: &'static str, hold: Command, args: &[&str]) -> Result<()> {
+    parallel::selected(Program::new(name, Address::RedisUrl, hold).tests(), args)
 }
 
 fn sanitiser_steps(report: &mut Report) {
     report.step("c: the client, built with ASan", || Sanitiser::Address.test());
     report.step("c: the client, built with TSan", || Sanitiser::Thread.test());
-}
-
-fn clean() -> Result<()> {
-    if folder().exists() {
-        fs::remove_dir_all(folder())?;
-    }
-    Ok(())
 }
 
 /// Firmware has nobody to tell of a panic. What the compiler cannot prove away calls the panic handler, which

@@ -1,31 +1,67 @@
-//! Runs tests at the same time, since they mostly wait.
+//! Runs the tests of programs in other languages, with libtest's arguments and output.
 
-use std::thread;
+use std::process::Command;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, bail, ensure};
+
+use crate::lanes;
+
+/// How many tests run at once. They mostly wait, but each has a program and a server.
+const LANES: usize = 6;
 
 /// A test and its name.
-pub(super) type Job<'a> = (String, Box<dyn FnOnce() -> Result<()> + Send + 'a>);
+pub(super) type Test = (String, Box<dyn FnOnce() -> Result<()> + Send>);
 
-pub(super) fn job<'a>(
+pub(super) fn test(
     name: impl Into<String>,
-    test: impl FnOnce() -> Result<()> + Send + 'a,
-) -> Job<'a> {
-    (name.into(), Box::new(test))
+    body: impl FnOnce() -> Result<()> + Send + 'static,
+) -> Test {
+    (name.into(), Box::new(body))
 }
 
-/// Runs every job on a thread of its own, and reports all failures.
-pub(super) fn all<'a>(jobs: impl IntoIterator<Item = Job<'a>>) -> Result<()> {
-    let failures: Vec<String> = thread::scope(|scope| {
-        let running: Vec<_> =
-            jobs.into_iter().map(|(name, test)| (name, scope.spawn(test))).collect();
-        let failures = running.into_iter().filter_map(|(name, thread)| {
-            let outcome = thread.join().map_err(|_| anyhow!("panicked")).flatten();
-            eprintln!("{name}: {}", if outcome.is_ok() { "ok" } else { "FAILED" });
-            outcome.err().map(|error| format!("{name}: {error:#}"))
-        });
-        failures.collect()
+/// Runs every test.
+pub(super) fn all(tests: impl IntoIterator<Item = Test>) -> Result<()> {
+    selected(tests, &[])
+}
+
+/// Runs the tests that `args` select, and reports all failures.
+pub(super) fn selected(tests: impl IntoIterator<Item = Test>, args: &[&str]) -> Result<()> {
+    let (mut tests, mut lanes): (Vec<_>, _) = (tests.into_iter().collect(), LANES);
+    match *args {
+        [] => {}
+        ["--exact", wanted] => tests.retain(|(name, _)| name == wanted),
+        ["--skip", text] => tests.retain(|(name, _)| !name.contains(text)),
+        ["--test-threads=1", text] => {
+            tests.retain(|(name, _)| name.contains(text));
+            lanes = 1;
+        }
+        _ => bail!("select tests with --exact NAME, --skip TEXT or --test-threads=1 TEXT"),
+    }
+    let total = tests.len();
+    let failures = lanes::map(lanes, tests, |(name, body)| {
+        let outcome = body();
+        println!("test {name} ... {}", if outcome.is_ok() { "ok" } else { "FAILED" });
+        outcome.err().map(|error| format!("\n---- {name} ----\n{error:#}\n"))
     });
-    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    let failures: Vec<_> = failures.into_iter().flatten().collect();
+    let failed = failures.len();
+    if failed > 0 {
+        println!("\nfailures:\n{}", failures.concat());
+    }
+    let result = if failed > 0 { "FAILED" } else { "ok" };
+    println!("test result: {result}. {} passed; {failed} failed;", total - failed);
+    ensure!(failed == 0, "{failed} of {total} tests failed");
     Ok(())
+}
+
+/// Runs a test program. If it fails, its standard error becomes the test's.
+pub(super) fn passes(program: &mut Command) -> Result<()> {
+    let ended = program.output()?;
+    print!("{}", String::from_utf8_lossy(&ended.stdout));
+    let errors = String::from_utf8_lossy(&ended.stderr);
+    match ended.status.code() {
+        Some(0) => Ok(()),
+        Some(1) => bail!("{errors}"),
+        _ => bail!("ended with {}: {errors}", ended.status),
+    }
 }

@@ -6,29 +6,33 @@ use anyhow::{Result, ensure};
 use tenure_servers::redis;
 
 use super::{
+    parallel::{Test, test},
     programs::{HOLD, POSTGRES, REDIS},
     toolchain::{C, compiled, pkg_config},
 };
 use crate::shell::command;
 
-pub(super) fn of_the_examples() -> Result<()> {
+pub(super) fn of_the_examples() -> Result<Test> {
     let libraries = pkg_config(&["--libs", "tenure", "tenure-client", "libpq"])?;
-    let example = compiled("gcc", &C, REDIS, &libraries)?;
+    let compile = |source| compiled("gcc", &C, source, &libraries);
+    let (sans_io, client, libpq) = (compile(REDIS)?, compile(HOLD)?, compile(POSTGRES)?);
+    Ok(test("the examples' refusals", move || check(&sans_io, &client, &libpq)))
+}
+
+fn check(sans_io: &Path, client: &Path, libpq: &Path) -> Result<()> {
     let server = redis::start(&[])?;
-    refuses(&example, &format!("{}?db=3", server.port()), "usage")?;
+    refuses(sans_io, &format!("{}?db=3", server.port()), "usage")?;
     redis::cli(&server, &["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"])?;
-    refuses(&example, &server.port().to_string(), "allkeys-lru")?;
+    refuses(sans_io, &server.port().to_string(), "allkeys-lru")?;
     let guarded = redis::start(&["--requirepass", "secret"])?;
-    refuses(&example, &guarded.port().to_string(), "NOAUTH")?;
+    refuses(sans_io, &guarded.port().to_string(), "NOAUTH")?;
 
-    let example = compiled("gcc", &C, HOLD, &libraries)?;
-    refuses(&example, &format!("redis://127.0.0.1:{}", server.port()), "allkeys-lru")?;
-    refuses(&example, &format!("redis://127.0.0.1:{}", guarded.port()), "password")?;
-    refuses(&example, &format!("redis://:hunter2@127.0.0.1:{}", guarded.port()), "WRONGPASS")?;
+    refuses(client, &format!("redis://127.0.0.1:{}", server.port()), "allkeys-lru")?;
+    refuses(client, &format!("redis://127.0.0.1:{}", guarded.port()), "password")?;
+    refuses(client, &format!("redis://:hunter2@127.0.0.1:{}", guarded.port()), "WRONGPASS")?;
 
-    let example = compiled("gcc", &C, POSTGRES, &libraries)?;
     for address in ["postgres://app:hunter%zz@127.0.0.1", "password=one hunter"] {
-        refuses(&example, address, "cannot connect")?;
+        refuses(libpq, address, "cannot connect")?;
     }
     Ok(())
 }

@@ -1,11 +1,12 @@
 //! The libpq example on a primary whose synchronous standby is away.
 
-use std::{process::Stdio, thread::sleep, time::Duration};
+use std::{path::Path, process::Stdio, thread::sleep, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 use tenure_servers::postgres;
 
 use super::{
+    parallel::{Test, test},
     programs::POSTGRES,
     toolchain::{C, compiled, pkg_config},
 };
@@ -16,8 +17,12 @@ const CANCEL: &str = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid) AND q
                       FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
 /// Checks that the example works only on a grant that the standby has.
-pub(super) fn of_the_example() -> Result<()> {
+pub(super) fn of_the_example() -> Result<Test> {
     let example = compiled("gcc", &C, POSTGRES, &pkg_config(&["--libs", "tenure", "libpq"])?)?;
+    Ok(test("libpq waits for the standby", move || waits_for_the_standby(&example)))
+}
+
+fn waits_for_the_standby(example: &Path) -> Result<()> {
     let primary = postgres::start(&[("synchronous_standby_names", "*")])?;
     let mut standby = postgres::standby_of(&primary)?;
     standby.kill();

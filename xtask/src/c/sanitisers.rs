@@ -11,7 +11,7 @@ use super::{
     client::{self, BEHAVIOUR, COMPLETIONS, HOSTILE},
     install::{CLIENT, STATIC},
     parallel,
-    toolchain::{C, SANITISED, compiled, folder},
+    toolchain::{C, SANITISED, clean, compiled, folder},
 };
 use crate::{
     oldest_rust,
@@ -27,7 +27,7 @@ pub(super) enum Sanitiser {
 
 impl Sanitiser {
     pub(super) fn test(self) -> Result<()> {
-        fs::create_dir_all(folder())?;
+        clean()?;
         let archive = self.build()?;
         let header = CLIENT.header();
         let include = header.parent().context("the header has no folder")?;

@@ -17,18 +17,30 @@ pub(super) fn folder() -> PathBuf {
     target().join("c")
 }
 
+/// Empties [`folder`], so that every program is compiled again.
+pub(super) fn clean() -> Result<()> {
+    if folder().exists() {
+        fs::remove_dir_all(folder())?;
+    }
+    Ok(fs::create_dir_all(folder())?)
+}
+
 pub(super) fn prefix() -> PathBuf {
     folder().join("prefix")
 }
 
-/// Compiles and links a program, and returns its path.
+/// Returns the path of a program, which it first compiles and links unless [`folder`] already has it.
 pub(super) fn compiled(
     compiler: &str,
     options: &[&str],
     source: &str,
     libraries: &str,
 ) -> Result<PathBuf> {
-    let program = folder().join(format!("program-{}", fs::read_dir(folder())?.count()));
+    let recipe = sha1_smol::Sha1::from(format!("{compiler} {options:?} {source} {libraries}"));
+    let program = folder().join(format!("program-{}", recipe.digest()));
+    if program.exists() {
+        return Ok(program);
+    }
     let mut compile = command(compiler);
     compile.args(options).arg(source).arg("-xnone").arg("-o").arg(&program);
     run(compile.args(libraries.split_whitespace()))?;

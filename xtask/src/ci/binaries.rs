@@ -19,6 +19,7 @@ const OTHER_PLATFORMS: [&str; 3] = [
 ];
 
 /// One test binary.
+#[derive(Clone)]
 pub(super) struct Binary {
     pub(super) package: String,
     pub(super) target: String,
@@ -97,6 +98,16 @@ fn packages() -> Result<Vec<Package>> {
     Ok(serde_json::from_str::<Metadata>(&metadata)?.packages)
 }
 
+impl Binary {
+    /// Returns the files that it was compiled from.
+    pub(super) fn sources(&self) -> Result<Vec<PathBuf>> {
+        // The compiler's dependency file has a line `FILE:` for each source.
+        let sources = fs::read_to_string(self.executable.with_extension("d"))?;
+        let sources = sources.lines().filter_map(|line| line.strip_suffix(':'));
+        Ok(sources.filter_map(|file| root().join(file).canonicalize().ok()).collect())
+    }
+}
+
 impl Target {
     fn is_integration(&self) -> bool {
         self.kind == ["test"]
@@ -107,10 +118,7 @@ impl Target {
 fn check_coverage(binaries: &[Binary], packages: &[Package]) -> Result<()> {
     let mut compiled = HashSet::new();
     for binary in binaries {
-        // The compiler's dependency file has a line `FILE:` for each source.
-        let sources = fs::read_to_string(binary.executable.with_extension("d"))?;
-        let sources = sources.lines().filter_map(|line| line.strip_suffix(':'));
-        compiled.extend(sources.filter_map(|file| root().join(file).canonicalize().ok()));
+        compiled.extend(binary.sources()?);
     }
     let mut missing = Vec::new();
     let is_for_linux = |name: &String| !OTHER_PLATFORMS.iter().any(|path| name.starts_with(path));

@@ -1,17 +1,21 @@
 //! The CI tier: one build of the workspace, and then its tests and all other checks as jobs.
-//!
-//! Test binaries are run directly, so that none waits for cargo's lock while the linter holds it.
 
 mod binaries;
+mod options;
+mod rust_tests;
+mod schedule;
 
-use std::env;
+use std::{fs, path::PathBuf};
+
+use anyhow::{Result, ensure};
 
 use self::binaries::Binary;
+pub(crate) use self::options::Options;
 use crate::{
-    behaviour::LOAD_CASE,
-    report::{Job, Report},
-    setup,
-    shell::{self, SHARED_BUILD, WORKSPACE, cargo_test, command},
+    bindings, check,
+    jobs::{self, Job, Queues, flaky},
+    report::Report,
+    shell::{WORKSPACE, cargo_test},
 };
 
 /// The packages whose tests need no server.
@@ -36,51 +40,54 @@ pub(crate) fn quick_selection(windows: bool) -> Vec<String> {
     packages.chain(["--no-default-features".into(), features.into()]).collect()
 }
 
-/// How many jobs run at once, and how many tests in each. They mostly wait for servers and TTLs.
-const LANES: usize = 3;
-const TEST_THREADS: &str = "--test-threads=4";
-
-/// The seconds after which a test binary that hangs is stopped.
-const LIMIT: &str = "2400";
-
 /// Builds the workspace, and runs the tests of [`QUICK_PACKAGES`].
-pub(crate) fn quick_steps(report: &mut Report) {
-    let binaries = build(report);
-    let jobs = binaries.iter().filter(|binary| is_quick(binary)).map(test_job).collect();
-    report.jobs([(LANES, jobs)]);
+pub(crate) fn quick_steps(report: &mut Report, strict: bool) {
+    let Some(binaries) = build(report) else { return };
+    let mut queues = Queues::default();
+    binaries
+        .iter()
+        .filter(|binary| is_quick(binary))
+        .for_each(|binary| rust_tests::add(&mut queues, binary));
+    remove_logs();
+    let finished = schedule::run(report, queues, &[], Options::default());
+    let timed_out = flaky::report(report, finished, if strict { 0 } else { flaky::LIMIT });
+    if timed_out > 0 {
+        report.step("record the timeouts", || {
+            Ok(fs::write(quick_timeouts(), timed_out.to_string())?)
+        });
+    }
 }
 
-/// Builds the workspace, and runs every test and check. `quick_has_run` leaves out what
-/// [`quick_steps`] runs.
-pub(crate) fn steps(report: &mut Report, quick_has_run: bool, seeds: u32) {
-    let mut binaries = build(report);
-    if binaries.is_empty() {
+/// Builds the workspace, and runs the tests and checks that `options` select. `quick_has_run` continues
+/// the run that [`quick_steps`] began.
+pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bool, seeds: u32) {
+    if options.is_whole_tier() && !report.passes(check::quick_steps) {
         return;
     }
-    binaries.retain(|binary| !(quick_has_run && is_quick(binary)));
-    let simulations: Vec<_> = binaries.extract_if(.., |binary| only_computes(binary)).collect();
-    // The longest come first.
-    binaries.sort_by_key(|binary| (!is_behaviour_suite(binary), !binary.is_integration));
-    let mut tests = binaries.iter().map(test_job);
-    let mut jobs: Vec<_> = tests.next().into_iter().collect();
-    jobs.push(doc_tests());
-    jobs.extend(
-        ["wasm --docs", "c", "test python", "test portable", "test dotnet", "test go"].map(xtask),
-    );
-    jobs.extend(binaries.iter().filter_map(on_mysql));
-    jobs.extend(tests);
-
-    // These never wait and depend on no timing, so they take the time that the tests leave.
-    let (seeds, sharing_seeds) = (format!("sim --seeds {seeds}"), seeds / 50);
-    let computing = ["check --ci", &seeds, &format!("sim-sharing --seeds {sharing_seeds}")];
-    let computing = computing.map(xtask).into_iter().chain(simulations.iter().map(test_job));
-    report.jobs([(LANES, jobs), (1, computing.map(at_lowest_priority).collect())]);
+    let Some(mut binaries) = build(report) else { return };
+    if quick_has_run {
+        binaries.retain(|binary| !is_quick(binary));
+    } else {
+        remove_logs();
+    }
+    let is_selected = |name| options.filter.is_none_or(|filter| filter == name);
+    let bindings: Vec<_> =
+        bindings::ALL.iter().filter(|binding| is_selected(binding.name)).collect();
+    let mut queues = if options.is_whole_tier() { checks(seeds) } else { Queues::default() };
+    if options.filter.is_none() || bindings.is_empty() {
+        report.step("select the Rust tests", || select(&mut queues, &binaries, options.filter));
+    }
+    let finished = schedule::run(report, queues, &bindings, options);
+    let used = fs::read_to_string(quick_timeouts()).ok().and_then(|text| text.parse().ok());
+    let allowed = flaky::LIMIT.saturating_sub(used.unwrap_or(0));
+    flaky::report(report, finished, if options.strict { 0 } else { allowed });
 }
 
-fn build(report: &mut Report) -> Vec<Binary> {
-    let mut built = Vec::new();
+fn build(report: &mut Report) -> Option<Vec<Binary>> {
+    let mut built = None;
     report.step("build: the workspace and its tests", || {
-        built = binaries::build()?;
+        // The longest come first.
+        built.insert(binaries::build()?).sort_by_key(|binary| !binary.is_integration);
         Ok(())
     });
     built
@@ -90,61 +97,36 @@ fn is_quick(binary: &Binary) -> bool {
     QUICK_PACKAGES.contains(&&*binary.package)
 }
 
-fn only_computes(binary: &Binary) -> bool {
-    ["tenure-sim", "tenure-sim-sharing", "tenure-model"].contains(&&*binary.package)
-}
-
-fn is_behaviour_suite(binary: &Binary) -> bool {
-    binary.package == "tenure-catalogue"
-}
-
-fn test_job(binary: &Binary) -> Job {
-    let mut command = command("timeout");
-    command.args(["--kill-after=9", LIMIT]).arg(&binary.executable).current_dir(&binary.folder);
-    if is_behaviour_suite(binary) {
-        // It sets its own number of threads.
-        command.args(["--skip", LOAD_CASE]);
-    } else {
-        command.arg(TEST_THREADS);
+fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Result<()> {
+    for binary in binaries {
+        match filter {
+            Some(text) if text != binary.package => rust_tests::add_matching(queues, binary, text)?,
+            _ => rust_tests::add(queues, binary),
+        }
     }
-    command.env("TENURE_PYTHON", setup::python_program());
-    let target = if binary.is_integration { &binary.target } else { "unit tests" };
-    Job { name: format!("tests: {}, {target}", binary.package), command }
+    ensure!(
+        !queues.is_empty(),
+        "no binding, package or test matches `{}`",
+        filter.unwrap_or_default()
+    );
+    Ok(())
 }
 
-/// Returns the job that repeats a binary's tests for MariaDB on MySQL, if it has any.
-fn on_mysql(binary: &Binary) -> Option<Job> {
-    let Job { name, mut command } = test_job(binary);
-    if is_behaviour_suite(binary) {
-        command.env("TENURE_TEST_FEATURE", setup::MYSQL.store);
-    } else if binary.package == "tenure-mysql" && binary.is_integration {
-        command.arg("both_servers");
-    } else {
-        return None;
-    }
-    command.env(setup::MYSQL.selector, setup::MYSQL.folder());
-    Some(Job { name: format!("{name}, on {}", setup::MYSQL.name), command })
+/// Returns the jobs that belong to no test binary or binding.
+fn checks(seeds: u32) -> Queues {
+    let (sim, sharing) =
+        (format!("sim --seeds {seeds}"), format!("sim-sharing --seeds {}", seeds / 50));
+    let background = ["check --ci", &sim, &sharing, "docs --pages"].map(Job::xtask).into();
+    // rustdoc compiles these while it runs them.
+    let doc_tests = Job::new("tests: the documentation", || Ok(cargo_test(&WORKSPACE)));
+    Queues { background, alone: vec![doc_tests.select(["--doc"])], ..Queues::default() }
 }
 
-fn doc_tests() -> Job {
-    let mut command = cargo_test(&WORKSPACE);
-    command.arg("--doc");
-    Job { name: "tests: the documentation".into(), command }
+fn remove_logs() {
+    let _first_run = fs::remove_dir_all(jobs::logs());
 }
 
-/// Returns the job of `cargo xtask ARGS`.
-fn xtask(args: &str) -> Job {
-    let mut command = command(env::current_exe().unwrap_or_default());
-    command.args(args.split(' ')).env(SHARED_BUILD, shell::ALREADY_BUILT);
-    Job { name: format!("xtask {args}"), command }
-}
-
-fn at_lowest_priority(Job { name, command: inner }: Job) -> Job {
-    let mut command = command("nice");
-    command.args(["-n", "19"]).arg(inner.get_program()).args(inner.get_args());
-    command.envs(inner.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    if let Some(folder) = inner.get_current_dir() {
-        command.current_dir(folder);
-    }
-    Job { name, command }
+/// The file that says how many of the quick tests timed out. They count towards the run's limit.
+fn quick_timeouts() -> PathBuf {
+    jobs::logs().join("quick-timeouts")
 }

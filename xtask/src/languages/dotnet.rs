@@ -13,6 +13,7 @@ use super::{newcomer, workplace::Workplace};
 use crate::{
     c::{self, install},
     dist::licences,
+    jobs::{Harness, Job, Queues},
     report::Report,
     setup,
     shell::{root, run, target},
@@ -21,12 +22,21 @@ use crate::{
 const SOURCE: &str = "bindings-dotnet";
 const PLACE: Workplace = Workplace("dotnet");
 
-/// The steps that CI runs.
-pub(crate) fn steps(report: &mut Report) {
+pub(crate) fn build(report: &mut Report) {
     report.step("dotnet: the C client and the command", || PLACE.prepare());
     report.step("dotnet: the build, with the analysers", || run(&mut of_the_solution("build")?));
-    report.step("dotnet: tests", || run(&mut built("Tenure.Tests")?));
-    report.step("dotnet: the example", || c::test_example(".NET", built("Hold")?));
+}
+
+pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
+    let job = Job::new("tests: dotnet", || built("Tenure.Tests"));
+    queues.waiting.push(job.repeatable(Harness::Libtest, |_| true));
+    c::add_programs(queues, "dotnet");
+    Ok(())
+}
+
+/// Runs `cargo xtask programs dotnet`.
+pub(crate) fn test_example(args: &[&str]) -> Result<()> {
+    c::test_example(".NET", built("Hold")?, args)
 }
 
 /// Writes both packages to `target/nuget`. The `options` are those of `cargo xtask c install`.

@@ -1,12 +1,13 @@
 //! The Go module.
 
-use std::{fs, process::Command};
+use std::{fs, path::Path, process::Command};
 
 use anyhow::{Result, ensure};
 
 use super::{newcomer, workplace::Workplace};
 use crate::{
     c,
+    jobs::{Harness, Job, Queues},
     report::Report,
     setup,
     shell::{output, root, run},
@@ -15,8 +16,7 @@ use crate::{
 const SOURCE: &str = "bindings-go";
 const PLACE: Workplace = Workplace("go");
 
-/// The steps that CI runs.
-pub(crate) fn steps(report: &mut Report) {
+pub(crate) fn build(report: &mut Report) {
     report.step("go: the C client and the command", || PLACE.prepare());
     report.step("go: gofmt and go vet", || {
         let unformatted = output(tool("gofmt")?.args(["-l", "."]))?;
@@ -24,14 +24,36 @@ pub(crate) fn steps(report: &mut Report) {
         // With the tests' flag, so that both use one build of the standard library.
         run(tool("go")?.args(["vet", "-race", "./..."]))
     });
-    report.step("go: tests, with the race detector", || {
-        run(tool("go")?.args(["test", "-race", "-count=1", "-timeout=20m", "./..."]))
+    report.step("go: the tests and the example, with the race detector", || {
+        let tested =
+            ["list", "-f={{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./..."];
+        let tested = output(tool("go")?.args(tested))?;
+        ensure!(
+            tested.trim() == "tenure",
+            "only one package's tests are run, not those of {tested}"
+        );
+        run(tool("go")?.args(["test", "-race", "-c", "-o"]).arg(PLACE.path("tests")))?;
+        run(tool("go")?
+            .args(["build", "-race", "-o"])
+            .arg(PLACE.path("hold"))
+            .arg("./examples/hold"))
     });
-    report.step("go: the example", || {
-        let hold = PLACE.path("hold");
-        run(tool("go")?.args(["build", "-race", "-o"]).arg(&hold).arg("./examples/hold"))?;
-        c::test_example("Go", PLACE.command(hold))
+}
+
+pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
+    let job = Job::new("tests: go", || {
+        let mut tests = in_module(&PLACE.path("tests"));
+        tests.args(["-test.timeout=19m", "-test.paniconexit0"]);
+        Ok(tests)
     });
+    queues.waiting.push(job.repeatable(Harness::Go, |_| true));
+    c::add_programs(queues, "go");
+    Ok(())
+}
+
+/// Runs `cargo xtask programs go`.
+pub(crate) fn test_example(args: &[&str]) -> Result<()> {
+    c::test_example("Go", PLACE.command(PLACE.path("hold")), args)
 }
 
 /// Follows the README in a new module outside the checkout.
@@ -51,9 +73,13 @@ pub(crate) fn install_step(report: &mut Report) {
 
 /// Returns a program of the toolchain, in the module's folder and without access to the network.
 fn tool(name: &str) -> Result<Command> {
-    let mut tool = PLACE.command(setup::GO.program()?.with_file_name(name));
+    Ok(in_module(&setup::GO.program()?.with_file_name(name)))
+}
+
+fn in_module(program: &Path) -> Command {
+    let mut tool = PLACE.command(program);
     tool.current_dir(root().join(SOURCE)).env("GOCACHE", PLACE.path("cache"));
     tool.envs([("CC", "gcc"), ("CGO_ENABLED", "1"), ("GOFLAGS", "-buildvcs=false")]);
     tool.envs([("GOPROXY", "off"), ("GOTOOLCHAIN", "local")]).env_remove("GOROOT");
-    Ok(tool)
+    tool
 }

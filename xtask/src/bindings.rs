@@ -1,0 +1,53 @@
+//! The suites that need a build of their own: the bindings, and the command as macOS gets it.
+
+use anyhow::{Context as _, Result};
+
+use crate::{
+    c,
+    jobs::Queues,
+    languages::{dotnet, go},
+    portable_command, python,
+    report::Report,
+    wasm,
+};
+
+/// A suite in two halves, so that CI can run them at different priorities.
+pub(crate) struct Binding {
+    pub(crate) name: &'static str,
+    /// Compiles and lints.
+    pub(crate) build: fn(&mut Report),
+    /// Adds the jobs that test what was built.
+    pub(crate) tests: fn(&mut Queues) -> Result<()>,
+}
+
+/// The slowest come first.
+pub(crate) const ALL: &[Binding] = &[
+    Binding { name: "wasm", build: wasm::build, tests: wasm::tests },
+    Binding { name: "python", build: python::build, tests: python::tests },
+    Binding { name: "c", build: c::build, tests: c::tests },
+    Binding { name: "portable", build: portable_command::build, tests: portable_command::tests },
+    Binding { name: "dotnet", build: dotnet::build, tests: dotnet::tests },
+    Binding { name: "go", build: go::build, tests: go::tests },
+];
+
+pub(crate) fn find(name: &str) -> Result<&'static Binding> {
+    ALL.iter()
+        .find(|binding| binding.name == name)
+        .with_context(|| format!("unknown binding `{name}`"))
+}
+
+impl Binding {
+    /// Builds it, and runs its jobs one after another.
+    pub(crate) fn steps(&self, report: &mut Report) {
+        (self.build)(report);
+        let mut queues = Queues::default();
+        self.add_tests(report, &mut queues);
+        queues.into_jobs().into_iter().for_each(|job| report.add(job.run().step));
+    }
+
+    pub(crate) fn add_tests(&self, report: &mut Report, queues: &mut Queues) {
+        if let Err(error) = (self.tests)(queues) {
+            report.step(&format!("{}: the list of tests", self.name), || Err(error));
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The arguments of `cargo xtask ci`.
+
+use std::num::NonZeroUsize;
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options<'a> {
+    /// A test that timed out is not repeated.
+    pub(crate) strict: bool,
+    /// How often each test runs.
+    pub(crate) repeat: Option<usize>,
+    /// How many of those runs are concurrent.
+    pub(crate) copies: Option<usize>,
+    /// A binding, a package, or a part of a Rust test's name.
+    pub(crate) filter: Option<&'a str>,
+}
+
+impl<'a> Options<'a> {
+    pub(crate) fn parse(args: &[&'a str]) -> Result<Self> {
+        let (mut options, mut args) = (Self::default(), args.iter().copied());
+        while let Some(arg) = args.next() {
+            let mut number = || {
+                let number = args.next().and_then(|text| text.parse().ok()).map(NonZeroUsize::get);
+                number.with_context(|| format!("{arg} needs a number above 0"))
+            };
+            match arg {
+                "--strict" => options.strict = true,
+                "--repeat" => options.repeat = Some(number()?),
+                "--copies" => options.copies = Some(number()?),
+                _ if !arg.starts_with('-') && options.filter.is_none() => {
+                    options.filter = Some(arg)
+                }
+                _ => bail!(
+                    "unexpected `{arg}`; the usage is ci [--strict] [--repeat N [--copies N]] [FILTER]"
+                ),
+            }
+        }
+        ensure!(options.copies.is_none() || options.repeat.is_some(), "--copies needs --repeat");
+        options.strict |= options.repeat.is_some();
+        Ok(options)
+    }
+
+    /// Returns whether the lints, the simulators and the documentation's tests run too.
+    pub(crate) const fn is_whole_tier(self) -> bool {
+        self.filter.is_none() && self.repeat.is_none()
+    }
+}

@@ -1,0 +1,31 @@
+//! Jobs, sorted by what may run beside them.
+
+use super::job::Job;
+
+#[derive(Default)]
+pub(crate) struct Queues {
+    /// Tests that fill the machine by themselves. Only background jobs run beside one.
+    pub(crate) heavy: Vec<Job>,
+    /// Tests that mostly wait for servers and TTLs.
+    pub(crate) waiting: Vec<Job>,
+    /// Jobs that only compute and depend on no timing.
+    pub(crate) background: Vec<Job>,
+    /// Jobs beside which nothing runs.
+    pub(crate) alone: Vec<Job>,
+}
+
+impl Queues {
+    /// Adds a job with libtest's arguments, of which each of the tests `alone` becomes a job of its own.
+    pub(crate) fn split(&mut self, job: Job, alone: &[&str]) {
+        self.alone.extend(alone.iter().map(|test| job.only(test)));
+        self.waiting.push(job.select(alone.iter().flat_map(|test| ["--skip", test])));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        [&self.heavy, &self.waiting, &self.background, &self.alone].into_iter().all(Vec::is_empty)
+    }
+
+    pub(crate) fn into_jobs(self) -> Vec<Job> {
+        [self.heavy, self.waiting, self.background, self.alone].concat()
+    }
+}
