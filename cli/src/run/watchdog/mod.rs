@@ -58,6 +58,9 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     let terminal = Terminal::of(getpgrp()).map(Arc::new);
     setpgid(Pid::from_raw(0), Pid::from_raw(0)).map_err(Failure::system)?;
     let job = Job::new(&held).map_err(Failure::system)?;
+    held.extend(job.private_descriptor());
+    // This waits for another process, so it comes before there is a job to stop.
+    let witness = terminal.as_ref().and_then(|_| Witness::start(&held));
 
     let mut parent = Parent::new(control);
     // The command starts after the limits are known, and not at all if `tenure run` is gone.
@@ -66,6 +69,7 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     let child = match command::spawn(&args.command, &job, terminal.clone(), mask) {
         Ok(child) => child,
         Err(failure) => {
+            witness.map(Witness::dismiss);
             job.dismiss();
             parent.tell_leader(None);
             parent.tell(Note::Done);
@@ -73,10 +77,11 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         }
     };
     let leader = Pid::from_raw(child.id().cast_signed());
+    if let Some(witness) = &witness {
+        witness.join(leader);
+    }
     parent.tell_leader(Some(leader));
     quiet_standard_streams();
-    held.extend(job.private_descriptor());
-    let witness = terminal.as_ref().and_then(|_| Witness::start(leader, &held));
     let mut watched = Watched {
         job,
         child,

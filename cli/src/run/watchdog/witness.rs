@@ -19,7 +19,10 @@ use nix::{
 };
 
 use crate::{
-    run::signals::{TERMINATING, is_pending},
+    run::{
+        quiet_standard_streams,
+        signals::{TERMINATING, is_pending},
+    },
     variables,
 };
 
@@ -37,11 +40,13 @@ pub(super) struct Witness {
 }
 
 impl Witness {
-    /// Starts one if the job is scheduled and the resource limits allow it. It closes its copies of
-    /// the descriptors `held`, because the job can stop it.
-    pub(super) fn start(group: Pid, held: &[RawFd]) -> Option<Self> {
+    /// Starts one if the job is scheduled and the resource limits allow it, and waits until it has
+    /// closed its copies of the descriptors `held`. If the job stopped it before that, those copies
+    /// would hide the watchdog's death.
+    pub(super) fn start(held: &[RawFd]) -> Option<Self> {
         env::var_os(variables::PERIOD_END)?;
         let (input, pipe) = io::pipe().ok()?;
+        let (mut ready, starting) = io::pipe().ok()?;
         // SAFETY: the watchdog has one thread.
         let ForkResult::Parent { child } = unsafe { fork() }.ok()? else {
             drop(pipe);
@@ -49,10 +54,18 @@ impl Witness {
                 // SAFETY: this process never returns to the descriptor's owner.
                 unsafe { libc::close(fd) };
             }
+            quiet_standard_streams();
+            drop(starting);
             report_at_end(input)
         };
-        let _job_has_left_its_group = setpgid(child, group);
+        drop(starting);
+        let _closed = ready.read_exact(&mut [0]);
         Some(Self { process: child, pipe })
+    }
+
+    /// Moves it into the job's process group.
+    pub(super) fn join(&self, group: Pid) {
+        let _job_has_left_its_group = setpgid(self.process, group);
     }
 
     /// Ends the process, and returns whether the terminal has told the job to end.
