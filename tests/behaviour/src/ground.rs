@@ -64,11 +64,7 @@ impl Ground {
 
     /// A client of its own.
     pub(crate) async fn client(&self) -> Result<Client> {
-        // A server that has just started on a busy machine may need longer than a store waits.
-        match self.subject.connect(&self.address()).await {
-            Err(_) => self.subject.connect(&self.address()).await,
-            connected => connected,
-        }
+        self.subject.connect(&self.address()).await
     }
 
     /// A client of its own, with proxies between it and the servers.
@@ -266,6 +262,15 @@ pub(crate) async fn excludes(guard: &Guard, lock: &Lock) -> Result<()> {
         Err(_) if guard.held().is_none() => Ok(()),
         answer => answer,
     }
+}
+
+/// Checks that `guard` is still held and excludes `lock`. A second holder is never reported as a mere loss.
+pub(crate) async fn is_kept(guard: &Guard, lock: &Lock) -> Result<()> {
+    if guard.held().is_some() {
+        is_taken(lock).await?;
+    }
+    ensure!(guard.held().is_some(), "lost: {:?}", *guard.status().borrow());
+    Ok(())
 }
 
 /// Somebody else has it, and nobody gets it who asks.

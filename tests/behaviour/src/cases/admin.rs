@@ -227,7 +227,7 @@ async fn the_release_of_a_broken_lock_reports_the_loss(ground: &Ground) -> Resul
             let outcome = within("the work", lock.with(work)).await?;
             let Err(WithError::Lost { error, output }) = outcome else { bail!("{outcome:?}") };
             output.transpose()?;
-            ensure!(error.reason == LossReason::Gone, "{error}");
+            ensure!(error.reason == LossReason::Gone, "wrong reason: {error}");
             if let Some(successor) = successor {
                 give_back(successor).await?;
             }

@@ -5,7 +5,7 @@ use tenure::{LossReason, Tenancy};
 
 use crate::{
     case::cases,
-    ground::{Ground, excludes, give_back, take, take_freed, within},
+    ground::{Ground, excludes, give_back, is_kept, take, take_freed, within},
 };
 
 cases![
@@ -55,8 +55,7 @@ async fn a_connection_that_breaks_costs_no_lease(ground: &Ground) -> Result<()> 
     proxies.cut();
     for _ in 0..6 {
         tokio::time::sleep(ground.traits().term / 3).await;
-        excludes(&guard, &other).await?;
-        ensure!(guard.held().is_some(), "lost: {:?}", guard.status().borrow());
+        is_kept(&guard, &other).await?;
     }
     give_back(guard).await
 }

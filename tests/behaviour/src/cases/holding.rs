@@ -5,7 +5,7 @@ use tokio::time::sleep;
 
 use crate::{
     case::cases,
-    ground::{Ground, Proxies, excludes, give_back, heavy_load, is_taken, take, within},
+    ground::{Ground, Proxies, give_back, heavy_load, is_kept, is_taken, take, within},
 };
 
 cases![
@@ -27,8 +27,7 @@ async fn a_lease_is_kept_beyond_its_term(ground: &Ground) -> Result<()> {
     for _ in 0..10 {
         // There is no event for "nothing happened": the server's own time has to pass.
         sleep(ground.traits().term / 4).await;
-        excludes(&guard, &other).await?;
-        ensure!(guard.held().is_some(), "lost: {:?}", guard.status().borrow());
+        is_kept(&guard, &other).await?;
     }
     give_back(guard).await
 }
@@ -53,8 +52,7 @@ async fn a_holder_that_stands_still_is_followed(ground: &Ground) -> Result<()> {
     // What it does when it goes on is nothing to its successor.
     holder.thaw()?;
     sleep(ground.traits().term).await;
-    is_taken(&lock).await?;
-    ensure!(guard.held().is_some(), "lost: {:?}", guard.status().borrow());
+    is_kept(&guard, &lock).await?;
     holder.kill().await?;
     give_back(guard).await
 }

@@ -152,6 +152,6 @@ async fn remaining(client: &Client, name: &LockName) -> Result<Option<Duration>>
 
 fn fails<T>(result: Result<T, StoreError>, kind: ErrorKind, cause: &str) -> Result<()> {
     let error = result.err().with_context(|| format!("no error with \"{cause}\""))?;
-    ensure!(error.kind() == kind && error.to_string().contains(cause), "{error:?}");
+    ensure!(error.kind() == kind && error.to_string().contains(cause), "wrong error: {error:?}");
     Ok(())
 }
