@@ -36,7 +36,7 @@ await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism 
     }
     catch (Exception error)
     {
-        failures.Enqueue($"\n---- {test.name} ----\n{error.GetType().Name}: {error.Message}\n");
+        failures.Enqueue($"\n---- {test.name} ----\n{error.GetType().Name}: {error.Message}\n{error.InnerException}\n");
         Console.WriteLine($"FAILED  {test.name}\n    {error.ToString().ReplaceLineEndings("\n    ")}");
     }
 });

@@ -55,6 +55,8 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
                 &timed.collect::<Vec<_>>(),
             );
         } else {
+            let is_integration = name == "integration";
+            let job = job.repeatable(Harness::Libtest, move |_| is_integration);
             queues.split(job, timing::tests_of("tenure-cli", &name));
         }
     }

@@ -40,7 +40,7 @@ internal sealed class Sandbox : IAsyncDisposable
                     return (server, port);
             }
         }
-        throw new AssertionException("redis-server did not start");
+        throw new IOException("redis-server did not start");
     }
 
     public Child Start(string program, params string[] arguments)

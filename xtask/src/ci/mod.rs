@@ -93,8 +93,10 @@ fn build(report: &mut Report) -> Option<Vec<Binary>> {
     built
 }
 
+/// The C headers are generated, so they are compared before anything is built with them.
 fn is_quick(binary: &Binary) -> bool {
     QUICK_PACKAGES.contains(&&*binary.package)
+        || ["header", "client_header"].contains(&&*binary.target)
 }
 
 fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Result<()> {

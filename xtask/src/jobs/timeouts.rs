@@ -5,39 +5,40 @@
 
 use regex_lite::Regex;
 
-const TIMEOUTS: [&str; 14] = [
+const TIMEOUTS: &[&str] = &[
     // No connection or no answer in time.
     r"no (connection|session|answer|reply|response) within [\d.]+m?s(; check the host, the port and any firewall)?",
     r"no (connection to|answer from) [^\n]*127\.0\.0\.1\S* in time",
     r"(the )?(connection|login|request) timed out",
     r"(it|the store) did not answer( the check of its settings)? in time",
     r"no answer, so the request may have run: timed out after [\d.]+m?s",
+    r"\S+ accepts connections: check that it is a ZooKeeper server [^;\n]* maxClientCnxns",
     "no answer to the login",
     "no reply; it may have been executed",
     // The loss and denial reasons that follow from those, by name and by message.
-    "Expired|SessionUnknown|TooLate",
+    r"(Lost\(|Lost \{ reason: )(Expired|SessionUnknown)|TooLate",
     "its deadline passed without a renewal|it could not be renewed in time",
     "the session with the store may have ended",
     "the lease was granted too late to be used: try again, or use a longer TTL",
     "it was granted so late that too little of its ttl was left: ask for a longer ttl",
     // A test server did not start. Its log may follow.
     r"[\w -]+ does not serve:(?s:.*)|\S+ did not start(:(?s:.*))?",
-    r"[\w -]+ ended before it served, \d+ times",
+    r"[\w -]+ ended before it served, \d+ times|[\w-]+ ended:\n(?s:.*)",
 ];
 
 /// What is put before an error while it is passed on.
-const WRAPPERS: [&str; 13] = [
+const WRAPPERS: &[&str] = &[
     r"(test panicked: )?called `Result::unwrap\(\)` on an `Err` value: ",
     // Rust's debug format.
     r"(Err|Some|Unreachable|Failed|Store|Acquire|Lost)\(",
-    r"Lost \{ reason: ",
     r#"StoreError \{ failure: (NotSent|Unknown), kind: Unreachable, code: None, source: ""#,
     // An exception's class.
-    r"[\w.]*(Error|Exception|Unreachable|LeaseLost): ",
+    r"(tenure\.\w+|(Store|LeaseLost|LeaseDenied|Runtime)Error|(Tenure|\w*Unreachable|LeaseLost|IO)Exception): ",
     // The C client's tests.
     r"\S+: failed: tenure_client_(connect|acquire)\([^\n=]*\)\n +last error: ",
     // The server's address.
-    r"([A-Z]\w+( [A-Z]\w+)* at |etcd at )?\S*(127\.0\.0\.1|localhost)\S*: ",
+    r"([A-Z]\w+( [A-Z]\w+)* at |etcd at )?\S*(127\.0\.0\.1|localhost)\S*[:,] ",
+    r#"the Sentinels' primary \\?"[^"]*": "#,
     "tenure: ",
     "cannot reach the store: ",
     "the store did not grant the lock: ",
@@ -49,7 +50,8 @@ const WRAPPERS: [&str; 13] = [
 /// Returns whether `message` is one of the [`TIMEOUTS`], and says nothing else.
 pub(super) fn is_timeout(message: &str) -> bool {
     let (wrappers, timeouts) = (WRAPPERS.join("|"), TIMEOUTS.join("|"));
-    let pattern = Regex::new(&format!(r#"^({wrappers})*({timeouts})[")}} ]*$"#));
+    // A store with several servers lists the error of each.
+    let pattern = Regex::new(&format!(r#"^(({wrappers})*({timeouts})(; )?)+[")}} ]*$"#));
     pattern.is_ok_and(|pattern| pattern.is_match(message))
 }
 
@@ -64,7 +66,9 @@ mod tests {
             "called `Result::unwrap()` on an `Err` value: Unreachable(StoreError { failure: NotSent, \
              kind: Unreachable, code: None, source: \"127.0.0.1:1: no reply within 5s\" })",
             "called `Result::unwrap()` on an `Err` value: TooLate",
-            "lost: Lost(SessionUnknown)",
+            "lost: Lost { reason: SessionUnknown }",
+            "127.0.0.1:1, 127.0.0.1:2: no reply within 5s",
+            "127.0.0.1:1: the request timed out; 127.0.0.1:2: the connection timed out",
             "LeaseLostError: the lease of \"a\" is over: it could not be renewed in time",
             "etcd does not serve:\nits log",
         ] {
@@ -82,6 +86,9 @@ mod tests {
             "stopped after 3.4s: the lease was lost: its deadline passed without a renewal",
             "assertion `left == right` failed\n  left: Gone\n right: Expired",
             "3 after 4",
+            "Expired",
+            "AssertionError: the store did not answer in time",
+            "127.0.0.1:1: the request timed out; 127.0.0.1:2: permission denied",
             "lost: Lost(Gone)",
             "127.0.0.1:1: ERROR 1213: Deadlock found when trying to get lock",
             "127.0.0.1:1: etcdserver: request timed out",

@@ -12,7 +12,7 @@ pub(crate) fn in_rust(source: &str, name: &str) -> bool {
 /// Returns whether the JavaScript test `FILE::TITLE` is in a file that fakes timers.
 pub(crate) fn in_javascript(folder: &Path, name: &str) -> bool {
     let fakes = |text: String| {
-        ["mock.timers", "FakeTimers", "skip-time"].iter().any(|it| text.contains(it))
+        ["mock.timers", "FakeTime", "fakeTimers", "skip-time"].iter().any(|it| text.contains(it))
     };
     fs::read_to_string(folder.join(name.split("::").next().unwrap_or(name))).map_or(true, fakes)
 }
