@@ -96,7 +96,7 @@ fn build(report: &mut Report) -> Option<Vec<Binary>> {
 /// The C headers are generated, so they are compared before anything is built with them.
 fn is_quick(binary: &Binary) -> bool {
     QUICK_PACKAGES.contains(&&*binary.package)
-        || ["header", "client_header"].contains(&&*binary.target)
+        || ["tenure-c", "tenure-c-client"].contains(&&*binary.package)
 }
 
 fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Result<()> {
