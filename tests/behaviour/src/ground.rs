@@ -269,7 +269,7 @@ pub(crate) async fn is_kept(guard: &Guard, lock: &Lock) -> Result<()> {
     if guard.held().is_some() {
         is_taken(lock).await?;
     }
-    ensure!(guard.held().is_some(), "lost: {:?}", *guard.status().borrow());
+    ensure!(guard.held().is_some(), "lost: {:?}", guard.status().borrow());
     Ok(())
 }
 
