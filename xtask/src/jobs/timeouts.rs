@@ -9,7 +9,8 @@ const TIMEOUTS: &[&str] = &[
     // No connection or no answer in time.
     r"no (connection|session|answer|reply|response) within [\d.]+m?s(; check the host, the port and any firewall)?",
     r"no (connection to|answer from) [^\n]*127\.0\.0\.1\S* in time",
-    r"(the )?(connection|login|request) timed out",
+    r#"(the )?(connection|login|request) timed out(; check that this is etcd's client port[^;"\n]*)?"#,
+    "check that SQL Server listens there: Timeout Error: Timeout while connecting",
     r"(it|the store) did not answer( the check of its settings)? in time",
     r"no answer, so the request may have run: timed out after [\d.]+m?s",
     r"\S+ accepts connections: check that it is a ZooKeeper server [^;\n]* maxClientCnxns",
@@ -37,7 +38,7 @@ const WRAPPERS: &[&str] = &[
     // The C client's tests.
     r"\S+: failed: tenure_client_(connect|acquire)\([^\n=]*\)\n +last error: ",
     // The server's address.
-    r"([A-Z]\w+( [A-Z]\w+)* at |etcd at )?\S*(127\.0\.0\.1|localhost)\S*[:,] ",
+    r"(the Sentinel )?\S*(127\.0\.0\.1|localhost)\S*[:,] ",
     r#"the Sentinels' primary \\?"[^"]*": "#,
     "tenure: ",
     "cannot reach the store: ",
