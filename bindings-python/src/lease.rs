@@ -1,6 +1,7 @@
 //! A granted lease of any kind.
 
 use std::{
+    convert::Infallible,
     mem,
     sync::{
         Arc, Mutex,
@@ -8,7 +9,7 @@ use std::{
     },
 };
 
-use pyo3::prelude::*;
+use pyo3::{prelude::*, types::PyString};
 use tenure::{Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Released, Token, Watch};
 use tenure_support::locked;
 
@@ -16,7 +17,6 @@ use crate::{
     convert::{unix_seconds, variant_name},
     error::{Error, Result},
     operation::Operation,
-    ticket::Unclaimed,
 };
 
 /// The reason for a loss, and its message.
@@ -190,6 +190,19 @@ impl Drop for Lease {
         if *self.kept.get_mut() && self.watch.is_held() {
             mem::forget(locked(&self.grant).take());
         }
+    }
+}
+
+/// The result of a detach. It releases the lease unless it becomes the ticket's text in Python.
+struct Unclaimed(Box<dyn FnOnce() -> tenure::Ticket + Send>);
+
+impl<'py> IntoPyObject<'py> for Unclaimed {
+    type Target = PyString;
+    type Output = Bound<'py, PyString>;
+    type Error = Infallible;
+
+    fn into_pyobject(self, py: Python<'py>) -> std::result::Result<Self::Output, Infallible> {
+        Ok(PyString::new(py, self.0().expose()))
     }
 }
 

@@ -1,8 +1,6 @@
 //! The ticket of a detached lease.
 
-use std::convert::Infallible;
-
-use pyo3::{prelude::*, types::PyString};
+use pyo3::prelude::*;
 use tenure::ticket;
 
 use crate::{convert::duration, error::Result, operation::Operation, store::Store};
@@ -41,18 +39,5 @@ impl Ticket {
     fn release(&self, store: &Store) -> Operation {
         let (store, ticket) = (store.0.clone(), self.0.clone());
         Operation::new(async move { Ok(ticket::release(&store, &ticket).await?) })
-    }
-}
-
-/// The result of a detach. It releases the lease unless it becomes the ticket's text in Python.
-pub(crate) struct Unclaimed(pub(crate) Box<dyn FnOnce() -> tenure::Ticket + Send>);
-
-impl<'py> IntoPyObject<'py> for Unclaimed {
-    type Target = PyString;
-    type Output = Bound<'py, PyString>;
-    type Error = Infallible;
-
-    fn into_pyobject(self, py: Python<'py>) -> std::result::Result<Self::Output, Infallible> {
-        Ok(PyString::new(py, self.0().expose()))
     }
 }
