@@ -3,9 +3,8 @@ import { spawn } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { execPath } from "node:process";
-import { fileURLToPath } from "node:url";
+import { join, resolve as resolvePath } from "node:path";
+import { env, execPath } from "node:process";
 
 /** The account that every Azurite has, with its published key. */
 export const ACCOUNT = "devstoreaccount1";
@@ -14,7 +13,9 @@ export const KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6
 /** Starts it with an empty container, and gives back that container's address and what stops the server. */
 export async function azurite() {
   const folder = await mkdtemp(join(tmpdir(), "tenure-azurite-"));
-  const program = fileURLToPath(new URL("../node_modules/azurite/dist/src/blob/main.js", import.meta.url));
+  // `cargo xtask setup` installs the packages of tests/servers here.
+  const target = resolvePath(import.meta.dirname, "../..", env.CARGO_TARGET_DIR ?? "target");
+  const program = join(target, "tools/servers/node_modules/azurite/dist/src/blob/main.js");
   const flags = ["--blobPort=0", "--skipApiVersionCheck", "--disableTelemetry", `--location=${folder}`];
   const server = spawn(execPath, [program, ...flags], { stdio: ["ignore", "pipe", "inherit"] });
   const ended = new Promise((resolve) => server.once("close", resolve));
