@@ -1,5 +1,6 @@
 // Starts servers on free ports of 127.0.0.1, each in a temporary folder. They end with the test file.
 import { execFile, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -26,12 +27,29 @@ process.on("exit", () => stopped || running.forEach((stop) => stop()));
 
 export const folder = () => mkdtempSync(join(root, "server-"));
 
+/** Returns a port below those that Linux gives to clients, so that no client's socket takes it before the server does. */
 export async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
+  const port = randomInt(15_000, 32_000);
+  const server = createServer().listen(port, "127.0.0.1");
+  try {
+    await once(server, "listening");
+  } catch (error) {
+    if (error.code === "EADDRINUSE") return freePort();
+    throw error;
+  }
   await new Promise((resolve) => server.close(resolve));
   return port;
+}
+
+/** Calls `attempt` with two free ports, up to five times, because another server may take one of them first. */
+async function onFreePorts(attempt) {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await attempt(await freePort(), await freePort());
+    } catch (error) {
+      if (attempts === 5 || stopped) throw error;
+    }
+  }
 }
 
 /** Resolves once the program has printed `ready`, to a function that stops it. */
@@ -55,7 +73,7 @@ async function start([program, ...args], cwd, ready, signal) {
 
 /** `options` are settings, such as `{ requirepass: "…" }`. */
 export async function startRedis(options = {}, port = undefined) {
-  port ??= await freePort();
+  if (port === undefined) return onFreePorts((free) => startRedis(options, free));
   const settings = Object.entries({ bind: "127.0.0.1", port, save: "", ...options });
   const args = settings.flatMap(([name, value]) => [`--${name}`, ...`${value}`.split(" ")]);
   return redisAt(port, await start(["redis-server", ...args], folder(), /ready to accept/i, "SIGKILL"));
@@ -70,14 +88,12 @@ function redisAt(port, stop) {
 /** Two primaries, each with half of the slots. */
 export async function startCluster() {
   const node = async (slots) => {
-    const bus = await freePort();
-    const server = await startRedis({
-      "cluster-enabled": "yes",
-      "cluster-port": bus,
-      "cluster-announce-ip": "127.0.0.1",
+    const server = await onFreePorts(async (port, bus) => {
+      const options = { "cluster-enabled": "yes", "cluster-port": bus, "cluster-announce-ip": "127.0.0.1" };
+      return { ...(await startRedis(options, port)), bus };
     });
     await server.cli("cluster", "addslotsrange", ...slots);
-    return { ...server, bus };
+    return server;
   };
   const nodes = await Promise.all([node(["0", "8191"]), node(["8192", "16383"])]);
   await nodes[0].cli("cluster", "meet", "127.0.0.1", `${nodes[1].port}`, `${nodes[1].bus}`);
@@ -86,14 +102,18 @@ export async function startCluster() {
 }
 
 /** A Sentinel that monitors `primary` under the name `main`. */
-export async function startSentinel(primary) {
-  const [port, cwd] = [await freePort(), folder()];
+export const startSentinel = (primary) => onFreePorts((port) => startSentinelAt(port, primary));
+
+async function startSentinelAt(port, primary) {
+  const cwd = folder();
   writeFileSync(join(cwd, "conf"), `bind 127.0.0.1\nport ${port}\nsentinel monitor main 127.0.0.1 ${primary.port} 1\n`);
   return redisAt(port, await start(["redis-server", join(cwd, "conf"), "--sentinel"], cwd, /\+monitor/, "SIGKILL"));
 }
 
-export async function startEtcd() {
-  const [host, peer] = [`127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+export const startEtcd = () => onFreePorts(startEtcdAt);
+
+async function startEtcdAt(port, peerPort) {
+  const [host, peer] = [`127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`];
   const flags = {
     "listen-client-urls": `http://${host}`,
     "advertise-client-urls": `http://${host}`,
@@ -110,7 +130,7 @@ export async function startEtcd() {
 /** The superuser is `postgres`, without a password. Other users need theirs. */
 /** `extra` are settings, such as `"work_mem=1MB"`. With the port of a `primary`, it is a standby of that server. */
 export async function startPostgres(extra = [], primary = undefined) {
-  const [port, cwd] = [await freePort(), folder()];
+  const cwd = folder();
   const versions = "/usr/lib/postgresql";
   const installed = () =>
     readdirSync(versions).filter((version) => existsSync(join(versions, version, "bin/postgres")));
@@ -130,13 +150,15 @@ export async function startPostgres(extra = [], primary = undefined) {
   ];
   writeFileSync(join(cwd, "data/pg_hba.conf"), rules.map((rule) => `host ${rule}\n`).join(""));
   const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off", ...extra];
-  const stop = await start(
-    [...user, join(bin, "postgres"), "-D", "data", "-p", `${port}`, ...settings.flatMap((one) => ["-c", one])],
-    cwd,
-    /ready to accept/,
-    "SIGQUIT",
-  );
-  return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop };
+  return onFreePorts(async (port) => {
+    const stop = await start(
+      [...user, join(bin, "postgres"), "-D", "data", "-p", `${port}`, ...settings.flatMap((one) => ["-c", one])],
+      cwd,
+      /ready to accept/,
+      "SIGQUIT",
+    );
+    return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop };
+  });
 }
 
 /** Creates a CA, and one certificate for 127.0.0.1 that servers and clients can use. */
