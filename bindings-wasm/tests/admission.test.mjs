@@ -94,7 +94,7 @@ test("another client gets its turn beside a crowd", timeout, async () => {
 test("a waiter takes a lost queue again", timeout, async () => {
   const server = memory();
   const [held, store] = [await acquire(server, { limit: 1 }), client(server, "poll")];
-  const waiting = acquire(store, { limit: 1, ttl: 3_000 });
+  const waiting = acquire(store, { limit: 1, ttl: 12_000 });
   const forQueue = () => store.sent.acquire.filter(({ lock }) => lock === "a~queue~1");
   await until(() => forQueue().length);
   await server.ask({ lock: "a~queue~1", request: { kind: "release", nonce: forQueue()[0].nonce } });
@@ -106,7 +106,7 @@ test("a waiter takes a lost queue again", timeout, async () => {
 test("a lost permit frees its place, and its release frees no second one", timeout, async () => {
   const server = memory();
   const store = client(server);
-  const lost = await acquire(store, { limit: 1, ttl: 3_000 });
+  const lost = await acquire(store, { limit: 1, ttl: 12_000 });
   await breakSlot(server, store);
   const next = await acquire(store, { limit: 1 });
   assert.ok(lost.signal.aborted);

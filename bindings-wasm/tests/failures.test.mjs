@@ -7,6 +7,7 @@ import { inspect } from "node:util";
 import { LeaseDeniedError, LockManager, StoreError, etcd, fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
 
+import { inFakeTime } from "./fake-time.mjs";
 import { fencedMemory, memory } from "./portable/memory-store.mjs";
 
 const limit = { timeout: 60_000 };
@@ -112,7 +113,7 @@ test("requests that share a signal share one listener", limit, async () => {
 test("onError hears each failure while the request is retried", limit, async () => {
   const [store, heard] = [failing(), []];
   const onError = (error, context) => heard.push([error, context]) === 2 && (store.fault = undefined);
-  assert.equal(await new LockManager(store, { ttl: 3_000, onError }).request("nightly", () => "held"), "held");
+  assert.equal(await new LockManager(store, { ttl: 12_000, onError }).request("nightly", () => "held"), "held");
   const failure = [cut, { lock: "nightly", request: "acquire" }];
   assert.deepEqual(heard, [failure, failure]);
 });
@@ -122,7 +123,7 @@ test("a request's onError replaces the manager's, and hears of renewals", limit,
   const locks = new LockManager(store, { onError: () => assert.fail("the manager's hook ran") });
   let onError;
   const heard = new Promise((resolve) => (onError = (_, context) => resolve(context.request)));
-  const lease = await locks.acquire("nightly", { ttl: 3_000, onError });
+  const lease = await locks.acquire("nightly", { ttl: 12_000, onError });
   store.fault = failing().fault;
   assert.equal(await heard, "renew");
   await lease.release();
@@ -145,8 +146,9 @@ test("without onError, a wait that keeps failing is reported once", limit, async
     if (++failures === 6) controller.abort();
     throw cut;
   };
-  const locks = new LockManager(store, { ttl: 600 });
-  const lines = await printed("warn", () => locks.acquire("nightly", { signal: controller.signal }).catch(ignore));
+  const locks = new LockManager(store, { ttl: 60_000 });
+  const wait = () => locks.acquire("nightly", { signal: controller.signal }).catch(ignore);
+  const lines = await printed("warn", () => inFakeTime(wait));
   assert.deepEqual(lines, ['tenure: still trying to reach the store for "nightly": the cable is cut']);
 });
 
@@ -167,7 +169,7 @@ test("an abort carries no failure that the store has recovered from", limit, asy
     if (asked === 3) controller.abort();
     return { kind: "busy" };
   };
-  const options = { ttl: 3_000, signal: controller.signal, onError: ignore };
+  const options = { ttl: 12_000, signal: controller.signal, onError: ignore };
   const error = await new LockManager(store).acquire("nightly", options).catch((reason) => reason);
   assert.deepEqual([error.name, error.cause], ["AbortError", undefined]);
 });
@@ -175,9 +177,9 @@ test("an abort carries no failure that the store has recovered from", limit, asy
 test("a store that never answers is named as the cause", limit, async () => {
   const locks = new LockManager(
     fromFunction(() => new Promise(ignore)),
-    { ttl: 600 },
+    { ttl: 60_000 },
   );
-  await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), /did not answer in time/);
+  await inFakeTime(() => assert.rejects(locks.acquire("nightly", { ifAvailable: true }), /did not answer in time/));
 });
 
 test("ifAvailable does not take an outage for a holder", limit, async () => {
@@ -191,7 +193,7 @@ test("ifAvailable does not take an outage for a holder", limit, async () => {
 test("a store that has never given a valid reply is given up", limit, async () => {
   for (const reply of [undefined, "OK", { kind: "granted", token: 1 }]) {
     const store = fromFunction(async () => reply);
-    const request = new LockManager(store, { ttl: 600, onError: ignore }).acquire("nightly");
+    const request = inFakeTime(() => new LockManager(store, { ttl: 60_000, onError: ignore }).acquire("nightly"));
     await assert.rejects(request, { name: "LeaseDeniedError", message: /the store's reply is not valid: / });
   }
 });
@@ -201,7 +203,7 @@ test("a store that has worked is retried after invalid replies", limit, async ()
   await new LockManager(store).request("nightly", ignore);
   let left = 4;
   store.fault = () => left-- > 0 && { error: "bad gateway" };
-  assert.equal(await new LockManager(store, { ttl: 3_000, onError: ignore }).request("nightly", Boolean), true);
+  assert.equal(await new LockManager(store, { ttl: 12_000, onError: ignore }).request("nightly", Boolean), true);
 });
 
 test("a URL that is used as a name does not show its password", limit, async () => {
@@ -238,7 +240,7 @@ test("a store that wraps another can pass on a copy of the call", limit, async (
 
 test("a refused renewal is reported once, and it and a refused release are retried", limit, async () => {
   const store = memory();
-  const locks = new LockManager(store, { ttl: 9_000 });
+  const locks = new LockManager(store, { ttl: 12_000 });
   const lease = await locks.acquire("job");
   // Refuses the next two requests, and resolves at the third.
   const refuseTwice = () =>

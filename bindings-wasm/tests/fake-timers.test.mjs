@@ -8,7 +8,7 @@ import { Fence, LockManager } from "tenure";
 
 import { memory } from "./portable/memory-store.mjs";
 
-const limit = { timeout: 30_000 };
+const limit = { timeout: 60_000 };
 const { setTimeout: setRealTimeout } = globalThis;
 const sleep = (ms) => new Promise((resolve) => setRealTimeout(resolve, ms));
 
@@ -52,7 +52,7 @@ const renewal = (store) => new Promise((resolve) => (store.fault = ({ kind }) =>
 
 test("an hour that a test skipped does not stop the clock for later leases", limit, async (t) => {
   const [fake, store] = [fakeTimers(t), memory()];
-  const locks = new LockManager(store, { ttl: 6_000 });
+  const locks = new LockManager(store, { ttl: 12_000 });
   await locks.request("before", () => {});
   fake.skip(3_600_000);
   await locks.request("after", () => {});
@@ -62,7 +62,7 @@ test("an hour that a test skipped does not stop the clock for later leases", lim
 
 test("a lease is renewed after its fake timer has been discarded", limit, async (t) => {
   const [fake, store] = [fakeTimers(t), memory()];
-  const lease = await new LockManager(store, { ttl: 6_000 }).acquire("nightly");
+  const lease = await new LockManager(store, { ttl: 12_000 }).acquire("nightly");
   const aborted = once(lease.signal, "abort");
   fake.restore();
   // The jump to the real clock may end the lease, but not in silence.
@@ -73,9 +73,9 @@ test("a lease is renewed after its fake timer has been discarded", limit, async 
 test("a lease expires in real time while fake timers stand still", limit, async (t) => {
   fakeTimers(t);
   const store = memory();
-  const lease = await new LockManager(store, { ttl: 1_000 }).acquire("nightly");
+  const lease = await new LockManager(store, { ttl: 12_000 }).acquire("nightly");
   store.fault = ({ kind }) => kind === "renew" && new Promise(() => {});
-  await sleep(1_100);
+  await sleep(12_100);
   assert.throws(() => lease.check(), { reason: "expired" });
 });
 

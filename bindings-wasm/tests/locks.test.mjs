@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { LeaseDeniedError, LeaseLostError, LockManager, StoreError } from "tenure";
 
+import { inFakeTime } from "./fake-time.mjs";
 import { memory } from "./portable/memory-store.mjs";
 
 const unanswered = () => {
@@ -136,43 +137,48 @@ test("an option that is undefined is left to the manager", patience, async () =>
   assert.equal(terms[0], 12_000_000);
 });
 
-test("a lease that cannot be renewed aborts its signal, then ends", patience, async () => {
-  const store = memory();
-  const locks = new LockManager(store, { ttl: 600 });
-  let lease;
-  const requested = locks.request("nightly", async (held) => {
-    lease = held;
-    store.fault = unanswered;
-    const reason = await aborted(held.signal);
-    assert.ok(reason instanceof LeaseLostError);
-    assert.match(reason.cause.message, /the cable is cut/);
-    await new Promise(() => {});
-  });
-  await assert.rejects(requested, { name: "LeaseLostError", reason: "expired", lock: "nightly" });
-  assert.throws(() => lease.token, LeaseLostError);
-  assert.ok(lease.signal.aborted);
-});
-
-test("a lease that the store has forgotten is lost at once", patience, async () => {
-  const store = memory();
-  const requested = new LockManager(store, { ttl: 600 }).request("nightly", () => {
-    store.holders.clear();
-    return new Promise(() => {});
-  });
-  await assert.rejects(requested, { name: "LeaseLostError", reason: "gone" });
-});
-
-test("a callback that was blocked for longer than the term does not pass for a success", patience, async () => {
-  const requested = new LockManager(memory(), { ttl: 600 }).request("nightly", (lease) => {
-    const signal = lease.signal;
-    const until = performance.now() + 700;
-    while (performance.now() < until);
-    // No timer could run; the clock is asked.
+test("a lease that cannot be renewed aborts its signal, then ends", patience, () =>
+  inFakeTime(async () => {
+    const store = memory();
+    const locks = new LockManager(store, { ttl: 60_000 });
+    let lease;
+    const requested = locks.request("nightly", async (held) => {
+      lease = held;
+      store.fault = unanswered;
+      const reason = await aborted(held.signal);
+      assert.ok(reason instanceof LeaseLostError);
+      assert.match(reason.cause.message, /the cable is cut/);
+      await new Promise(() => {});
+    });
+    await assert.rejects(requested, { name: "LeaseLostError", reason: "expired", lock: "nightly" });
     assert.throws(() => lease.token, LeaseLostError);
-    assert.ok(signal.aborted);
-  });
-  await assert.rejects(requested, { name: "LeaseLostError", reason: "expired" });
-});
+    assert.ok(lease.signal.aborted);
+  }),
+);
+
+test("a lease that the store has forgotten is lost at once", patience, () =>
+  inFakeTime(async () => {
+    const store = memory();
+    const requested = new LockManager(store, { ttl: 60_000 }).request("nightly", () => {
+      store.holders.clear();
+      return new Promise(() => {});
+    });
+    await assert.rejects(requested, { name: "LeaseLostError", reason: "gone" });
+  }),
+);
+
+test("a callback that was blocked for longer than the term does not pass for a success", patience, () =>
+  inFakeTime(async (clock) => {
+    const requested = new LockManager(memory(), { ttl: 60_000 }).request("nightly", (lease) => {
+      const signal = lease.signal;
+      clock.setSystemTime(Date.now() + 70_000);
+      // No timer could run; the clock is asked.
+      assert.throws(() => lease.token, LeaseLostError);
+      assert.ok(signal.aborted);
+    });
+    await assert.rejects(requested, { name: "LeaseLostError", reason: "expired" });
+  }),
+);
 
 test("a store that lost its memory is noticed", patience, async () => {
   const store = memory();
@@ -205,7 +211,7 @@ test("a released lease is over, and that is no loss", patience, async () => {
 
 test("a store that does not heed the signal holds nobody up", patience, async () => {
   const store = memory();
-  const lease = await new LockManager(store, { ttl: 6_000 }).acquire("nightly");
+  const lease = await new LockManager(store, { ttl: 12_000 }).acquire("nightly");
   let asked = 0;
   store.fault = () => {
     asked++;
@@ -238,9 +244,11 @@ test("a watch that failed is over before the next one", patience, async () => {
   assert.ok(watches[0].aborted);
 });
 
-test("an answer that makes no sense is none", patience, async () => {
-  const store = memory();
-  store.fault = (request) => request.kind === "acquire" && { kind: "granted", nonce: request.nonce, token: 0n };
-  const locks = new LockManager(store, { ttl: 600 });
-  await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), LeaseDeniedError);
-});
+test("an answer that makes no sense is none", patience, () =>
+  inFakeTime(async () => {
+    const store = memory();
+    store.fault = (request) => request.kind === "acquire" && { kind: "granted", nonce: request.nonce, token: 0n };
+    const locks = new LockManager(store, { ttl: 60_000 });
+    await assert.rejects(locks.acquire("nightly", { ifAvailable: true }), LeaseDeniedError);
+  }),
+);

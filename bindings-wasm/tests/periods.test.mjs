@@ -125,8 +125,8 @@ test("the record is retried for 30 s or one TTL, also after a loss and an abort"
   for (const [ttl, steps, isRecorded] of [
     [HOUR, [100_000, HOUR / 2], true],
     [HOUR, [100_000, HOUR], false],
-    [6_000, [7_000, 0], true],
-    [6_000, [7_000, 24_000], false],
+    [12_000, [13_000, 0], true],
+    [12_000, [13_000, 18_000], false],
   ]) {
     const [{ store, locks, errors, record }, caller] = [setUp({ ttl }), new AbortController()];
     let turn;

@@ -127,7 +127,7 @@ const cases = {
     const store = connect();
     const check = async (name, brokenPart, otherPart) => {
       const [work, broken, other] = [deferred(), name + brokenPart, name + otherPart];
-      const request = manager(store, { ttl: 9_000 }).request(name, { limit: 1 }, async (permit) => {
+      const request = manager(store, { ttl: 12_000 }).request(name, { limit: 1 }, async (permit) => {
         await breakLock(store, broken, brokenPart ? permit.token : permit.readToken);
         await work.promise;
       });

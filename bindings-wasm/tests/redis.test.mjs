@@ -104,7 +104,7 @@ describe("Redis", { concurrency: 4 }, () => {
     test(`${title}: a request that gave up during an outage never reaches the server`, limit, async (t) => {
       const port = await freePort();
       const store = redis(open(t, `redis://127.0.0.1:${port}`), quiet);
-      const error = await take(store, "early", { ifAvailable: true, ttl: 3_000 }).catch(({ cause }) => cause);
+      const error = await take(store, "early", { ifAvailable: true, ttl: 60_000 }).catch(({ cause }) => cause);
       assert.deepEqual([error.kind, error.failure.kind], ["unreachable", "notSent"]);
       await startRedis({}, port);
       assert.equal(await take(store), 1n);

@@ -50,7 +50,7 @@ test("a multi-lock that loses one name keeps the others until its work has stopp
   const store = memory();
   const work = deferred();
   let leases;
-  const request = new LockManager(store, { ttl: 6_000 }).requestAll(["a", "b"], (given) => {
+  const request = new LockManager(store, { ttl: 12_000 }).requestAll(["a", "b"], (given) => {
     leases = given;
     store.holders.delete("a");
     return work.promise;
@@ -66,7 +66,7 @@ test("a multi-lock starts again after a loss while it waits, and keeps nothing a
   const store = memory();
   const blocker = await new LockManager(store).acquire("b");
   const giveUp = new AbortController();
-  const request = new LockManager(store, { ttl: 6_000 }).requestAll(["a", "b"], { signal: giveUp.signal }, never);
+  const request = new LockManager(store, { ttl: 12_000 }).requestAll(["a", "b"], { signal: giveUp.signal }, never);
   await until(() => store.holders.delete("a"));
   await until(() => store.holders.has("a"));
   giveUp.abort();

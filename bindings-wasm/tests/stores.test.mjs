@@ -24,7 +24,7 @@ after(() => azure.stop());
 
 /** How to reach each; its address for the command `tenure`, where that knows the store; a ttl that a busy machine can keep. */
 const stores = {
-  "etcd's gateway": [() => etcd(`http://127.0.0.1:${ports.etcd}`), `etcd://127.0.0.1:${ports.etcd}`, 6_000],
+  "etcd's gateway": [() => etcd(`http://127.0.0.1:${ports.etcd}`), `etcd://127.0.0.1:${ports.etcd}`, 12_000],
   "Azure Blob": [() => azureBlob(azure.container), undefined, 15_000],
 };
 
@@ -251,7 +251,7 @@ test("a server that is not there was never asked", patience, async () => {
   nobody.close();
   await once(nobody, "close");
   for (const store of [etcd(`http://${address}`), redis(`http://${address}`), redis(`redis://${address}`)]) {
-    const acquired = new LockManager(store, { ttl: 600 }).acquire("nobody", { ifAvailable: true });
+    const acquired = new LockManager(store, { ttl: 60_000 }).acquire("nobody", { ifAvailable: true });
     await assert.rejects(acquired, (error) => {
       assert.equal(error.cause?.failure?.kind, "notSent", `${error}`);
       return true;

@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { LockManager, StoreError } from "tenure";
 
+import { inFakeTime } from "./fake-time.mjs";
 import { memory } from "./portable/memory-store.mjs";
 import { cases } from "./portable/web-locks.mjs";
 
@@ -27,20 +28,22 @@ test("a manager hands over without a timer, and without asking for a lock that i
 
 test("the next request follows one that was lost, denied or aborted", limit, async () => {
   const store = memory();
-  const locks = new LockManager(store, { ttl: 600 });
-  const lost = locks.request("lost", () => (store.holders.clear(), new Promise(() => {})));
-  await Promise.all([assert.rejects(lost, { reason: "gone" }), locks.request("lost", { ttl: 30_000 }, nameOf)]);
+  const locks = new LockManager(store, { ttl: 60_000 });
+  await inFakeTime(() => {
+    const lost = locks.request("lost", () => (store.holders.clear(), new Promise(() => {})));
+    return Promise.all([assert.rejects(lost, { reason: "gone" }), locks.request("lost", nameOf)]);
+  });
 
   store.fault = () => {
     store.fault = undefined;
     throw new StoreError({ kind: "refused", permanent: true }, "no");
   };
   const denied = locks.request("denied", nameOf);
-  await Promise.all([assert.rejects(denied, { reason: "failed" }), locks.request("denied", { ttl: 30_000 }, nameOf)]);
+  await Promise.all([assert.rejects(denied, { reason: "failed" }), locks.request("denied", nameOf)]);
 
   const controller = new AbortController();
   const aborted = locks.request("aborted", { signal: controller.signal }, nameOf);
-  const next = locks.request("aborted", { ttl: 30_000 }, nameOf);
+  const next = locks.request("aborted", nameOf);
   controller.abort();
   await Promise.all([assert.rejects(aborted, { name: "AbortError" }), next]);
 });

@@ -19,7 +19,7 @@ const targets = [
 describe("workerd", { concurrency: true }, () => {
   for (const target of targets) {
     const title = `${target.release} as of ${target.date}`;
-    test(title, { timeout: 60_000 }, async (t) => {
+    test(title, { timeout: 120_000 }, async (t) => {
       const origin = await serve(t, join(import.meta.dirname, "pages/edge.js"), target);
       async function run(action) {
         const body = JSON.stringify({ action, url, token: TOKEN, name: `${title} ${action}` });

@@ -8,7 +8,7 @@ import { Election } from "tenure/election";
 import { asksForLock, deferred, intercepted, sleep, until } from "./helpers.mjs";
 
 /** Short enough to wait out, and long enough for a busy machine to renew. */
-const TTL = 4_000;
+const TTL = 12_000;
 
 const once = { ifAvailable: true };
 const token = (lease) => lease.token;
@@ -70,7 +70,7 @@ export const cases = {
 
   async "a lease is kept beyond its TTL"(connect, name) {
     // All cases share one event loop, so on a busy machine a renewal can take seconds.
-    const ttl = 4 * TTL;
+    const ttl = 16_000;
     await new LockManager(connect(), { ttl }).request(name, async (lease) => {
       await sleep(1.2 * ttl);
       lease.check();

@@ -100,7 +100,7 @@ export const turnstileCases = {
       return { kind: "gone" };
     };
     const reader = await other.acquire(name, shared);
-    const writing = new LockManager({ ...store, ask }, { ttl: 9_000 }).request(name, () => {});
+    const writing = new LockManager({ ...store, ask }, { ttl: 12_000 }).request(name, () => {});
     await lost.promise;
     await (await readUntilRefused(other, name, reader)).release();
     await writing;

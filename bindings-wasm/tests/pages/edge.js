@@ -6,7 +6,7 @@ import { memory } from "../portable/memory-store.mjs";
 import { failures } from "../portable/web-locks.mjs";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-const connect = ({ url, token }) => new LockManager(redis(url, { token, onWarning() {} }), { ttl: 2_000 });
+const connect = ({ url, token }) => new LockManager(redis(url, { token, onWarning() {} }), { ttl: 12_000 });
 
 /** Returns the name of the error from an Azure that refuses everything, if this runtime accepts the request. */
 async function refused() {
@@ -41,7 +41,7 @@ const actions = {
   async keep(store) {
     const taken = await connect(store).request(store.name, async (lease) => {
       // Longer than the TTL, so the lease must be renewed.
-      await sleep(2_500);
+      await sleep(15_000);
       return { token: `${lease.token}`, aborted: lease.signal.aborted };
     });
     return { ...taken, quorum: new Quorum(3).poll().kind, refused: await refused() };

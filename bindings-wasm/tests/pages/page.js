@@ -60,7 +60,7 @@ Object.assign(globalThis, {
 
   /** Holds a lease, and notes what this page's own listeners find when it wakes. */
   async hold(store, name) {
-    const lease = await new LockManager(connect(store), { ttl: 1_000 }).acquire(name);
+    const lease = await new LockManager(connect(store), { ttl: 12_000 }).acquire(name);
     const { signal } = lease;
     const found = [];
     document.addEventListener("resume", () => found.push(signal.aborted));
