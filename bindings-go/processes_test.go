@@ -19,7 +19,7 @@ const roleVariable = "TENURE_GO_TEST_ROLE"
 var roles = map[string]func(context.Context, *tenure.Store) error{
 	"writer": func(ctx context.Context, store *tenure.Store) error {
 		// Only Release, because the process may be paused for longer than its TTL.
-		lease, err := store.Acquire(ctx, "paused", tenure.TTL(8*time.Second))
+		lease, err := store.Acquire(ctx, "paused", tenure.TTL(12*time.Second))
 		if err == nil {
 			_ = lease.Release()
 		}

@@ -33,7 +33,7 @@ typedef tenure_lease machine;
 
 #define SECOND 1000000ull
 /* Short, and long enough for each store. */
-#define TERM (6 * SECOND)
+#define TERM (12 * SECOND)
 
 struct client {
     machine machine;

@@ -43,7 +43,7 @@ internal static class EntryPoints
     private static async Task WaitToWrite(string url)
     {
         await using var store = await LockStore.ConnectAsync(url);
-        await using var lease = await store.Lock("paused", new() { Ttl = Seconds(10) }).AcquireAsync(2 * WaitLimit);
+        await using var lease = await store.Lock("paused", new() { Ttl = Seconds(12) }).AcquireAsync(2 * WaitLimit);
     }
 
     [Test]

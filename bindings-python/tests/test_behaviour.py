@@ -105,7 +105,7 @@ def test_an_exception_in_the_block_releases_the_lock(store, name):
 
 
 def test_a_holder_that_is_killed_is_followed(store, address, name):
-    source = "print(store.lock(name, ttl=2).acquire().token); input()"
+    source = "print(store.lock(name, ttl=12).acquire().token); input()"
     with script(source, address, name) as holder:
         token = int(holder.stdout.readline())
     with store.lock(name, timeout=TIMEOUT) as lease:

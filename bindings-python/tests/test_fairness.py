@@ -59,7 +59,7 @@ def test_status_shows_a_waiting_writer(store, name):
 
 
 def test_a_paused_writer_is_not_starved(redis_url, redis_store, name):
-    source = "store.lock(name, ttl=4).acquire().release()"
+    source = "store.lock(name, ttl=12).acquire().release()"
     reader = redis_store.rwlock(name).read.acquire()
     with script(source, redis_url, name) as writer:
         eventually(lambda: holds_off_readers(redis_store, name))

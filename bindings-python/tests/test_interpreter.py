@@ -10,9 +10,9 @@ from support import TIMEOUT, eventually, is_free, output_of, script
 
 def test_a_lease_is_renewed_while_another_thread_could_not_run(redis_store, name, caplog):
     caplog.set_level("DEBUG", "tenure")
-    with redis_store.lock(name, ttl=3):
+    with redis_store.lock(name, ttl=12):
         # A function of a `PyDLL` keeps the GIL.
-        ctypes.PyDLL(None).sleep(4)
+        ctypes.PyDLL(None).sleep(13)
         assert not is_free(redis_store, name)
 
 
@@ -132,7 +132,7 @@ def test_a_forked_child_does_not_wait_for_the_local_place_of_its_parents_permit(
 
 def test_a_forked_child_does_not_renew_the_lease_of_a_dead_parent(redis_store, redis_url, name):
     source = """
-        lease = store.lock(name, ttl=2).acquire()
+        lease = store.lock(name, ttl=12).acquire()
         if os.fork():
             os._exit(0)
         with store.lock(name + "-own"):

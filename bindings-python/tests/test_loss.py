@@ -17,7 +17,7 @@ needs_uncancel = pytest.mark.skipif(sys.version_info < (3, 11), reason="needs Ta
 
 def test_a_deleted_key_is_reported_everywhere(redis_store, redis_client, name, caplog):
     errors = queue.Queue()
-    lock = redis_store.lock(name, ttl=4, on_lost=errors.put)
+    lock = redis_store.lock(name, ttl=12, on_lost=errors.put)
     with pytest.raises(tenure.LeaseLost, match="no longer has it") as left, lock as lease:
         redis_client.delete(name)
         assert errors.get(timeout=TIMEOUT).reason == "gone"
@@ -70,7 +70,7 @@ def test_a_release_that_finds_the_lease_gone_is_a_loss_in_asyncio(memory, name):
 
 def test_a_stopped_server_gives_a_warning_and_then_a_loss(redis_server, redis_store, name):
     warnings, lost = queue.Queue(), threading.Event()
-    lock = redis_store.lock(name, ttl=3, grace=0.9, on_stopping=warnings.put, on_lost=lost.set)
+    lock = redis_store.lock(name, ttl=12, grace=0.9, on_stopping=warnings.put, on_lost=lost.set)
     # The server stays stopped until the block has been left.
     with contextlib.ExitStack() as server, pytest.raises(tenure.LeaseLost) as left, lock as lease:
         server.enter_context(redis_server.frozen())

@@ -113,7 +113,7 @@ def test_a_multi_lock_takes_all_or_nothing(memory):
 
 def test_the_loss_of_one_member_cancels_the_block(redis_store, redis_client, name):
     async def main():
-        async with redis_store.multi_lock([name, name + "-b"], ttl=3):
+        async with redis_store.multi_lock([name, name + "-b"], ttl=12):
             redis_client.delete(name + "-b")
             await asyncio.sleep(TIMEOUT)
 

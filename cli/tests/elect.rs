@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const LEAD: &str = "echo $TENURE_NAME $TENURE_TOKEN; exec sleep 1000";
 
 fn candidate(home: &Home, value: &str, script: &str) -> Running {
-    let options = ["elect", "--ttl", "1s", "--value", value, "office"];
+    let options = ["elect", "--ttl", "60s", "--value", value, "office"];
     home.start(options.iter().chain(&["--", "sh", "-c", script]))
 }
 

@@ -7,7 +7,7 @@
 
 #include "check.h"
 
-#define SHORT_TTL OPTIONS(.ttl_ms = 8000)
+#define SHORT_TTL OPTIONS(.ttl_ms = 12000)
 #define READER OPTIONS(.shared = 1)
 #define ONE_PERMIT OPTIONS(.limit = 1, .ttl_ms = 600000)
 #define DAY 86400

@@ -86,15 +86,15 @@ async fn a_release_touches_no_other_holder() {
 /// etcd's least term is one and a half times its election timeout, in whole seconds.
 #[tokio::test]
 async fn a_term_is_what_the_server_granted() {
-    let server = server();
+    let server = tenure_servers::etcd::start(&["--election-timeout=8000"]).unwrap();
     let (store, lock) = (store(&server).await, name("nightly"));
-    let least = Duration::from_secs(2);
+    let least = Duration::from_secs(12);
     let (_, promise) = grant(ask(&store, &lock, enqueue_for(1, Duration::from_millis(300))).await);
     assert_eq!(promise, Promise::Term(least));
     assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: least }));
     let (_, promise) =
-        grant(ask(&store, &name("b"), enqueue_for(2, Duration::from_millis(2_001))).await);
-    assert_eq!(promise, Promise::Term(Duration::from_secs(3)));
+        grant(ask(&store, &name("b"), enqueue_for(2, Duration::from_millis(12_001))).await);
+    assert_eq!(promise, Promise::Term(Duration::from_secs(13)));
     let year = Duration::from_secs(365 * 24 * 60 * 60);
     let (_, promise) = grant(ask(&store, &name("c"), enqueue_for(3, year)).await);
     assert_eq!(promise, Promise::Term(year));

@@ -209,7 +209,7 @@ async fn a_thousand_are_held_over_one_connection() {
 #[tokio::test]
 async fn a_holder_whose_key_vanished_is_told() {
     let server = server();
-    let lock = Lock::builder(store(&server).await, "nightly").ttl(Duration::from_secs(3));
+    let lock = Lock::builder(store(&server).await, "nightly").ttl(Duration::from_secs(12));
     let guard = lock.build().unwrap().acquire().await.unwrap();
     etcdctl(server.port(), &["del", "--prefix", "nightly/"]);
     assert_eq!(guard.lost().await, LossReason::Gone);

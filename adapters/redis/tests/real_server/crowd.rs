@@ -50,7 +50,7 @@ impl Room {
 
 async fn lock(server: &Server) -> Lock {
     let store = RedisStore::connect(&format!("{}?queue=fair", server.url())).await.unwrap();
-    Lock::builder(store, "room").ttl(Duration::from_secs(6)).build().unwrap()
+    Lock::builder(store, "room").ttl(Duration::from_secs(12)).build().unwrap()
 }
 
 async fn waiting(server: &Server) -> usize {
@@ -85,7 +85,7 @@ async fn each_release_costs_the_same_however_many_wait() {
     first.release().await;
     timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
     assert_eq!(room.visits(), crowd as u64);
-    // One claim and one release each. What comes with time alone is a renewal every 2 s, and a look every
+    // One claim and one release each. What comes with time alone is a renewal every 4 s, and a look every
     // 2.5 s, or every quarter of a second for those who are close.
     let seconds = started.elapsed().as_secs() + 1;
     let asked = scripts(&server).await - before;

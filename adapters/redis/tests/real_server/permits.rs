@@ -126,7 +126,7 @@ async fn a_permit_that_loses_one_part_keeps_the_other_until_its_work_ends() {
     let server = Server::start(&[]);
     let store = server.store().await;
     for (broken, other) in [("a~slot~0", "a"), ("a", "a~slot~0")] {
-        let lock = builder(&store).ttl(Duration::from_secs(9)).build().unwrap();
+        let lock = builder(&store).ttl(Duration::from_secs(12)).build().unwrap();
         let permit = take(&Semaphore::from_lock(lock, 1).unwrap()).await;
         server.raw::<()>(&["DEL", broken]).await;
         assert_eq!(timeout(LIMIT, permit.lost()).await.unwrap(), LossReason::Gone);

@@ -11,12 +11,8 @@ use crate::servers::{Servers, lock, slot};
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed_and_leaves_nothing_behind() {
     let servers = Servers::start(5);
-    let term = Duration::from_secs(6);
-    let lock = lock(servers.store().await)
-        .ttl(term)
-        .attempt_timeout(Duration::from_secs(1))
-        .build()
-        .unwrap();
+    let term = Duration::from_secs(12);
+    let lock = lock(servers.store().await).ttl(term).build().unwrap();
     let guard = lock.acquire().await.unwrap();
     assert_eq!(guard.token().get(), 1);
     assert!(guard.remaining().unwrap() <= term);

@@ -51,11 +51,9 @@ async fn without_a_majority_nothing_is_granted_and_nothing_stays_locked() {
     assert!(ours.acquire().await.is_ok());
 }
 
-/// Every two seconds.
+/// Every four seconds.
 async fn soon_renewed(servers: &Servers) -> Guard {
-    let ours = lock(servers.store().await)
-        .ttl(Duration::from_secs(6))
-        .attempt_timeout(Duration::from_secs(1));
+    let ours = lock(servers.store().await).ttl(Duration::from_secs(12));
     ours.build().unwrap().acquire().await.unwrap()
 }
 

@@ -80,7 +80,7 @@ async fn a_waiting_multi_lock_releases_its_members_also_while_it_blocks_in_the_s
 async fn a_closing_store_takes_no_new_request_and_ends_its_renewals() {
     let store = Stalling { store: MemoryStore::new(), renewing: Arc::new(watch::channel(()).0) };
     let client = connect(&store).await;
-    let brief = Lock::builder(client.clone(), "brief").ttl(Duration::from_secs(6));
+    let brief = Lock::builder(client.clone(), "brief").ttl(Duration::from_secs(12));
     let _renewed = brief.build().unwrap().acquire().await.unwrap();
     until(|| store.renewing.receiver_count() > 0).await;
     let release = Gate::new();

@@ -9,8 +9,10 @@ use tenure_zookeeper::ZooKeeperStore;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use zookeeper_client::{Acls, Client, CreateMode};
 
-/// Within what the test servers allow: they have a `tickTime` of 500 ms.
-pub(crate) const TERM: Duration = Duration::from_secs(10);
+pub(crate) const TERM: Duration = Duration::from_secs(60);
+
+/// Lets a server grant [`TERM`]. The default limit is 20 ticks, which is 10 s on the test servers.
+pub(crate) const ALLOW_TERM: &str = "maxSessionTimeout=60000";
 
 /// Longer than anything takes, however busy the machine is.
 pub(crate) const GENEROUS: Duration = Duration::from_secs(60);
@@ -19,7 +21,7 @@ pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_af
 
 /// A server that stands alone.
 pub(crate) fn server(lines: &[&str]) -> Server {
-    zookeeper::start(lines).unwrap()
+    zookeeper::start(&[&[ALLOW_TERM], lines].concat()).unwrap()
 }
 
 pub(crate) fn url(port: u16) -> String {

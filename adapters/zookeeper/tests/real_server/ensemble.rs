@@ -61,7 +61,7 @@ async fn the_loss_of_any_server_keeps_lease_queue_and_token() {
 /// before it, and where none did the answer says from when the term counts.
 #[tokio::test]
 async fn a_follower_s_word_counts_from_an_earlier_beat() {
-    let servers = zookeeper::ensemble(&["4lw.commands.whitelist=srvr, ruok"]).unwrap();
+    let servers = zookeeper::ensemble(&[ALLOW_TERM, "4lw.commands.whitelist=srvr, ruok"]).unwrap();
     let follower = servers.iter().find(|server| !zookeeper::leads(server)).unwrap();
     let store = ZooKeeperStore::connect(&url(follower.port())).await.unwrap();
     let findings = &store.guarantees().findings;
@@ -93,12 +93,12 @@ async fn a_follower_s_word_counts_from_an_earlier_beat() {
 #[tokio::test]
 async fn who_loses_its_server_stops_before_another_is_granted() {
     // The leader must not drop its other follower for being slow, or no quorum remains.
-    let servers = zookeeper::ensemble(&["syncLimit=240"]).unwrap();
+    let servers = zookeeper::ensemble(&[ALLOW_TERM, "syncLimit=240"]).unwrap();
     let follower = servers.iter().find(|server| !zookeeper::leads(server)).unwrap();
     let other = servers.iter().find(|server| server.port() != follower.port()).unwrap();
     let lock_at = async |port| {
         let store = Arc::new(store(port).await);
-        let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(8));
+        let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(12));
         lock.build().unwrap()
     };
     let (holder, waiter) = (lock_at(follower.port()).await, lock_at(other.port()).await);
@@ -118,7 +118,7 @@ async fn who_loses_its_server_stops_before_another_is_granted() {
 /// It goes on answering reads and pings for a while.
 #[tokio::test]
 async fn a_server_cut_off_from_the_others_renews_nothing_and_names_nobody() {
-    let servers = zookeeper::ensemble(&[]).unwrap();
+    let servers = zookeeper::ensemble(&[ALLOW_TERM]).unwrap();
     let follower = servers.iter().find(|server| !zookeeper::leads(server)).unwrap();
     let store = store(follower.port()).await;
     let lock = name("nightly");

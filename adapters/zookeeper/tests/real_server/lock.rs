@@ -52,9 +52,9 @@ async fn many_take_turns_each_with_a_higher_token() {
 async fn a_guard_holds_beyond_its_first_term() {
     let server = server(&[]);
     let store = Arc::new(store(server.port()).await);
-    let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(6)).build().unwrap();
+    let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(12)).build().unwrap();
     let guard = lock.acquire().await.unwrap();
-    tokio::time::sleep(Duration::from_secs(7)).await;
+    tokio::time::sleep(Duration::from_secs(14)).await;
     assert!(guard.held().is_some());
     guard.release().await;
 }

@@ -89,6 +89,7 @@ fn sasl_server() -> Server {
     let users = "Server {\n  org.apache.zookeeper.server.auth.DigestLoginModule required\n  \
                  user_alice=\"s@cret\"\n  user_bob=\"b\";\n};\n";
     ZooKeeper::with(&[
+        ALLOW_TERM,
         "authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
         "enforce.auth.enabled=true",
         "enforce.auth.schemes=sasl",
@@ -153,6 +154,7 @@ async fn tls_takes_only_certificates_of_its_authority() {
     };
     let (certificate, key) = signed("localhost");
     let server = ZooKeeper::with(&[
+        ALLOW_TERM,
         "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
         "ssl.keyStore.location=server.pem",
         "ssl.keyStore.type=PEM",

@@ -75,7 +75,7 @@ async fn a_lease_is_kept_when_the_password_file_follows_the_server() {
 #[tokio::test]
 async fn a_session_whose_login_stays_refused_is_reported_lost() {
     let (notices, mut received) = notices();
-    let _held = hold_during_a_change(&name("nightly"), Duration::from_secs(8), &notices).await;
+    let _held = hold_during_a_change(&name("nightly"), Duration::from_secs(12), &notices).await;
     let notice = noticed(&mut received).await;
     assert!(matches!(notice, Input::SessionLost { .. }), "{notice:?}");
 }

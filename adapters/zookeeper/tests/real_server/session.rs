@@ -11,8 +11,8 @@ use zookeeper_client::Client;
 
 use crate::asking::*;
 
-/// The shortest that the test servers grant.
-const SHORT: Duration = Duration::from_secs(1);
+/// For a lease whose expiry a test waits for.
+const SHORT: Duration = Duration::from_secs(12);
 
 fn enqueue_shortly(byte: u8) -> RequestKind {
     RequestKind::Enqueue { nonce: nonce(byte), term: SHORT }

@@ -21,7 +21,7 @@ fn a_session_that_cannot_be_renewed_stops_the_command_in_time() {
 
     let store = format!("postgres+advisory://app@{place}");
     let script = "trap 'echo told; exit' TERM; echo up; while :; do sleep 0.01; done";
-    let options = ["run", "--json", "--ttl", "10s", "--grace", "3s", "--store", &store, "n"];
+    let options = ["run", "--json", "--ttl", "12s", "--grace", "3s", "--store", &store, "n"];
     let mut run = home.start(options.iter().chain(&["--", "sh", "-c", script]));
     assert_eq!(run.line(), "up");
     // Which is what a renewal asks for.

@@ -61,8 +61,8 @@ fn listen(run: &mut Running) -> (Option<u64>, u64) {
 fn a_command_may_take_longer_than_the_term() {
     let server = Server::start(&[]);
     let home = Home::new();
-    let options = ["--ttl", "2s", "job"];
-    let output = home.output(run(&server, &options, &["sh", "-c", "sleep 4.5; echo done"]));
+    let options = ["--ttl", "12s", "job"];
+    let output = home.output(run(&server, &options, &["sh", "-c", "sleep 25; echo done"]));
     assert_eq!((output.status.code(), stdout(&output)), (Some(0), "done\n".to_owned()));
 }
 
@@ -154,7 +154,7 @@ fn a_command_that_listens_ends_in_the_grace() {
     let server = Server::start(&[]);
     let home = Home::new();
     let script = "trap 'echo bye; exit 0' TERM; echo held; while :; do sleep 0.01; done";
-    let options = ["--ttl", "3s", "--grace", "800ms", "job"];
+    let options = ["--ttl", "12s", "--grace", "3s", "job"];
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
     assert_eq!(holder.line(), "held");
     // From here on each renewal is refused.
@@ -171,7 +171,7 @@ fn a_command_that_listens_ends_in_the_grace() {
 fn a_killed_holders_lease_ends_with_its_term() {
     let server = Server::start(&[]);
     let home = Home::new();
-    let options = ["--ttl", "3s", "job"];
+    let options = ["--ttl", "12s", "job"];
     let script = "sleep 1000 & echo $!; echo $$; wait";
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
     let pids = [holder.line(), holder.line()];
@@ -213,7 +213,7 @@ fn a_flushed_script_and_a_restart_lose_nothing() {
 fn a_server_that_forgot_everything_is_told_to_the_next_holder() {
     let server = Server::start(&[]);
     let home = Home::new();
-    let options = ["--ttl", "3s", "--json", "job"];
+    let options = ["--ttl", "12s", "--json", "job"];
     let before = home.output(run(&server, &options, &["true"]));
     assert_eq!(before.status.code(), Some(0), "{}", stderr(&before));
     let mut holder = home.start(run(&server, &options, &["sh", "-c", "echo held; sleep 1000"]));
@@ -338,7 +338,7 @@ fn json_fields_are_unchanged() {
     let home = Home::new();
     let start =
         |ttl| home.start(run(&server, &["--json", "--ttl", ttl, "job"], &["sleep", "1000"]));
-    let mut holder = start("9s");
+    let mut holder = start("12s");
     holder.expect_event("acquired", "token:n remaining_ms:n");
     server.ask("CONFIG SET min-replicas-to-write 1");
     holder.expect_event("at_risk", "remaining_ms:n text:s");

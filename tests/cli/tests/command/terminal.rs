@@ -87,7 +87,7 @@ fn nothing_is_suspended_that_no_shell_could_continue() {
 fn a_word_to_the_commands_terminal_suspends_nobody() {
     let home = Home::new();
     let lines = "set -m; stty tostop; \
-        $TENURE run --ttl 900ms n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
+        $TENURE run --ttl 60s n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
     let mut terminal = on_a_terminal(&home, lines);
     assert_eq!(terminal.line().trim_end(), "up");
     fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();

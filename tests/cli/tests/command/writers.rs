@@ -63,7 +63,7 @@ fn a_paused_writer_is_not_starved() {
     let (server, home) = (Server::start(&[]), Home::new());
     let url = server.url();
     let mut reader = home.hold(&["--store", &url, "--ttl", "1h", "--shared", "n"]);
-    let mut writer = home.start(["run", "--store", &url, "--ttl", "3s", "n", "echo", "wrote"]);
+    let mut writer = home.start(["run", "--store", &url, "--ttl", "12s", "n", "echo", "wrote"]);
     until("it takes the turnstile", || waiting_pid(&home, &url).is_some());
     writer.signal(Signal::SIGSTOP);
     until("the turnstile expires", || server.time_to_live("n~turnstile") == -2);

@@ -16,7 +16,7 @@ use tenure::{ErrorKind, Lock, LossReason, blocking};
 
 /// For leases that must not expire during a test.
 const LONG_TERM: Duration = Duration::from_secs(600);
-const SHORT_TERM: Duration = Duration::from_secs(2);
+const SHORT_TERM: Duration = Duration::from_secs(12);
 
 fn main() -> Result<ExitCode> {
     let [_, scenario, url, name] = &env::args().collect::<Vec<_>>()[..] else {

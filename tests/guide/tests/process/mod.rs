@@ -13,7 +13,7 @@ use tenure::{ErrorKind, Guard, Lock, blocking};
 use tenure_servers::{postgres, redis, url};
 use tokio::runtime::Builder;
 
-const TERM: Duration = Duration::from_secs(2);
+const TERM: Duration = Duration::from_secs(12);
 
 #[test]
 fn work_that_blocks_for_three_terms_keeps_its_lease() -> Result<()> {
