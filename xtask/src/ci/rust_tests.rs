@@ -50,7 +50,8 @@ pub(super) fn add_matching(queues: &mut Queues, binary: &Binary, text: &str) -> 
     if !others.is_empty() {
         let queue =
             if binary.package == BEHAVIOUR_SUITE { &mut queues.heavy } else { &mut queues.waiting };
-        queue.push(job.select(["--exact"]).select(others));
+        let skipped = timed.iter().chain(&[LOAD_CASE]).flat_map(|test| ["--skip", test]);
+        queue.push(job.select([text]).select(skipped));
     }
     Ok(())
 }
