@@ -167,18 +167,16 @@ test("a lease that the store has forgotten is lost at once", patience, () =>
   }),
 );
 
-test("a callback that was blocked for longer than the term does not pass for a success", patience, () =>
-  inFakeTime(async (clock) => {
-    const requested = new LockManager(memory(), { ttl: 60_000 }).request("nightly", (lease) => {
-      const signal = lease.signal;
-      clock.setSystemTime(Date.now() + 70_000);
-      // No timer could run; the clock is asked.
-      assert.throws(() => lease.token, LeaseLostError);
-      assert.ok(signal.aborted);
-    });
-    await assert.rejects(requested, { name: "LeaseLostError", reason: "expired" });
-  }),
-);
+test("a callback that was blocked for longer than the term does not pass for a success", patience, async () => {
+  const requested = new LockManager(memory(), { ttl: 12_000 }).request("nightly", (lease) => {
+    const signal = lease.signal;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12_100);
+    // No timer could run; the clock is asked.
+    assert.throws(() => lease.token, LeaseLostError);
+    assert.ok(signal.aborted);
+  });
+  await assert.rejects(requested, { name: "LeaseLostError", reason: "expired" });
+});
 
 test("a store that lost its memory is noticed", patience, async () => {
   const store = memory();
