@@ -1,7 +1,7 @@
 // Everything that a release exported is still there. types/released.mts checks the types of the first one.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { execPath } from "node:process";
@@ -34,9 +34,9 @@ const load = {
 };
 
 /** Compiles only if each value of `entry` can replace the released one, and each type keeps its members. */
-function typeCheck(entry, { declarations, plain, generic }, folder) {
+function typeCheck(entry, { declarations, plain, generic }) {
   return `import type * as New from "${entry}";
-    import type * as Old from ${JSON.stringify(join(folder, declarations).replace(/\.d\.ts$/, ".js"))};
+    import type * as Old from "./released/${declarations.replace(/\.d\.ts$/, ".js")}";
     export type { ${generic.join(", ")} } from "${entry}";
     type Fits<Now extends Before, Before> = [Now, Before];
     export type Values = Fits<typeof New, typeof Old>;
@@ -46,10 +46,11 @@ function typeCheck(entry, { declarations, plain, generic }, folder) {
     ];`;
 }
 
-async function compile(t, sources) {
+async function compile(t, sources, folder) {
   // Inside this package, so that "tenure" resolves.
   const project = mkdtempSync(join(import.meta.dirname, ".types-"));
   t.after(() => rmSync(project, { recursive: true }));
+  cpSync(folder, join(project, "released"), { recursive: true });
   sources.forEach((text, index) => writeFileSync(join(project, `${index}.mts`), text));
   writeFileSync(join(project, "tsconfig.json"), '{ "extends": "../types/tsconfig.json", "include": ["*.mts"] }');
   const tsc = join(import.meta.dirname, "../node_modules/typescript/bin/tsc");
@@ -72,6 +73,6 @@ for (const release of readdirSync(releases).filter((name) => !name.includes(".")
     });
   }
   const typed = entries.filter(([, { declarations }]) => declarations);
-  const sources = typed.map(([entry, listing]) => typeCheck(entry, listing, folder));
-  if (sources.length > 0) test(`the types of ${release} are kept`, (t) => compile(t, sources));
+  const sources = typed.map(([entry, listing]) => typeCheck(entry, listing));
+  if (sources.length > 0) test(`the types of ${release} are kept`, (t) => compile(t, sources, folder));
 }

@@ -104,6 +104,11 @@ fn every_released_json_field_keeps_its_type() {
         "run --json --at-most 3s free -- sleep 1000",
         "run --json --at-least 1d once -- true",
         "run --json --at-least 1d once -- false",
+        "run --json --schedule @daily --due @1600000000 daily -- true",
+        "run --json --schedule @daily --due @1600000000 daily -- false",
+        "period show --json free",
+        "period show --json daily",
+        "period reset --json daily --until @1500000000",
         "run --json -w 4s writer -- true",
         "run --json --store unheard-of://host free -- true",
         "run --json /var/lock/job -- true",
@@ -130,6 +135,20 @@ fn every_released_json_field_of_break_keeps_its_type() {
         printed_fields(&home, line, &mut found);
     }
     assert_kept("json-break.txt", &found);
+}
+
+/// The file store has no tickets.
+#[cfg(feature = "sqlite")]
+#[test]
+fn every_released_json_field_of_tickets_keeps_its_type() {
+    let (home, mut found) = (Home::new(), BTreeSet::new());
+    for line in [
+        "acquire --json --store sqlite:db --ttl 1h job > ticket",
+        "extend --json --store sqlite:db < ticket",
+    ] {
+        printed_fields(&home, line, &mut found);
+    }
+    assert_kept("json-tickets.txt", &found);
 }
 
 /// A holder describes itself while its command starts.

@@ -11,7 +11,7 @@ pub(crate) fn folder(commit: &str) -> PathBuf {
     root().join("tests/released").join(commit)
 }
 
-/// Returns the abbreviated commit of each release.
+/// Returns the abbreviated commit of each release, ordered by name and not by age.
 pub(crate) fn all() -> Result<Vec<String>> {
     let mut commits = Vec::new();
     for entry in fs::read_dir(folder(""))? {

@@ -22,6 +22,23 @@ fn what_is_declared_stays() {
     abi::keeps_the_releases("tenure_client.h");
 }
 
+/// Each release keeps a copy of the program that tests the C++ header.
+#[cfg(target_os = "linux")]
+#[test]
+fn released_cpp_programs_still_compile() {
+    use std::{fs, process::Command};
+
+    let (name, current) = ("wrapper.cpp", include_str!("wrapper.cpp"));
+    if abi::released_files(name).iter().all(|file| fs::read_to_string(file).unwrap() != current) {
+        abi::record(name, current);
+    }
+    let mut compiler = Command::new("g++");
+    compiler.current_dir(env!("CARGO_MANIFEST_DIR"));
+    compiler.args(["-std=c++20", "-fsyntax-only", "-Iinclude", "-Itests"]);
+    let output = compiler.args(abi::released_files(name)).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
 #[test]
 fn the_version_is_that_of_the_crate() {
     let version =

@@ -1,6 +1,9 @@
 //! Checks of a generated header, for both C libraries.
 
-use std::{fs, path::Path};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
 
 /// Fails if the crate's header `file` is not what cbindgen writes, and updates it.
 pub(crate) fn is_generated(file: &str) {
@@ -14,14 +17,31 @@ pub(crate) fn is_generated(file: &str) {
 /// Fails unless the header declares every name, number, field and argument that a release's `header`
 /// in `tests/released` does.
 pub(crate) fn keeps_the_releases(header: &str) {
-    let mut folders = here().ancestors().map(|folder| folder.join("tests/released"));
-    let releases = fs::read_dir(folders.find(|folder| folder.exists()).unwrap()).unwrap();
-    let texts = releases.map(|release| fs::read_to_string(release?.path().join("c").join(header)));
-    let released: Vec<_> = texts.flatten().flat_map(|text| declarations(&text)).collect();
+    let texts = released_files(header).into_iter().map(|file| fs::read_to_string(file).unwrap());
+    let released: Vec<_> = texts.flat_map(|text| declarations(&text)).collect();
     assert!(!released.is_empty(), "no release has {header}");
     let declared = declarations(&generated());
     let gone: Vec<_> = released.iter().filter(|old| !is_kept(old, &declared)).collect();
     assert!(gone.is_empty(), "changed or removed, which breaks existing programs: {gone:#?}");
+    let added = declared.into_iter().filter(|new| !released.contains(new));
+    record(header, &added.map(|line| line + "\n").collect::<String>());
+}
+
+/// Returns the file `c/NAME` of each release that has one.
+pub(crate) fn released_files(name: &str) -> Vec<PathBuf> {
+    let mut folders = here().ancestors().map(|folder| folder.join("tests/released"));
+    let releases = fs::read_dir(folders.find(|folder| folder.exists()).unwrap()).unwrap();
+    let files = releases.map(|release| release.unwrap().path().join("c").join(name));
+    files.filter(|file| file.exists()).collect()
+}
+
+/// With `TENURE_RECORD=FOLDER`, writes `text` to `FOLDER/c/NAME` unless it is empty.
+pub(crate) fn record(name: &str, text: &str) {
+    if let Some(release) = env::var_os("TENURE_RECORD").filter(|_| !text.is_empty()) {
+        let folder = Path::new(&release).join("c");
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join(name), text).unwrap();
+    }
 }
 
 /// An enum may gain values at its end.

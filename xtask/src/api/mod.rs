@@ -17,7 +17,12 @@ use crate::{
 pub(crate) fn is_compatible() -> Result<()> {
     let (crates, mut missing) = (document()?, Vec::new());
     for release in releases::all()? {
-        for entry in fs::read_dir(releases::folder(&release).join("rust"))? {
+        let listings = releases::folder(&release).join("rust");
+        // A release may have added nothing.
+        if !listings.exists() {
+            continue;
+        }
+        for entry in fs::read_dir(listings)? {
             let file = entry?.path();
             let name = file.file_stem().context("a listing has no name")?.display().to_string();
             let current = list(&crates, &name)?;

@@ -75,6 +75,13 @@ pub(crate) fn install_step(report: &mut Report) {
     });
 }
 
+/// Writes the listing of the public API into the folder of a release.
+pub(crate) fn record(release: &Path) -> Result<()> {
+    PLACE.prepare()?;
+    run(&mut of_the_solution("build")?)?;
+    run(built("Tenure.Tests")?.arg("ReleasedApi").env("TENURE_RECORD", release))
+}
+
 fn pack_into(folder: &Path, options: &[&str]) -> Result<()> {
     let mut pack = of_the_solution("pack")?;
     run(pack

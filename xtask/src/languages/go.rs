@@ -71,6 +71,13 @@ pub(crate) fn install_step(report: &mut Report) {
     });
 }
 
+/// Writes the listing of the exported API into the folder of a release.
+pub(crate) fn record(release: &Path) -> Result<()> {
+    PLACE.prepare()?;
+    let test = ["test", "-race", "-count=1", "-run=ReleasedAPI", "."];
+    run(tool("go")?.args(test).env("TENURE_RECORD", release))
+}
+
 /// Returns a program of the toolchain, in the module's folder and without access to the network.
 fn tool(name: &str) -> Result<Command> {
     Ok(in_module(&setup::GO.program()?.with_file_name(name)))
