@@ -20,6 +20,7 @@ const JOB: [&str; 4] = ["--", "sh", "-c", "echo $TENURE_TOKEN$TENURE_READ_TOKEN;
 pub struct Tenure {
     program: PathBuf,
     url: String,
+    ticket: Option<String>,
 }
 
 impl Tenure {
@@ -34,14 +35,20 @@ impl Tenure {
             "{} is missing: run `cargo build -p tenure-cli`, or set TENURE to the command",
             program.display()
         );
-        Ok(Self { program, url: url.to_owned() })
+        Ok(Self { program, url: url.to_owned(), ticket: None })
     }
 
     /// Returns the command in `TENURE_RELEASED`.
     pub fn released(url: &str) -> Result<Self> {
         let program = env::var_os("TENURE_RELEASED");
         let program = program.context("set TENURE_RELEASED to the command built from a release")?;
-        Ok(Self { program: program.into(), url: url.to_owned() })
+        Ok(Self { program: program.into(), url: url.to_owned(), ticket: None })
+    }
+
+    /// Returns the same command with `ticket` in `TENURE_TICKET`.
+    #[must_use]
+    pub fn with_ticket(&self, ticket: &str) -> Self {
+        Self { ticket: Some(ticket.trim().to_owned()), ..self.clone() }
     }
 
     /// Runs the command, checks its exit code and returns its standard output.
@@ -98,6 +105,7 @@ impl Tenure {
         // Variables such as PGOPTIONS must not redirect the command.
         command.env_clear().envs(env::var_os("PATH").map(|path| ("PATH", path)));
         command.args(args).env("TENURE_STORE", &self.url);
+        command.envs(self.ticket.iter().map(|ticket| ("TENURE_TICKET", ticket)));
         command.stdin(Stdio::piped()).stdout(stdout.reopen()?).stderr(stderr.reopen()?);
         let child = command.spawn().with_context(|| format!("cannot start `{line}`"))?;
         Ok(Running { line, child, stdout, stderr })

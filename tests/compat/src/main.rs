@@ -9,8 +9,11 @@ use std::{
 
 use anyhow::{Result, anyhow, ensure};
 use libtest_mimic::{Arguments, Trial};
+use serde_json::Value;
 use tenure_compat::{Deployment, FORMAT_2_STORES, STORES, Store, Tenure, awkward_names, poll};
 
+/// The exit code for a lease that has ended.
+const ENDED: i32 = 70;
 /// The exit code for a busy lock.
 const BUSY: i32 = 75;
 /// The exit code for a stale token.
@@ -29,7 +32,11 @@ enum Order {
 }
 
 fn main() -> Result<ExitCode> {
-    let has_format_2 = Tenure::released("")?.exits(0, &["run", "--help"])?.contains("--shared");
+    let released = Tenure::released("")?;
+    let options = released.exits(0, &["run", "--help"])?;
+    let (has_format_2, has_schedule) =
+        (options.contains("--shared"), options.contains("--schedule"));
+    let has_tickets = released.exits(0, &["--help"])?.contains("\n  acquire ");
     let mut trials = Vec::new();
     for store in STORES.iter().chain(FORMAT_2_STORES.iter().filter(|_| has_format_2)) {
         let mut scenarios: Vec<(_, Scenario)> =
@@ -42,6 +49,12 @@ fn main() -> Result<ExitCode> {
             scenarios.extend([("permits", permits), ("holders", holders)]);
             scenarios.extend(store.has_fence.then_some(("periods", periods as Scenario)));
             scenarios.extend(store.has_readers.then_some(("both_read", both_read as Scenario)));
+        }
+        if has_schedule && store.has_fence {
+            scenarios.push(("schedule", schedule));
+        }
+        if has_tickets && store.has_tickets() {
+            scenarios.push(("tickets", tickets));
         }
         // Started by the first trial that uses it, and dropped with the last.
         let deployment = Arc::default();
@@ -173,6 +186,44 @@ fn periods(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     let printed = [first.exits(0, &job)?, second.exits(0, &job)?];
     ensure!(printed == ["ran\n", ""], "{name}: the jobs printed {printed:?}");
     Ok(())
+}
+
+/// A firing that one build has run is skipped by the other, which runs the next one.
+fn schedule(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    const CRON: [&str; 3] = ["run", "--schedule=0 3 * * *", "--tz=Europe/London"];
+    const JOB: [&str; 4] = ["--", "sh", "-c", "echo $TENURE_PERIOD_START $TENURE_PERIOD_END"];
+    // Summer time ends during the first period, so it has 25 hours.
+    for (build, due, expected) in [
+        (first, "2020-10-24T02:00:00Z", "2020-10-24T02:00:00Z 2020-10-25T03:00:00Z\n"),
+        (second, "2020-10-25T02:30:00Z", ""),
+        (second, "2020-10-25T03:00:00Z", "2020-10-25T03:00:00Z 2020-10-26T03:00:00Z\n"),
+        (first, "2020-10-25T03:00:00Z", ""),
+    ] {
+        let printed = build.exits(0, &[&CRON[..], &["--due", due, name], &JOB].concat())?;
+        ensure!(printed == expected, "{name}: the job due at {due} printed {printed:?}");
+    }
+    Ok(())
+}
+
+/// A lease that one build has acquired is extended and released by the other, with its ticket.
+fn tickets(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
+    let ticket = first.exits(0, &["acquire", "--ttl=1h", name])?;
+    let (issuer, receiver) = (first.with_ticket(&ticket), second.with_ticket(&ticket));
+    second.exits(BUSY, &["acquire", "--no-wait", name])?;
+    receiver.exits(0, &["extend", "--ttl=3h"])?;
+    // An extension never shortens a lease, so this one reports what the other build has stored.
+    let lease: Value = serde_json::from_str(&issuer.exits(0, &["extend", "--json"])?)?;
+    ensure!(lease["remaining_ms"].as_u64() > Some(7_200_000), "{name}: not extended: {lease}");
+    receiver.exits(0, &["release"])?;
+
+    let mut holder = first.lock(name)?;
+    let next = holder.token()?;
+    let has_risen = lease["token"].as_u64().is_some_and(|token| token < next);
+    ensure!(has_risen, "{name}: token {next} followed {lease}");
+    receiver.exits(ENDED, &["extend"])?;
+    receiver.exits(ENDED, &["release"])?;
+    second.exits(BUSY, &["status", name])?;
+    holder.release()
 }
 
 /// Each build reads the label of the other's holder.

@@ -193,6 +193,12 @@ pub const FORMAT_2_STORES: &[Store] = &[
 ];
 
 impl Store {
+    /// Returns whether it supports `tenure acquire`.
+    #[must_use]
+    pub fn has_tickets(&self) -> bool {
+        matches!(self.name, "redis" | "redis_fair" | "postgres" | "mysql" | "sqlite")
+    }
+
     /// Starts an empty store, and prepares it with the command that `build` returns.
     pub fn deploy(&'static self, build: fn(&str) -> Result<Tenure>) -> Result<Deployment> {
         let (servers, folder) = ((self.start)()?, TempDir::new()?);
