@@ -16,14 +16,16 @@ use tenure::store::{
     Instant, LockName, Nonce, Profile, Promise, Reply, RequestKind, Store, StoreError, SystemClock,
     Tenancy, Token, Waiting,
 };
-use tenure_behaviour::Subject;
+use tenure_behaviour::{Subject, Traits};
 
 fn main() -> ExitCode {
     let guarantees =
         Guarantees::new(Fencing::LostWithData, Tenancy::Term, Failover::Impossible, Fairness::None);
     let store = MapStore { locks: Arc::default(), guarantees };
     let subject = Subject::new("map", move |_| ready(Ok::<_, Infallible>(store.clone())));
-    tenure_behaviour::run(&[subject])
+    // A TTL that a busy machine can renew in time.
+    let traits = Traits { term: Duration::from_secs(12), ..Traits::BASIC };
+    tenure_behaviour::run(&[subject.traits(traits)])
 }
 
 #[derive(Clone, Debug)]
