@@ -205,7 +205,8 @@ fn a_folder_of_somebody_else_is_refused() {
     let fixture = Fixture::new();
     let given_away = fixture.path("given-away");
     fs::create_dir(&given_away).unwrap();
-    let folder = match std::os::unix::fs::chown(&given_away, Some(65_534), None) {
+    let other_user = rustix::process::geteuid().as_raw() + 1;
+    let folder = match std::os::unix::fs::chown(&given_away, Some(other_user), None) {
         Ok(()) => given_away,
         Err(_) => "/usr".into(),
     };
