@@ -1,6 +1,6 @@
 //! A holder in a process of its own: this program again.
 
-use std::{env, future::pending, process::ExitCode, process::Stdio};
+use std::{env, future::pending, process::ExitCode, process::Stdio, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use tenure::{Election, Lock, RwLock, Semaphore, Token, Watch};
@@ -19,6 +19,8 @@ const VARIABLE: &str = "TENURE_BEHAVIOUR_HOLD";
 #[derive(Clone, Copy)]
 pub(crate) enum Role<'a> {
     Holder,
+    /// A holder with this TTL instead of the store's.
+    WithTtl(Duration),
     /// It leads, and publishes this value.
     Leader(&'a str),
     Reader,
@@ -43,6 +45,7 @@ impl OtherProcess {
         let role = match role {
             Role::Holder => "holder".to_owned(),
             Role::Leader(value) => format!("leader\n{value}"),
+            Role::WithTtl(ttl) => format!("holder\n{}", ttl.as_millis()),
             Role::Reader => "reader".to_owned(),
             Role::Permit => "permit".to_owned(),
         };
@@ -90,6 +93,9 @@ pub(crate) fn hold(subjects: &[Subject]) -> Option<ExitCode> {
 fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
     let (name, place, lock, role) = match *job.lines().collect::<Vec<_>>() {
         [name, place, lock, "holder"] => (name, place, lock, Role::Holder),
+        [name, place, lock, "holder", millis] => {
+            (name, place, lock, Role::WithTtl(Duration::from_millis(millis.parse()?)))
+        }
         [name, place, lock, "leader", value] => (name, place, lock, Role::Leader(value)),
         [name, place, lock, "reader"] => (name, place, lock, Role::Reader),
         [name, place, lock, "permit"] => (name, place, lock, Role::Permit),
@@ -98,9 +104,10 @@ fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
     let subject = subjects.iter().find(|subject| subject.name == name).context("no such store")?;
     runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         let client = subject.connect(place).await?;
-        let lock = Lock::builder(client, lock).ttl(subject.traits.term).build()?;
+        let ttl = if let Role::WithTtl(ttl) = role { ttl } else { subject.traits.term };
+        let lock = Lock::builder(client, lock).ttl(ttl).build()?;
         match role {
-            Role::Holder => {
+            Role::Holder | Role::WithTtl(_) => {
                 let guard = lock.acquire().await?;
                 stay(guard.watch(), guard.token()).await
             }

@@ -6,6 +6,7 @@ use tokio::time::sleep;
 use crate::{
     case::cases,
     ground::{Ground, Proxies, give_back, heavy_load, is_kept, is_taken, take, within},
+    other_process::Role,
 };
 
 cases![
@@ -59,10 +60,12 @@ async fn a_holder_that_stands_still_is_followed(ground: &Ground) -> Result<()> {
 
 async fn a_holder_that_stands_still_keeps_its_session(ground: &Ground) -> Result<()> {
     let lock = ground.lock().await?;
-    let holder = within("the other process", ground.other_process()).await??;
+    // MySQL ends a session that is silent for 30 s. This holder is stopped before its first probe.
+    let ttl = ground.traits().term.min(Duration::from_secs(6));
+    let holder = within("the other process", ground.other(Role::WithTtl(ttl))).await??;
     holder.freeze()?;
     for _ in 0..3 {
-        sleep(ground.traits().term).await;
+        sleep(ttl).await;
         is_taken(&lock).await?;
     }
     holder.kill().await?;
