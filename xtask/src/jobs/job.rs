@@ -46,7 +46,7 @@ pub(crate) struct Finished {
 
 /// Returns the folder of the jobs' logs.
 pub(crate) fn logs() -> PathBuf {
-    target().join("ci")
+    target().join(if cfg!(test) { "tmp/xtask-logs" } else { "ci" })
 }
 
 impl Job {

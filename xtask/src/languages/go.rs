@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use super::{newcomer, workplace::Workplace};
 use crate::{
@@ -25,14 +25,10 @@ pub(crate) fn build(report: &mut Report) {
         run(tool("go")?.args(["vet", "-race", "./..."]))
     });
     report.step("go: the tests and the example, with the race detector", || {
-        let tested =
-            ["list", "-f={{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./..."];
-        let tested = output(tool("go")?.args(tested))?;
-        ensure!(
-            tested.trim() == "tenure",
-            "only one package's tests are run, not those of {tested}"
-        );
-        run(tool("go")?.args(["test", "-race", "-c", "-o"]).arg(PLACE.path("tests")))?;
+        run(tool("go")?
+            .args(["test", "-race", "-c", "-o"])
+            .arg(PLACE.emptied("tests")?)
+            .arg("./..."))?;
         run(tool("go")?
             .args(["build", "-race", "-o"])
             .arg(PLACE.path("hold"))
@@ -41,12 +37,18 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    let job = Job::new("tests: go", || {
-        let mut tests = in_module(&PLACE.path("tests"));
-        tests.args(["-test.timeout=19m", "-test.paniconexit0"]);
-        Ok(tests)
-    });
-    queues.waiting.push(job.repeatable(Harness::Go, |_| true));
+    let tested = "-f={{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}";
+    for line in output(tool("go")?.args(["list", tested, "./..."]))?.lines() {
+        let (package, folder) = line.split_once(' ').context("go listed no folder")?;
+        let name = package.rsplit('/').next().unwrap_or(package);
+        let (program, folder) = (PLACE.path(&format!("tests/{name}.test")), folder.to_owned());
+        let job = Job::new(format!("tests: go, {package}"), move || {
+            let mut tests = in_module(&program);
+            tests.current_dir(&folder).args(["-test.timeout=19m", "-test.paniconexit0"]);
+            Ok(tests)
+        });
+        queues.waiting.push(job.repeatable(Harness::Go, |_| true));
+    }
     c::add_programs(queues, "go");
     Ok(())
 }
