@@ -20,7 +20,8 @@ const ARGUMENT_CLASSES = { HeldLease: "tenure", LockManager: "tenure", Ticket: "
 
 /** A program passes instances of the installed classes, never of their recorded copies. */
 function withInstalledArguments(text) {
-  const qualify = (word) => (Object.hasOwn(ARGUMENT_CLASSES, word) ? `import("${ARGUMENT_CLASSES[word]}").${word}` : word);
+  const qualify = (word) =>
+    Object.hasOwn(ARGUMENT_CLASSES, word) ? `import("${ARGUMENT_CLASSES[word]}").${word}` : word;
   return text.replaceAll(/^export declare function \w+\([^()]*\)/gm, (head) => head.replaceAll(/\w+/g, qualify));
 }
 
