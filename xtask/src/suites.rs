@@ -1,5 +1,7 @@
 //! The test tiers: quick, one part, CI, the long suite and the soak test.
 
+use std::path::Path;
+
 use anyhow::{Context as _, Result};
 
 use crate::{
@@ -67,12 +69,15 @@ pub(crate) fn quick(strict: bool) -> Result<()> {
             ci::quick_steps(report, strict);
         });
     }
-    let outcome = report::of(quick_steps);
+    let temporary = tempfile::tempdir()?;
+    let outcome = report::of(|report| quick_steps(report, temporary.path()));
     println!("{LEFT_OUT}");
     outcome
 }
 
-fn quick_steps(report: &mut Report) {
+/// The documentation's examples lock in a fixed folder below `temporary`. In `/tmp`, it could belong
+/// to another user.
+fn quick_steps(report: &mut Report, temporary: &Path) {
     if cfg!(unix) {
         readme::steps(report);
     }
@@ -82,7 +87,7 @@ fn quick_steps(report: &mut Report) {
         for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
             tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
         }
-        tests.args(args);
+        tests.args(args).env("TMPDIR", temporary);
         tests
     };
     let mut untimed = tests(&["--", "--skip", behaviour::LOAD_CASE]);

@@ -15,7 +15,7 @@ use crate::{
     bindings, check,
     jobs::{self, Job, Queues, flaky},
     report::Report,
-    shell::{WORKSPACE, cargo_test},
+    shell::{WORKSPACE, cargo_test, target},
 };
 
 /// The packages whose tests need no server.
@@ -67,7 +67,7 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     let Some(mut binaries) = build(report) else { return };
     if quick_has_run {
         binaries.retain(|binary| !is_quick(binary));
-    } else {
+    } else if options.is_whole_tier() {
         remove_logs();
     }
     let is_selected = |name| options.filter.is_none_or(|filter| filter == name);
@@ -79,7 +79,7 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     }
     let finished = schedule::run(report, queues, &bindings, options);
     let used = fs::read_to_string(quick_timeouts()).ok().and_then(|text| text.parse().ok());
-    let allowed = flaky::LIMIT.saturating_sub(used.unwrap_or(0));
+    let allowed = flaky::LIMIT.saturating_sub(used.filter(|_| quick_has_run).unwrap_or(0));
     flaky::report(report, finished, if options.strict { 0 } else { allowed });
 }
 
@@ -120,7 +120,12 @@ fn checks(seeds: u32) -> Queues {
         (format!("sim --seeds {seeds}"), format!("sim-sharing --seeds {}", seeds / 50));
     let background = ["check --ci", &sim, &sharing, "docs --pages"].map(Job::xtask).into();
     // rustdoc compiles these while it runs them.
-    let doc_tests = Job::new("tests: the documentation", || Ok(cargo_test(&WORKSPACE)));
+    let doc_tests = Job::new("tests: the documentation", || {
+        let mut tests = cargo_test(&WORKSPACE);
+        // The examples' lock folders in `/tmp` could belong to another user.
+        tests.env("TMPDIR", target().join("tmp"));
+        Ok(tests)
+    });
     Queues { background, alone: vec![doc_tests.select(["--doc"])], ..Queues::default() }
 }
 
