@@ -189,7 +189,7 @@ fn a_lost_lock_stops_the_command() {
     let script = "trap 'echo TERM; exit 0' TERM; echo held; while :; do sleep 0.01; done";
     let mut holder = home.start(["run", "--ttl", "15s", "--json", "n", "--", "sh", "-c", script]);
     assert_eq!(holder.line(), "held");
-    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    home.delete_locks();
     assert_eq!(holder.line(), "TERM");
     holder.tells(r#""event":"lost""#);
     assert_eq!(holder.code(), 70);
@@ -201,7 +201,7 @@ fn a_command_that_does_not_listen_is_killed() {
     let script = format!("trap '' TERM; {}", family_script());
     let mut holder = home.start(["run", "--ttl", "15s", "n", "--", "sh", "-c", &script]);
     let pids = family(&mut holder);
-    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    home.delete_locks();
     assert_eq!(holder.code(), 70);
     for pid in pids {
         assert!(!exists(&pid), "{pid} is still there");

@@ -188,6 +188,6 @@ fn tokens_that_restart_in_a_deleted_folder_cause_a_warning() {
     let home = Home { folder: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap() };
     let run = || stderr(&home.output(["run", "--json", "n", "--", "true"]));
     assert!(!(run() + &run()).contains("token_went_back"));
-    std::fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    home.delete_locks();
     assert!(run().contains("token_went_back"));
 }

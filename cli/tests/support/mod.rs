@@ -111,6 +111,14 @@ impl Home {
         self.start([&["run"], arguments, &["--", "sh", "-c", script]].concat())
     }
 
+    /// Deletes the default store's folder, in which a new holder may still be creating files.
+    pub fn delete_locks(&self) {
+        let delete = || std::fs::remove_dir_all(self.folder.path().join("tenure/locks"));
+        if (0..10).all(|_| delete().is_err()) {
+            delete().unwrap();
+        }
+    }
+
     /// Runs it to its end, and parses each line of its standard output.
     pub fn objects(&self, arguments: &[&str]) -> Vec<serde_json::Value> {
         objects(&stdout(&self.output(arguments)))

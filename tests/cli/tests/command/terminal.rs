@@ -90,7 +90,7 @@ fn a_word_to_the_commands_terminal_suspends_nobody() {
         $TENURE run --ttl 60s n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
     let mut terminal = on_a_terminal(&home, lines);
     assert_eq!(terminal.line().trim_end(), "up");
-    fs::remove_dir_all(home.folder.path().join("tenure/locks")).unwrap();
+    home.delete_locks();
     let rest = terminal.rest();
     assert!(rest.iter().any(|line| line.contains("code 70")), "{rest:?}");
 }
