@@ -99,7 +99,8 @@ async fn a_turn_takes_six_requests_and_no_new_key() {
     let (before, started) = (tap.requests(), Instant::now());
     let held = first.acquire().await.unwrap();
     let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
-    while tap.requests() < before + 5 {
+    // A release that overtakes the fifth request costs another one.
+    while tap.requests() < before + 5 || !tap.latest_is_answered() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(held.release().await.confirmed);

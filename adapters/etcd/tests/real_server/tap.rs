@@ -5,14 +5,17 @@ use std::{
     net::Ipv4Addr,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicU32, AtomicUsize, Ordering},
     },
 };
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpStream, tcp::OwnedReadHalf},
 };
+
+const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
 
 pub(crate) struct Tap {
     pub(crate) port: u16,
@@ -24,6 +27,8 @@ struct Counts {
     requests: AtomicUsize,
     resets: AtomicUsize,
     connections: AtomicUsize,
+    /// The stream of the latest request, or 0 once the server has begun its reply.
+    unanswered: AtomicU32,
 }
 
 impl Tap {
@@ -47,6 +52,10 @@ impl Tap {
         self.counts.requests.load(Ordering::SeqCst)
     }
 
+    pub(crate) fn latest_is_answered(&self) -> bool {
+        self.counts.unanswered.load(Ordering::SeqCst) == 0
+    }
+
     /// How many of them the client left before their end.
     pub(crate) fn resets(&self) -> usize {
         self.counts.resets.load(Ordering::SeqCst)
@@ -63,26 +72,40 @@ async fn carry(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> std:
     server.set_nodelay(true)?;
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = server.into_split();
-    tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
+    let shared = Arc::clone(&counts);
+    tokio::spawn(async move {
+        while let Ok((frame, stream)) = read_frame(&mut from_server).await {
+            to_client.write_all(&frame).await?;
+            if frame[3] == HEADERS {
+                let order = Ordering::SeqCst;
+                let _earlier_request = shared.unanswered.compare_exchange(stream, 0, order, order);
+            }
+        }
+        std::io::Result::Ok(())
+    });
 
     let mut preface = [0; 24];
     from_client.read_exact(&mut preface).await?;
     to_server.write_all(&preface).await?;
     loop {
-        // A frame: three bytes of length, one of its kind, and five more; then what it carries.
-        let mut frame = vec![0; 9];
-        from_client.read_exact(&mut frame).await?;
-        let length = u32::from_be_bytes([0, frame[0], frame[1], frame[2]]);
-        let count = match frame[3] {
-            1 => Some(&counts.requests),
-            3 => Some(&counts.resets),
-            _ => None,
-        };
-        frame.resize(9 + usize::try_from(length).unwrap(), 0);
-        from_client.read_exact(&mut frame[9..]).await?;
-        if let Some(count) = count {
-            count.fetch_add(1, Ordering::SeqCst);
+        let (frame, stream) = read_frame(&mut from_client).await?;
+        if frame[3] == HEADERS {
+            counts.unanswered.store(stream, Ordering::SeqCst);
+            counts.requests.fetch_add(1, Ordering::SeqCst);
+        } else if frame[3] == RST_STREAM {
+            counts.resets.fetch_add(1, Ordering::SeqCst);
         }
         to_server.write_all(&frame).await?;
     }
+}
+
+/// Returns a frame and its stream. The header has three bytes of length, a type, flags and the stream.
+async fn read_frame(from: &mut OwnedReadHalf) -> std::io::Result<(Vec<u8>, u32)> {
+    let mut frame = vec![0; 9];
+    from.read_exact(&mut frame).await?;
+    let length = u32::from_be_bytes([0, frame[0], frame[1], frame[2]]);
+    let stream = u32::from_be_bytes([frame[5], frame[6], frame[7], frame[8]]);
+    frame.resize(9 + usize::try_from(length).unwrap(), 0);
+    from.read_exact(&mut frame[9..]).await?;
+    Ok((frame, stream))
 }
