@@ -23,6 +23,7 @@ const TIMEOUTS: &[&str] = &[
     "the lease was granted too late to be used: try again, or use a longer TTL",
     "it was granted so late that too little of its ttl was left: ask for a longer ttl",
     // A test server did not start. Its log may follow.
+    "timed out waiting until the servers have found each other",
     r"[\w -]+ does not serve:(?s:.*)|\S+ did not start(:(?s:.*))?",
     r"[\w -]+ ended before it served, \d+ times|[\w-]+ ended:\n(?s:.*)",
 ];
