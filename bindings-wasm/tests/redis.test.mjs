@@ -209,6 +209,20 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.match((await refusal((await startSentinel(shared)).url)).message, /Sentinel/);
   });
 
+  test("an ioredis client that would stay on Sentinel's old primary gets a warning", limit, () => {
+    const sentinel = { name: "main", sentinels: [{ host: shared.host, port: shared.port }] };
+    for (const open of [redis, (client, options) => redlock([shared.url, client, client], options)]) {
+      const warningsFor = (options) => {
+        const warnings = [];
+        open(new Redis({ ...options, lazyConnect: true }), { onWarning: (text) => warnings.push(text) });
+        return warnings.join("\n");
+      };
+      assert.match(warningsFor(sentinel), /^.*`failoverDetector: true`.*$/);
+      assert.equal(warningsFor({ ...sentinel, failoverDetector: true }), "");
+      assert.equal(warningsFor({ port: shared.port }), "");
+    }
+  });
+
   test("a RedLock outlasts a minority that fails or loses its data", limit, async () => {
     const servers = await Promise.all([1, 2, 3].map(() => startRedis()));
     const address = `redlock://${servers.map(({ host, port }) => `${host}:${port}`)}`;

@@ -27,6 +27,7 @@ export interface ClientAdapter {
   client: Emitter;
   keyPrefix: string;
   password: unknown;
+  warning?: string | undefined;
   location(): Location;
   /** Starts connecting if the client does that lazily. */
   state(): "ready" | "connecting" | "closed";
@@ -47,6 +48,7 @@ const INTERRUPTIONS = ["ready", "topology-change", "-node", "client-error"];
 export class ClientTransport implements Transport {
   readonly secrets: string[];
   readonly keyPrefix: string;
+  readonly warning: string | undefined;
   readonly location: () => Location;
   readonly #adapter: ClientAdapter;
   #connection: Connection | undefined;
@@ -57,6 +59,7 @@ export class ClientTransport implements Transport {
   constructor(adapter: ClientAdapter) {
     this.#adapter = adapter;
     this.keyPrefix = adapter.keyPrefix;
+    this.warning = adapter.warning;
     this.location = adapter.location;
     this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
     // After these the server may be another one, and is checked again.

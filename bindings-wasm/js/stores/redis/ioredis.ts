@@ -10,6 +10,7 @@ export interface Ioredis extends Emitter {
     password?: unknown;
     redisOptions?: { password?: unknown };
     sentinels?: unknown;
+    failoverDetector?: unknown;
   };
   condition?: { select?: unknown };
   stream?: { unref?(): void };
@@ -22,6 +23,10 @@ export interface Ioredis extends Emitter {
   nodes?(role: "all" | "master"): Ioredis[];
 }
 
+const STAYS_ON_OLD_PRIMARY =
+  "this ioredis client stays on the old primary after a Sentinel failover, and can take locks there that others hold " +
+  "on the new one: create it with `failoverDetector: true`";
+
 export function ioredis(client: Ioredis): ClientAdapter {
   const { options } = client;
   const keyPrefix = String(options.keyPrefix ?? "");
@@ -29,6 +34,7 @@ export function ioredis(client: Ioredis): ClientAdapter {
     client,
     keyPrefix,
     password: options.password ?? options.redisOptions?.password,
+    warning: options.sentinels && !options.failoverDetector ? STAYS_ON_OLD_PRIMARY : undefined,
     location: () => ({
       database: client.condition?.select,
       address: options.sentinels ? undefined : addressOf(options),

@@ -23,6 +23,7 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
   if (typeof target !== "string" && !(target instanceof URL)) {
     if (options.tls) throw new TypeError("the option `tls` applies to a URL: configure TLS on your client instead");
     transport = overClient(target);
+    if (transport.warning) warn(transport.warning);
   } else if (/^https?:/i.test(unwrapped(`${target}`))) {
     const { token, headers } = options;
     const authorised = token ? { ...options, headers: { Authorization: `Bearer ${token}`, ...headers } } : options;
@@ -51,7 +52,7 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
 function singleServer(url: string): string {
   if (/^rediss?\+sentinel:/.test(url)) {
     throw new TypeError(
-      "for Sentinel, pass your own ioredis or node-redis client: redis(new Redis({ sentinels, name }))",
+      "for Sentinel, pass your own ioredis or node-redis client: redis(new Redis({ sentinels, name, failoverDetector: true }))",
     );
   }
   if (/^rediss?:\/\/([^/?]*@)?[^/?@=]*,[^/?@=]*([/?]|$)/.test(url)) {

@@ -48,6 +48,8 @@ export interface Transport {
   readonly secrets: string[];
   /** The prefix that the user's client is configured with. Commands already contain it. */
   readonly keyPrefix?: string;
+  /** What is unsafe about the options of the user's client. */
+  readonly warning?: string | undefined;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
   readonly silence?: number;
   /** Returns a connection for the lock or resource `name`. */
