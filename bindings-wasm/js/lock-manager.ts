@@ -22,6 +22,7 @@ import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
 import { type Warn, warner } from "./stores/self-check.js";
 import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
+import { warnOfUnseenNull } from "./unseen-null.js";
 
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
@@ -124,7 +125,9 @@ export class LockManager implements AsyncDisposable {
   async request<T>(name: string, ...rest: [Callback<any, T>] | [RequestOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
     checkCallback(callback);
-    return runUnder(await this.#acquire(name, options), options?.signal, callback);
+    const lease = await this.#acquire(name, options);
+    if (!lease) warnOfUnseenNull(callback, toName(name), this.#warn);
+    return runUnder(lease, options?.signal, callback);
   }
 
   /**
@@ -142,7 +145,9 @@ export class LockManager implements AsyncDisposable {
   async requestAll<T>(names: Members, ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
     checkCallback(callback);
-    return runUnder(await this.acquireAll(names, options), options?.signal, callback);
+    const leases = await this.acquireAll(names, options);
+    if (!leases) warnOfUnseenNull(callback, undefined, this.#warn);
+    return runUnder(leases, options?.signal, callback);
   }
 
   /**
@@ -221,6 +226,8 @@ export class LockManager implements AsyncDisposable {
   async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
     const options = this.#toOptions(given);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
+    const { oncePer, atLeast, period, due } = options;
+    warnOfUnknown({ oncePer, atLeast, period, due }, [], this.#warn);
     const acquisition = new Acquisition(this[LIFETIME], name, options.signal);
     return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
   }
