@@ -36,7 +36,9 @@ pub use lease::{DetachError, Detached, Held, Lease};
 pub use nonce::Nonce;
 pub use op::OpId;
 pub use output::{Basis, DenyReason, Event, LossReason, Output, RequestKind};
-pub use period::{PeriodCheck, PeriodStep, RecordFailure, Schedule, ScheduleError};
+pub use period::{
+    JobInput, JobProgress, PeriodCheck, PeriodStep, RecordFailure, Schedule, ScheduleError,
+};
 pub use permit::{PermitLease, PermitReply, PermitRequest, SlotGrant};
 pub use quorum::{NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput};
 pub use role::Role;

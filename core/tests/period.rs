@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use tenure_core::{
-    Fence, PeriodCheck,
+    Event, Fence, Instant, JobInput, JobProgress, LossReason, PeriodCheck,
     PeriodStep::{self, Done, OtherRecord, Raise, RecordAhead, Recorded, Run},
     RecordFailure, Schedule, ScheduleError, Token,
 };
@@ -248,4 +248,47 @@ fn extreme_times_give_a_decision_and_only_valid_tokens() {
         }
     }
     assert!(checked > 10_000, "{checked}");
+}
+
+#[test]
+fn a_period_decades_from_the_clock_is_distant() {
+    const NOW: u64 = 1_800_000_000;
+    let is_distant =
+        |schedule| PeriodCheck::new(schedule, secs(NOW)).unwrap().is_distant(secs(NOW));
+    for (due, distant) in [
+        (NOW / 1_000, true),
+        (NOW - 20 * LEAP_YEAR, true),
+        (NOW - 19 * LEAP_YEAR, false),
+        (NOW + 9 * LEAP_YEAR, false),
+        (NOW + 10 * LEAP_YEAR, true),
+        (NOW * 1_000, true),
+    ] {
+        assert_eq!(is_distant(hourly().due(secs(due))), distant, "{due}");
+        assert_eq!(is_distant(Schedule::at_least(secs(HOUR)).due(secs(due))), distant, "{due}");
+        assert_eq!(is_distant(Schedule::between(secs(due), secs(due + 1))), distant, "{due}");
+    }
+    assert!(!is_distant(Schedule::every(secs(100 * LEAP_YEAR))));
+}
+
+#[test]
+fn a_job_was_told_to_stop_if_a_signal_came_before_its_end() {
+    use JobInput::{Ended, Lease, Started, Stop};
+    let warning = Event::Stopping { until: Instant::ZERO };
+    for signal in [Stop, Lease(warning), Lease(Event::Lost { reason: LossReason::Gone })] {
+        for (inputs, told) in [
+            (&[signal][..], true),
+            (&[signal, Ended], true),
+            (&[Ended, signal, Ended], false),
+            (&[Lease(Event::AtRisk), Ended], false),
+            (&[Started, Ended, Started, Ended, signal], false),
+            (&[Started, Ended, signal, Started, Ended], true),
+            (&[Started, Started, Ended, signal, Ended], true),
+        ] {
+            let mut job = JobProgress::default();
+            for input in inputs {
+                job.handle(*input);
+            }
+            assert_eq!(job.was_told_to_stop(), told, "{inputs:?}");
+        }
+    }
 }

@@ -1,11 +1,15 @@
 //! Running a job once per period.
 
+mod job;
 mod schedule;
 
 use core::time::Duration;
 
 use self::schedule::{Rule, Selected, round_up};
-pub use self::schedule::{Schedule, ScheduleError};
+pub use self::{
+    job::{JobInput, JobProgress},
+    schedule::{Schedule, ScheduleError},
+};
 use crate::Token;
 
 /// The lowest token. Admitting it returns the record and never raises it.
@@ -17,6 +21,10 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// How far another machine's clock can be ahead before its minimum interval looks like a longer one.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+
+/// How far from the clock a period is plausible, in seconds. A backfill can reach far into the past.
+const PLAUSIBLE_PAST: u64 = 20 * 365 * 86_400;
+const PLAUSIBLE_FUTURE: u64 = 10 * 365 * 86_400;
 
 /// Decides whether one run of a scheduled job is due, and what to record (S40, S42, S43).
 ///
@@ -129,6 +137,16 @@ impl PeriodCheck {
         self.period.end
     }
 
+    /// Returns whether the period ended more than 20 years before `unix_now`, or starts more than 10
+    /// years after it. Warn the user if so: a time was probably given in the wrong unit, and runs
+    /// would then be skipped.
+    #[must_use]
+    pub const fn is_distant(&self, unix_now: Duration) -> bool {
+        let now = unix_now.as_secs();
+        now.saturating_sub(self.period.end) > PLAUSIBLE_PAST
+            || self.period.start.saturating_sub(now) > PLAUSIBLE_FUTURE
+    }
+
     /// Returns the next step. It stays the same until [`handle`](Self::handle) or
     /// [`succeeded`](Self::succeeded) is called.
     #[must_use]
@@ -163,8 +181,10 @@ impl PeriodCheck {
         };
     }
 
-    /// Reports that the job ran to its own end, with success. Do not call it for a job that was told
-    /// to stop, whatever that job returned.
+    /// Reports that the job ran to its own end, with success. Do not call it for a job that
+    /// [was told to stop](JobProgress), whatever that job returned.
+    ///
+    /// This asks for the record at any step, even after a skip, so call it only if the job has run.
     pub fn succeeded(&mut self) {
         self.state = match self.period.rule {
             Rule::UntilSuccess => State::Recording,

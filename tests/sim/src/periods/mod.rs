@@ -13,8 +13,8 @@ mod timetable;
 use std::time::Duration;
 
 use tenure_core::{
-    Event, Failure, Fence, Input, Instant, Lease, LeaseConfig, OpId, Output, PeriodCheck,
-    PeriodStep, RecordFailure, RequestKind, Token, Wait,
+    Event, Failure, Fence, Input, Instant, JobInput, JobProgress, Lease, LeaseConfig, OpId, Output,
+    PeriodCheck, PeriodStep, RecordFailure, RequestKind, Token, Wait,
 };
 
 use self::{
@@ -71,6 +71,7 @@ struct Process {
     clock: Clock,
     lease: Lease,
     check: Check,
+    job: JobProgress,
     /// Whether it has been granted the lock and has not released it, even if it has lost it since.
     busy: bool,
     crashed: bool,
@@ -165,6 +166,7 @@ impl<'t> World<'t> {
             clock: clock.clone(),
             lease: Lease::new(config.unwrap_or_else(|error| unreachable!("{error}")), id as u32),
             check,
+            job: JobProgress::default(),
             busy: false,
             crashed: false,
             paused_until: 0,
@@ -223,7 +225,10 @@ impl<'t> World<'t> {
                 self.answer(id, result)?;
             }
             Happening::Send(_) | Happening::Answer(..) => {}
-            Happening::Terminate => self.stop_job(id),
+            Happening::Terminate => {
+                process.job.handle(JobInput::Stop);
+                self.oracle.job_ends(id, Job::Stopped);
+            }
             Happening::JobExits { success } => self.job_exits(id, success)?,
         }
         Ok(())
@@ -245,10 +250,12 @@ impl<'t> World<'t> {
                     }
                 }
                 Output::Event { event: Event::Acquired { .. }, .. } => granted = true,
-                Output::Event { event: Event::Stopping { .. } | Event::Lost { .. }, .. } => {
-                    self.stop_job(id);
+                Output::Event { event, .. } => {
+                    self.processes[id].job.handle(JobInput::Lease(event));
+                    if matches!(event, Event::Stopping { .. } | Event::Lost { .. }) {
+                        self.oracle.job_ends(id, Job::Stopped);
+                    }
                 }
-                Output::Event { .. } => {}
                 Output::Wait(next) => {
                     let Process { clock, alarm, .. } = &mut self.processes[id];
                     if let Some(next) = next.filter(|_| next != std::mem::replace(alarm, next)) {
@@ -288,6 +295,7 @@ impl<'t> World<'t> {
                 return self.send(id);
             }
             PeriodStep::Run if starts_job => {
+                self.processes[id].job = JobProgress::default();
                 let success = self.random.chance(700_000);
                 self.within(span, id, Happening::JobExits { success });
                 return self.oracle.job_starts(id);
@@ -341,15 +349,12 @@ impl<'t> World<'t> {
         self.release(id)
     }
 
-    fn stop_job(&mut self, id: usize) {
-        self.oracle.job_ends(id, Job::Stopped);
-    }
-
     /// An old client records any job that exits with success, even one that was told to stop.
     fn job_exits(&mut self, id: usize, success: bool) -> Result<(), Violation> {
         self.oracle.job_ends(id, if success { Job::Succeeded } else { Job::Failed });
-        let check = &mut self.processes[id].check;
-        if self.oracle.job(id) == Job::Succeeded || success && matches!(check, Check::Old(_)) {
+        let Process { check, job, .. } = &mut self.processes[id];
+        job.handle(JobInput::Ended);
+        if success && (!job.was_told_to_stop() || matches!(check, Check::Old(_))) {
             check.succeeded();
             return self.proceed(id);
         }

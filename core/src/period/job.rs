@@ -1,0 +1,73 @@
+use crate::Event;
+
+/// Decides whether a job was told to stop (S42).
+///
+/// A job that obeys a stop signal often returns as if it had succeeded, so its result does not show
+/// whether to call [`PeriodCheck::succeeded`](crate::PeriodCheck::succeeded). The order of the
+/// signal and the job's end does. Report both here, in the order in which they happened.
+///
+/// # Examples
+///
+/// ```
+/// use tenure_core::{Event, JobInput, JobProgress, LossReason};
+///
+/// let loss = JobInput::Lease(Event::Lost { reason: LossReason::Gone });
+/// let (mut stopped, mut finished) = (JobProgress::default(), JobProgress::default());
+/// stopped.handle(loss);
+/// stopped.handle(JobInput::Ended);
+/// assert!(stopped.was_told_to_stop());
+///
+/// finished.handle(JobInput::Ended);
+/// finished.handle(loss);
+/// assert!(!finished.was_told_to_stop());
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct JobProgress {
+    /// The number of parts that have started and not ended.
+    running: u32,
+    finished: bool,
+    signalled: bool,
+    told_to_stop: bool,
+}
+
+/// An input of a [`JobProgress`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum JobInput {
+    /// An event of one of the job's leases or time limits. A warning and a loss are stop signals.
+    Lease(Event),
+    /// The host has given the job a stop signal, such as a cancellation or `SIGTERM`.
+    Stop,
+    /// A part of the job has started. A job of one part does not need this input.
+    Started,
+    /// The job, or a part of it, has returned. First report any warning that is due by the clock.
+    Ended,
+}
+
+impl JobProgress {
+    /// Processes one input.
+    pub const fn handle(&mut self, input: JobInput) {
+        match input {
+            JobInput::Stop | JobInput::Lease(Event::Stopping { .. } | Event::Lost { .. }) => {
+                self.signalled = true;
+            }
+            JobInput::Lease(_) => {}
+            JobInput::Started => {
+                self.running = self.running.saturating_add(1);
+                self.finished = false;
+            }
+            JobInput::Ended => {
+                self.running = self.running.saturating_sub(1);
+                self.finished = self.running == 0;
+            }
+        }
+        self.told_to_stop |= self.signalled && !self.finished;
+    }
+
+    /// Returns whether a stop signal came before the end of the job's last part. Such a job must not
+    /// be recorded as a success, whatever it returned.
+    #[must_use]
+    pub const fn was_told_to_stop(&self) -> bool {
+        self.told_to_stop
+    }
+}
