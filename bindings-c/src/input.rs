@@ -10,7 +10,9 @@ use tenure_reply_kind::*;
 
 use crate::{
     TENURE_NEVER,
-    tenure_result::{self, TENURE_ERROR_TOKEN, TENURE_ERROR_UNSUPPORTED},
+    tenure_result::{
+        self, TENURE_ERROR_NO_SUCH_VALUE, TENURE_ERROR_TOKEN, TENURE_ERROR_UNSUPPORTED,
+    },
 };
 
 /// An input to a state machine. `kind` selects the fields that are read; set the others to zero.
@@ -21,7 +23,8 @@ pub struct tenure_input {
     pub kind: u32,
     /// REPLY, FAILED: the `op` of the request.
     pub op: tenure_op,
-    /// ACQUIRE: 16 fresh random bytes. Never reuse them, on any host.
+    /// ACQUIRE: 16 fresh random bytes. Never reuse them, on any host. All zeros is refused with
+    /// TENURE_ERROR_NO_SUCH_VALUE.
     pub entropy: [u8; 16],
     /// ACQUIRE: the instant at which to stop waiting for another holder. Use 0 to not wait, or
     /// TENURE_NEVER to wait indefinitely.
@@ -205,6 +208,11 @@ pub(crate) fn token(number: u64) -> Result<Token, tenure_result> {
     Token::new(number).ok_or(TENURE_ERROR_TOKEN)
 }
 
+/// All zeros is what a forgotten field holds. Two clients that sent it would both hold the lock.
+pub(crate) fn entropy(bytes: [u8; 16]) -> Result<[u8; 16], tenure_result> {
+    (bytes != [0; 16]).then_some(bytes).ok_or(TENURE_ERROR_NO_SUCH_VALUE)
+}
+
 pub(crate) fn known(number: u64) -> Option<u64> {
     (number != TENURE_NEVER).then_some(number)
 }
@@ -215,7 +223,9 @@ impl TryFrom<tenure_input> for Input {
     fn try_from(input: tenure_input) -> Result<Self, tenure_result> {
         let op = input.op.into();
         Ok(match tenure_input_kind::read(input.kind)? {
-            TENURE_INPUT_ACQUIRE => Self::Acquire { entropy: input.entropy, wait: input.wait() },
+            TENURE_INPUT_ACQUIRE => {
+                Self::Acquire { entropy: entropy(input.entropy)?, wait: input.wait() }
+            }
             TENURE_INPUT_RELEASE => Self::Release,
             TENURE_INPUT_REPLY => Self::Reply {
                 op,
@@ -314,7 +324,9 @@ impl TryFrom<tenure_input> for QuorumInput {
     fn try_from(input: tenure_input) -> Result<Self, tenure_result> {
         let op = input.op.into();
         Ok(match tenure_input_kind::read(input.kind)? {
-            TENURE_INPUT_ACQUIRE => Self::Acquire { entropy: input.entropy, wait: input.wait() },
+            TENURE_INPUT_ACQUIRE => {
+                Self::Acquire { entropy: entropy(input.entropy)?, wait: input.wait() }
+            }
             TENURE_INPUT_RELEASE => Self::Release,
             TENURE_INPUT_REPLY => Self::Reply { op, reply: input.reply.try_into()? },
             TENURE_INPUT_FAILED => Self::Failed { op, failure: input.failure.try_into()? },

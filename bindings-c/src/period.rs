@@ -140,6 +140,23 @@ pub unsafe extern "C" fn tenure_period_init(
     })
 }
 
+/// Writes 1 if the period ended more than 20 years before `unix_now`, or starts more than 10 years
+/// after it, and otherwise 0. Warn your user if it is 1: `due` is probably in the wrong unit, and runs
+/// would then be skipped.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_period_is_distant(
+    period: *const tenure_period,
+    unix_now: u64,
+    distant: *mut u32,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says; the period is only read.
+        let (place, check) = unsafe { (Place::at(distant)?, open(period.cast_mut())?) };
+        place.put(check.is_distant(time(unix_now)?).into());
+        Ok(())
+    })
+}
+
 /// Writes the next step, to be taken while holding the job's lock. It stays the same until
 /// tenure_period_handle() or tenure_period_succeeded() is called.
 #[unsafe(no_mangle)]

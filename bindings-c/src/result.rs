@@ -31,7 +31,7 @@ pub enum tenure_result {
     /// The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
     /// A `kind`, or another field that holds an enum, has an invalid value. Also an invalid schedule or
-    /// time limit.
+    /// time limit, and `entropy` that is all zeros.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     /// A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
@@ -86,7 +86,10 @@ fn text(result: u32) -> &'static CStr {
             TENURE_ERROR_NOT_INITIALISED,
             c"the object was never initialised, is of another type, or was freed",
         ),
-        (TENURE_ERROR_NO_SUCH_VALUE, c"a kind, a schedule or a time limit has an invalid value"),
+        (
+            TENURE_ERROR_NO_SUCH_VALUE,
+            c"a kind, a schedule or a time limit has an invalid value, or `entropy` is all zeros instead of random",
+        ),
         (TENURE_ERROR_TOKEN, c"a fencing token is from 1 to INT64_MAX"),
         (TENURE_ERROR_LENGTH, c"a length is more than an address space holds"),
         (TENURE_ERROR_BUFFER_TOO_SMALL, c"the buffer is too small: see the length written"),

@@ -247,8 +247,41 @@ static void a_refused_renewal_is_retried_on_request(void)
     REQUIRE(refused_renewals(TENURE_ASSURANCE_TERM | TENURE_RETRY_REFUSALS) > 1);
 }
 
+static void forgotten_entropy_is_refused(void)
+{
+    static tenure_quorum quorum;
+    static tenure_election election;
+    tenure_config config;
+    tenure_output output;
+    tenure_input input = {.kind = TENURE_INPUT_ACQUIRE};
+    OK(tenure_config_init(&config));
+    OK(tenure_lease_init(&lease, &config, 1));
+    OK(tenure_quorum_init(&quorum, &config, 2, 3));
+    OK(tenure_election_init(&election, &config, 3));
+    REQUIRE(tenure_lease_handle(&lease, 0, &input) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_quorum_handle(&quorum, 0, &input) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(tenure_election_handle(&election, 0, &input) == TENURE_ERROR_NO_SUCH_VALUE);
+    REQUIRE(strstr(tenure_result_text(TENURE_ERROR_NO_SUCH_VALUE), "entropy"));
+    OK(tenure_lease_poll(&lease, &output));
+    REQUIRE(output.kind == TENURE_OUTPUT_WAIT);
+    input.entropy[15] = 1;
+    OK(tenure_lease_handle(&lease, 0, &input));
+}
+
+static void a_due_in_minutes_is_distant(void)
+{
+    uint32_t distant;
+    for (uint64_t unit = 1; unit <= 60; unit *= 60) {
+        OK(tenure_period_init(&period, EVERY(60, .due = 1800000000 / unit), 1800000000));
+        OK(tenure_period_is_distant(&period, 1800000000, &distant));
+        REQUIRE(distant == (unit == 60));
+    }
+}
+
 int main(void)
 {
+    a_due_in_minutes_is_distant();
+    forgotten_entropy_is_refused();
     a_period_runs_until_it_has_succeeded();
     no_retry_and_at_least_record_before_the_run();
     the_record_is_retried_for_30_s_or_one_ttl();
