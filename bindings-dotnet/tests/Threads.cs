@@ -129,7 +129,7 @@ internal static class Threads
         Equal(Blocked(), continuation.Result.Item2);
         Equal(Blocked(), callback.Task.Result.Item2);
         Equal((false, Blocked()), handler.Task.Result);
-        That(continuation.Result.Item1 && callback.Task.Result.Item1);
+        That(continuation.Result.Item1 && !callback.Task.Result.Item1);
         return Task.CompletedTask;
     }
 

@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using Tenure.Interop;
 
 namespace Tenure;
@@ -10,26 +9,24 @@ namespace Tenure;
 /// </remarks>
 public class Lease : IAsyncDisposable
 {
-    private const string NeverDisposed = "It has no timer, and its token must stay usable after the release.";
+    private static readonly TimeSpan CallbackTimeout = TimeSpan.FromSeconds(5), QuickCallbacks = TimeSpan.FromMilliseconds(10);
 
-    private static readonly TimeSpan CallbackTimeout = TimeSpan.FromSeconds(5);
-
-    [SuppressMessage("Usage", "CA2213", Justification = NeverDisposed)]
-    private readonly CancellationTokenSource stopping = new(), lost = new();
-
+    private readonly Signal stopping = new();
+    private readonly Signal lost;
     private readonly LeaseHandle handle;
     private readonly Workers workers;
 
     // Guards the fields below it.
     private readonly object gate = new();
     private readonly HashSet<Task> blockingCalls = [];
-    private Task? stoppingCallbacks;
+    private CancellationToken callersToken;
     private Task? ended;
     private Exception? causeAtEnd;
 
     internal Lease(nint id, IEnumerable<string> names, bool scheduled, Workers workers)
     {
         handle = new(id);
+        lost = new(stopping);
         this.workers = workers;
         Holdings = Array.AsReadOnly(names.Select(ReadHolding).ToArray());
         if (scheduled)
@@ -37,12 +34,13 @@ public class Lease : IAsyncDisposable
             Outcome.Check(Native.tenure_client_get_period(handle, out var start, out var end));
             Period = new(Results.Time((Int128)start * 1000), Results.Time((Int128)end * 1000));
         }
-        Completions.Start((completion, data) => Native.tenure_client_wait_stopping_async(handle, completion, data), _ => Stop());
+        Completions.Start(
+            (completion, data) => Native.tenure_client_wait_stopping_async(handle, completion, data), _ => stopping.BeginRaise());
         Completions.Start((completion, data) => Native.tenure_client_wait_lost_async(handle, completion, data), OnEnd);
 
         // The grant may have waited long for a thread of the pool.
         if (GetStopCause() is not null)
-            Stop();
+            stopping.Raise();
     }
 
     /// <summary>The fencing token, which stays the same after the lease has ended. Send it with every write.</summary>
@@ -61,8 +59,8 @@ public class Lease : IAsyncDisposable
 
     /// <summary>Is cancelled when the work must stop: in the grace period, at a loss, or before a release.</summary>
     /// <remarks>
-    /// It is cancelled even if the thread pool is starved, but its callbacks and linked tokens need a thread of the pool. A
-    /// release waits up to 5 s for the callbacks, so they should not block.
+    /// Its callbacks, and those of linked tokens, run one after another on a thread of their own, even if the thread pool is
+    /// starved. A release waits up to 5 s for them, so they should not block.
     /// </remarks>
     public CancellationToken Stopping => stopping.Token;
 
@@ -94,20 +92,23 @@ public class Lease : IAsyncDisposable
         ? Holdings[0]
         : throw new InvalidOperationException("A multi-lock has tokens for each member: use Holdings.");
 
-    /// <summary>Reads the clock, and throws the cause if the work must stop.</summary>
+    /// <summary>Reads the clock, and throws the cause if the work must stop. <see cref="Stopping"/> is then cancelled.</summary>
     /// <exception cref="LeaseStoppingException">The grace period has begun.</exception>
     /// <exception cref="LeaseLostException">The lease was lost.</exception>
     /// <exception cref="ObjectDisposedException">The lease was released or detached.</exception>
+    /// <exception cref="OperationCanceledException">The token that was passed to <c>RunAsync</c> is cancelled.</exception>
     public void ThrowIfStopping()
     {
+        Exception? cause;
         lock (gate)
-        {
-            if ((HasEnded ? Ended() : GetStopCause()) is { } cause)
-                throw cause;
-        }
+            cause = HasEnded ? Ended() : GetStopCause() ?? GetCancellation();
+        if (cause is null)
+            return;
+        stopping.Raise();
+        throw cause;
     }
 
-    /// <summary>Like <see cref="ThrowIfStopping"/>, but does not throw in the grace period.</summary>
+    /// <summary>Like <see cref="ThrowIfStopping"/>, but does not throw in the grace period or for a cancellation.</summary>
     public void ThrowIfLost()
     {
         lock (gate)
@@ -152,6 +153,7 @@ public class Lease : IAsyncDisposable
     /// retried for the longer of 30 s and one TTL, and then its error is thrown. The lease ends in every case.
     /// </summary>
     /// <exception cref="LeaseStoppingException">The job was told to stop, so it is not recorded.</exception>
+    /// <exception cref="OperationCanceledException">The same, by the token that was passed to <c>RunAsync</c>.</exception>
     /// <inheritdoc cref="ReleaseAsync"/>
     public Task<bool> CompleteAsync() => TryEnd(complete: true) ?? Task.FromException<bool>(Ended());
 
@@ -165,11 +167,12 @@ public class Lease : IAsyncDisposable
 
     internal Task EndOnceAsync(bool complete) => TryEnd(complete) ?? ended!;
 
-    /// <summary>Cancels <see cref="Stopping"/> on this thread, and returns the task that runs its callbacks on the pool.</summary>
-    internal Task Stop()
+    /// <summary>Makes the caller's token one more reason to stop.</summary>
+    internal CancellationTokenRegistration StopOn(CancellationToken cancellationToken)
     {
         lock (gate)
-            return stoppingCallbacks ??= stopping.CancelAsync();
+            callersToken = cancellationToken;
+        return cancellationToken.UnsafeRegister(_ => stopping.Raise(), null);
     }
 
     /// <summary>Returns why the work must stop, or had to when the lease was released.</summary>
@@ -192,12 +195,9 @@ public class Lease : IAsyncDisposable
         return new(name, holding);
     }
 
-    private void OnEnd(Outcome outcome)
-    {
-        Stop();
-        if (outcome.Status == Status.LeaseLost)
-            _ = lost.CancelAsync();
-    }
+    private OperationCanceledException? GetCancellation() => callersToken.IsCancellationRequested ? new(Stopping) : null;
+
+    private void OnEnd(Outcome outcome) => (outcome.Status == Status.LeaseLost ? lost : stopping).BeginRaise();
 
     /// <summary>Makes a call that a release must await, because the library would block the releasing thread for it.</summary>
     private T Block<T>(Func<LeaseHandle, T> call)
@@ -227,7 +227,7 @@ public class Lease : IAsyncDisposable
         lock (gate)
             ended ??= Task.CompletedTask;
         lease.SetHandleAsInvalid();
-        Stop();
+        stopping.Raise();
         return Ticket.Parse(Results.TakeText(ticket));
     }
 
@@ -235,17 +235,22 @@ public class Lease : IAsyncDisposable
     private Task<bool>? TryEnd(bool complete)
     {
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Task[] earlier;
+        Task[] calls;
+        Exception? cancellation;
         lock (gate)
         {
             if (HasEnded)
                 return null;
             causeAtEnd = GetStopCause();
             ended = finished.Task;
-
-            earlier = [AwaitCallbacksAsync(Stop()), .. blockingCalls];
+            calls = [.. blockingCalls];
+            cancellation = complete && Period is not null ? GetCancellation() : null;
         }
-        return EndAsync(complete, earlier, finished);
+        stopping.Raise();
+
+        // Unless a callback is slow, the release begins before this call returns, so that an exit waits for it.
+        SpinWait.SpinUntil(() => stopping.Callbacks.IsCompleted, QuickCallbacks);
+        return EndAsync(complete, cancellation, [AwaitCallbacksAsync(stopping.Callbacks), .. calls], finished);
     }
 
     /// <summary>
@@ -255,20 +260,24 @@ public class Lease : IAsyncDisposable
     private static async Task AwaitCallbacksAsync(Task callbacks) =>
         await ((Task)Task.WhenAny(callbacks).WaitAsync(CallbackTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-    private async Task<bool> EndAsync(bool complete, Task[] earlier, TaskCompletionSource finished)
+    /// <summary>The library learns of a job's cancellation by getting a release in place of the report of a success.</summary>
+    private async Task<bool> EndAsync(bool complete, Exception? cancellation, Task[] earlier, TaskCompletionSource finished)
     {
         try
         {
             await Task.WhenAll(earlier).ConfigureAwait(false);
             if (handle.IsClosed)
                 return false; // A detach was in flight, and succeeded.
-            var ending = Completions.RunAsync((completion, data) => complete
+            var ending = Completions.RunAsync((completion, data) => complete && cancellation is null
                 ? Native.tenure_client_done_async(handle, completion, data)
                 : Native.tenure_client_release_async(handle, completion, data));
             handle.SetHandleAsInvalid();
             var outcome = await ending.ConfigureAwait(false);
-            OnEnd(outcome);
-            return outcome.Status is Status.Ok or Status.Unconfirmed ? outcome.Status == Status.Ok : throw outcome.ToException();
+            if (outcome.Status == Status.LeaseLost)
+                lost.Raise();
+            if (outcome.Status is not (Status.Ok or Status.Unconfirmed))
+                throw outcome.ToException();
+            return cancellation is null ? outcome.Status == Status.Ok : throw cancellation;
         }
         finally
         {

@@ -8,19 +8,12 @@ internal static class Scope
     {
         try
         {
-            // A linked token would be cancelled only when the thread pool has a free thread.
-            using (cancellationToken.UnsafeRegister(_ => lease.Stop(), null))
+            using (lease.StopOn(cancellationToken))
             {
                 lease.ThrowIfStopping();
-                cancellationToken.ThrowIfCancellationRequested();
                 await work(lease, lease.Stopping).ConfigureAwait(false);
             }
-
-            // Work that was told to stop may have returned early.
-            if (lease.GetStopCause() is TenureException cause)
-                throw cause;
-            if (lease.Period is not null && !lease.HasEnded)
-                cancellationToken.ThrowIfCancellationRequested();
+            await CompleteAsync(lease).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (lease.Stopping.IsCancellationRequested)
         {
@@ -42,6 +35,22 @@ internal static class Scope
             await lease.EndOnceAsync(complete: false).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
-        await lease.EndOnceAsync(complete: true).ConfigureAwait(false);
+    }
+
+    /// <summary>Reports that the work has returned. The library decides whether a scheduled job counts.</summary>
+    private static async Task CompleteAsync(Lease lease)
+    {
+        try
+        {
+            await lease.EndOnceAsync(complete: true).ConfigureAwait(false);
+        }
+        catch (LeaseStoppingException) when (lease.GetStopCause() is TenureException)
+        {
+            // The cause says more than the refusal to record the job.
+        }
+
+        // Work that was told to stop may have returned early.
+        if (lease.GetStopCause() is TenureException stop)
+            throw stop;
     }
 }

@@ -1,13 +1,11 @@
 namespace Tenure.Interop;
 
 /// <summary>
-/// Runs the library's blocking calls on a bounded number of threads outside the thread pool. Each store has its own, so a
-/// server that does not answer delays no other store.
+/// Runs blocking calls on threads outside the thread pool. Each store has its own, so a server that does not answer delays no
+/// other store.
 /// </summary>
-internal sealed class Workers
+internal sealed class Workers(string name = "Tenure call", int maxThreads = 16)
 {
-    private const int MaxThreads = 16;
-
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Queue<Action> queue = new();
@@ -50,13 +48,14 @@ internal sealed class Workers
         },
         cancellationToken);
 
-    private void Enqueue(Action work)
+    /// <summary>Runs work that does not throw. Below the limit of threads, it never waits for other work.</summary>
+    public void Enqueue(Action work)
     {
         lock (queue)
         {
-            if (queue.Count >= idle && threads < MaxThreads)
+            if (queue.Count >= idle && threads < maxThreads)
             {
-                new Thread(Work) { IsBackground = true, Name = "Tenure call" }.UnsafeStart();
+                new Thread(Work) { IsBackground = true, Name = name }.UnsafeStart();
                 threads++;
             }
             queue.Enqueue(work);
