@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use super::{newcomer, workplace::Workplace};
 use crate::{
@@ -16,11 +16,14 @@ use crate::{
     jobs::{Harness, Job, Queues},
     report::Report,
     setup,
-    shell::{root, run, target},
+    shell::{output, root, run, target},
 };
 
 const SOURCE: &str = "bindings-dotnet";
 const PLACE: Workplace = Workplace("dotnet");
+
+const MISSING_AWAIT: &str =
+    "class Slip { void Run(Tenure.DistributedLock job) { using (job.AcquireAsync()) { } } }";
 
 pub(crate) fn build(report: &mut Report) {
     report.step("dotnet: the C client and the command", || PLACE.prepare());
@@ -66,7 +69,9 @@ pub(crate) fn install_step(report: &mut Report) {
         for package in ["Tenure", "Tenure.Hosting"] {
             run(dotnet()?.args(["add", "package", package, "--source"]).arg(&packages))?;
         }
-        run(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
+        fs::write(app.join("Slip.cs"), MISSING_AWAIT)?;
+        let log = output(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
+        ensure!(log.contains("warning TENURE001"), "the package's analyser did not warn: {log}");
         newcomer::waits_for_the_command(|| {
             let mut example = dotnet()?;
             example.arg("built/nightly.dll");
