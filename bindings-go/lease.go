@@ -28,6 +28,7 @@ type Lease struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	stopped error
+	caller  context.Context // The context that was passed to With, or nil.
 
 	watchLoss sync.Once
 	lost      chan struct{} // Closed once lossErr is set.
@@ -75,7 +76,11 @@ func (s *Store) newLease(ctx context.Context, granted result, members []Member, 
 	stopping := start(func(_ *arena, done completion) status {
 		return C.tenure_client_wait_stopping_async(l.handle, done.callback, done.data)
 	})
-	go func() { l.stop(explainClosed((<-stopping).err, errReleased)) }()
+	stopWatchdog.add(l)
+	go func() {
+		l.stop(explainClosed((<-stopping).err, errReleased))
+		stopWatchdog.remove(l)
+	}()
 	return l, nil
 }
 

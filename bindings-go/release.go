@@ -3,6 +3,8 @@ package tenure
 // #include <tenure_client.h>
 import "C"
 
+import "errors"
+
 // Release cancels the lease's context and frees the lock. Call it even after a loss. It takes no
 // context, so that it also works during a shutdown, and it first waits for any request of
 // [Lease.InstallFence] or [Lease.CheckFence] that is in flight.
@@ -11,11 +13,7 @@ import "C"
 // may then have overlapped with another holder's. If the store does not answer within 5 s, or the
 // [AttemptTimeout] if that is longer, it returns [ErrUnconfirmed] and goes on in the background.
 // Later calls return [ErrClosed] and do nothing, so it is safe to defer one.
-func (l *Lease) Release() error {
-	return l.finish(func(_ *arena, done completion) status {
-		return C.tenure_client_release_async(l.handle, done.callback, done.data)
-	})
-}
+func (l *Lease) Release() error { return l.finish(l.release, nil) }
 
 // Done records that the job has succeeded in its period, and then releases the lease. For a lease
 // without a period it is [Lease.Release].
@@ -23,13 +21,23 @@ func (l *Lease) Release() error {
 // A job that was told to stop is only released, with [ErrStopping] or [ErrLeaseLost]. A record that
 // fails is retried for the longer of 30 s and one TTL; after that Done returns the store's error, and
 // the job may run again. With [ErrUnconfirmed], the run is recorded.
+//
+// In [Store.With], a job whose context was cancelled is only released too, with that context's error.
 func (l *Lease) Done() error {
+	if cancelled := l.cancellation(); cancelled != nil {
+		return l.finish(l.release, cancelled)
+	}
 	return l.finish(func(_ *arena, done completion) status {
 		return C.tenure_client_done_async(l.handle, done.callback, done.data)
-	})
+	}, nil)
 }
 
-func (l *Lease) finish(release func(*arena, completion) status) error {
+func (l *Lease) release(_ *arena, done completion) status {
+	return C.tenure_client_release_async(l.handle, done.callback, done.data)
+}
+
+// finish ends the lease once. Unless cancelled is nil, it replaces a result that would imply a record.
+func (l *Lease) finish(release func(*arena, completion) status, cancelled error) error {
 	l.stop(errReleased)
 	l.requests.Lock()
 	first := !l.ending
@@ -40,8 +48,20 @@ func (l *Lease) finish(release func(*arena, completion) status) error {
 		return errReleased
 	}
 	l.endErr = (<-start(release)).err
+	if cancelled != nil && l.logUnconfirmed(l.endErr) == nil {
+		l.endErr = cancelled
+	}
 	close(l.ended)
 	return l.endErr
+}
+
+// logUnconfirmed logs a release that the store did not confirm, and returns any other error.
+func (l *Lease) logUnconfirmed(err error) error {
+	if !errors.Is(err, ErrUnconfirmed) {
+		return err
+	}
+	logger().Warn("a lock may stay taken until its TTL has passed", "lock", l.holdings[0].Name, "error", err)
+	return nil
 }
 
 // outcome returns the result of the call that ended the lease.

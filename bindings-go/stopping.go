@@ -23,11 +23,22 @@ func (l *Lease) Context() context.Context {
 func (l *Lease) bind(parent context.Context) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.caller = parent
 	l.ctx, l.cancel = context.WithCancelCause(parent)
 	if l.stopped != nil {
 		l.cancel(l.stopped)
 	}
 	return l.ctx
+}
+
+// cancellation returns an error if the caller of With has told a job with a period to stop.
+func (l *Lease) cancellation() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, _, scheduled := l.Period(); !scheduled || l.caller == nil || l.caller.Err() == nil {
+		return nil
+	}
+	return contextError(l.caller, "the job was told to stop, and does not count as a success")
 }
 
 // stop cancels the context with the first cause that it is given, and returns that one. It ignores nil.
@@ -44,6 +55,9 @@ func (l *Lease) stop(cause error) error {
 // Check returns nil if the work can go on, and otherwise [ErrStopping], [ErrLeaseLost] or
 // [ErrClosed]. It reads the clock and sends no request, so after a pause of the process it knows of
 // the loss before the context does.
+//
+// It checks only the lease, which stays valid when the context given to [Store.With] is cancelled. The
+// work's context has every reason to stop.
 func (l *Lease) Check() error {
 	err := l.call(func(*arena) status { return C.tenure_client_wait_stopping(l.handle, 0) })
 	if first := l.stop(err); err == nil {

@@ -53,17 +53,14 @@ func with(ctx context.Context, work func(context.Context, *Lease) error, acquire
 		if stop = lease.stop(nil); stop == errReleased {
 			stop = nil
 		}
-	} else if _, _, scheduled := lease.Period(); scheduled && stop == nil && failure == nil && ctx.Err() != nil {
-		stop = contextError(ctx, "the job was told to stop, and does not count as a success")
 	}
-	if failure == nil && stop == nil {
-		_ = lease.Done()
+	if failure == nil {
+		_ = lease.Done() // The library decides whether a job with a period counts.
 	} else {
 		_ = lease.Release()
 	}
-	if err := lease.outcome(); errors.Is(err, ErrUnconfirmed) {
-		logger().Warn("a lock may stay taken until its TTL has passed", "lock", lease.holdings[0].Name, "error", err)
-	} else if err != nil {
+	// The reason to stop says more than a refusal to record the job, but less than a loss.
+	if err := lease.logUnconfirmed(lease.outcome()); stop == nil || errors.Is(err, ErrLeaseLost) {
 		stop = err
 	}
 	return combine(ctx, stop, failure)
@@ -75,7 +72,7 @@ func combine(ctx context.Context, stop, failure error) error {
 	switch {
 	case stop == nil:
 		return failure
-	case failure == nil:
+	case failure == nil || failure == stop:
 		return stop
 	case errors.Is(failure, context.Canceled) && ctx.Err() == nil:
 		if failure == context.Canceled {
