@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use pyo3::prelude::*;
+use pyo3::{prelude::*, types::PyType};
 use tenure::Client;
 use tokio::sync::{Mutex, watch};
 
@@ -30,14 +30,19 @@ struct Attempts {
 #[pymethods]
 impl Connector {
     #[new]
-    fn new(address: String) -> Self {
+    fn new(address: &str) -> Self {
         Self(Arc::new(Attempts {
-            address,
+            address: Client::absolute_address(address),
             client: OnceLock::new(),
             failure: Mutex::new(None),
             completed: AtomicU64::new(0),
             closed: watch::Sender::new(false),
         }))
+    }
+
+    /// A copy has the same absolute address, and makes its own attempts.
+    fn __reduce__<'py>(&self, py: Python<'py>) -> (Bound<'py, PyType>, (String,)) {
+        (py.get_type::<Self>(), (self.0.address.clone(),))
     }
 
     /// Callers that wait for an attempt share its failure. The next caller tries again.

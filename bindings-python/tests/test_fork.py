@@ -177,3 +177,20 @@ def test_a_daemon_can_lock_and_keeps_its_own_descriptors(redis_url, name, reuse,
             assert os.wait()[1] == 0
     """
     assert output_of(source, redis_url, name, CHILDREN) == ["True"] * 3
+
+
+@pytest.mark.parametrize("relative", ["./locks", "sqlite:locks.db"])
+def test_a_child_in_another_directory_uses_its_parent_s_store(tmp_path, name, relative):
+    (tmp_path / "other").mkdir()
+    source = f"""
+        os.chdir({str(tmp_path)!r})
+        stores = [tenure.connect({relative!r}, lazy=lazy) for lazy in (False, True)]
+
+        def contend():
+            os.chdir("other")
+            assert not any(one.lock(name).try_acquire() for one in stores)
+
+        with stores[0].lock(name), idle_child(contend) as succeeded:
+            assert succeeded()
+    """
+    output_of(source, "memory://", name, CHILDREN)

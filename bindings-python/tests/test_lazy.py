@@ -6,7 +6,7 @@ import pickle
 import pytest
 
 import tenure
-from support import free_port, is_free
+from support import PASSWORD, free_port, is_free
 
 
 def test_nothing_fails_before_the_first_request():
@@ -52,11 +52,34 @@ def test_tasks_that_come_first_together_share_one_connection(redis_url, redis_cl
     assert 0 < asyncio.run(connections_for(40)) < 20
 
 
-def test_a_relative_folder_is_that_of_the_call_to_connect(tmp_path, monkeypatch, name):
+@pytest.mark.parametrize(
+    "relative", ["./locks", ".", " ./locks", "file:./locks", "sqlite:locks.db", "sqlite3://./a.db"]
+)
+def test_a_relative_address_is_that_of_the_call_to_connect(tmp_path, monkeypatch, name, relative):
     monkeypatch.chdir(tmp_path)
-    store = tenure.connect("./locks", lazy=True)
+    store = tenure.connect(relative, lazy=True)
     assert list(tmp_path.iterdir()) == []
-    (tmp_path / "other").mkdir()
-    monkeypatch.chdir("other")
-    with store.lock(name):
-        assert not is_free(tenure.connect(tmp_path / "locks"), name)
+    with tenure.connect(relative).lock(name):
+        (tmp_path / "other").mkdir()
+        monkeypatch.chdir("other")
+        assert not is_free(pickle.loads(pickle.dumps(store)), name)
+        assert not is_free(store, name)
+
+
+def test_relative_files_are_those_of_the_call_to_connect(tmp_path, monkeypatch, redis_server, name):
+    folder = tmp_path / "a&b %41?#@é"
+    folder.mkdir()
+    (folder / "login").write_text(PASSWORD)
+    (folder / "ca.pem").write_bytes(redis_server.certificate.read_bytes())
+    monkeypatch.chdir(folder)
+    url = f"rediss://127.0.0.1:{redis_server.tls_port}?ssl_ca_certs=ca.pem&password_file=login"
+    store = tenure.connect(url, lazy=True)
+    monkeypatch.chdir(tmp_path)
+    assert is_free(store, name)
+
+
+def test_a_password_in_place_of_its_file_is_not_shown():
+    store = tenure.connect(f"redis://127.0.0.1:{free_port()}?password_file=hunter2", lazy=True)
+    with pytest.raises(tenure.TenureError, match="password_file") as raised:
+        store.status("job")
+    assert "hunter2" not in str(raised.value)

@@ -19,7 +19,8 @@ use crate::{client::Client, process::thread, registry};
 /// [`ConnectError`], whose [`kind`](ConnectError::kind) gives the cause. A missing cargo feature is
 /// named.
 pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
-    let address = Arc::<str>::from(address.as_ref());
+    // A forked child connects again, perhaps in another working directory.
+    let address = Arc::<str>::from(Client::absolute_address(address.as_ref()));
     Client::open(Box::new(move || {
         let address = Arc::clone(&address);
         Box::pin(async move { registry::open(&address).await })

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import os
 from collections.abc import Callable
 from typing import Generic, TypeVar
@@ -20,6 +21,8 @@ class Connection:
         self.native = native
         self._address = address
         self._closed = False
+        # It resolves relative paths now, because the working directory may change.
+        self._template = _native.Connector(address)
         # By process ID, because a child cannot complete its parent's attempt.
         self._connectors: dict[int, _native.Connector] = {}
 
@@ -52,7 +55,7 @@ class Connection:
         return self._address, self.get().scope
 
     def _connector(self) -> _native.Connector:
-        connector = self._connectors.setdefault(os.getpid(), _native.Connector(self._address))
+        connector = self._connectors.setdefault(os.getpid(), copy.copy(self._template))
         if self._closed:  # Perhaps by the parent of this process.
             connector.close()
         return connector

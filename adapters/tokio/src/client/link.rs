@@ -154,7 +154,7 @@ impl Link {
                 if temporary { StoreError::not_sent(text) } else { StoreError::refused(text) };
             code.into_iter().fold(error.with_kind(kind), StoreError::with_code)
         })?;
-        // A relative path, for example, may now lead to a folder whose locks exclude nobody.
+        // A symbolic link, for example, may now lead to a folder whose locks exclude nobody.
         if store.scope() != self.scope.as_deref() {
             let text = "after a fork, the address leads to another store than in the parent";
             return Err(StoreError::refused(text).with_kind(ErrorKind::InvalidAddress));

@@ -1,5 +1,6 @@
 //! A store that lives on Tenure's thread.
 
+mod absolute_address;
 mod connection;
 mod forward;
 mod link;

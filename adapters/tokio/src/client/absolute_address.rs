@@ -1,0 +1,102 @@
+//! Makes an address independent of the working directory, for connections that are opened later.
+
+use std::{
+    env,
+    fmt::Write as _,
+    path::{Component, Path},
+};
+
+use tenure_store::{AtAfterSlash, StoreAddress, StoreUrl, UrlError};
+
+use super::Client;
+
+/// The options of a clean address that name a certificate, a key or a configuration file, in lower
+/// case and without separators.
+const FILES: &str = "ca cacert cafile sslca sslcacerts sslcafile sslrootcert tlscacertfile \
+                     cert certfile sslcert sslcertfile tlscertfile servercertificate \
+                     key keyfile sslkey sslkeyfile tlskeyfile kubeconfig passfile";
+
+/// The longest path of a socket that every Unix accepts, in bytes.
+const MAX_SOCKET_PATH: usize = 103;
+
+impl Client {
+    /// Returns `address` with absolute paths. An invalid one is unchanged, for `connect` to refuse.
+    /// This is for Tenure's bindings, and is not a stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn absolute_address(address: &str) -> String {
+        // Parsing resolves the path of a folder or an SQLite database.
+        let Ok(clean) = StoreAddress::parse(address) else { return address.to_owned() };
+        let resolved =
+            env::current_dir().ok().and_then(|here| with_files_in(&here, clean.expose()));
+        resolved.unwrap_or_else(|| clean.expose().to_owned())
+    }
+}
+
+/// Puts `directory` before each relative path in the options. Returns `None` to keep `url`.
+fn with_files_in(directory: &Path, url: &str) -> Option<String> {
+    let (place, query) = url.split_once('?')?;
+    if matches!(StoreUrl::parse_apart(url, AtAfterSlash::InPath), Err(UrlError::AtInOptions)) {
+        return None;
+    }
+    let mut prefix = String::new();
+    for byte in directory.join("").to_str()?.bytes() {
+        write!(prefix, "%{byte:02X}").ok()?;
+    }
+    let resolve = |option: &str| {
+        let (name, value) = option.split_once('=')?;
+        let path =
+            StoreUrl::parse(&format!("any://host?path={value}")).ok()?.options().take("path")?;
+        is_relative_file(directory, name, &path).then(|| format!("{name}={prefix}{value}"))
+    };
+    let options = query.split('&').map(|option| resolve(option).unwrap_or_else(|| option.into()));
+    Some(format!("{place}?{}", options.collect::<Vec<_>>().join("&")))
+}
+
+fn is_relative_file(directory: &Path, option: &str, value: &str) -> bool {
+    let first = Path::new(value).components().next();
+    let Some(first @ (Component::CurDir | Component::ParentDir | Component::Normal(_))) = first
+    else {
+        return false;
+    };
+    match &*option.replace(['_', '-', '.'], "").to_ascii_lowercase() {
+        // A value that leads nowhere may be the password itself, and errors show an absolute path.
+        "passwordfile" | "sentinelpasswordfile" => directory.join(first).exists(),
+        "sslrootcert" if value == "system" => false,
+        // Windows has named pipes, and a leading NUL marks an abstract socket.
+        "socket" => {
+            cfg!(unix)
+                && !value.starts_with('\0')
+                && directory.join(value).as_os_str().len() <= MAX_SOCKET_PATH
+        }
+        name => FILES.split(' ').any(|file| file == name),
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_relative_paths_are_resolved() {
+        for (address, option, expected) in [
+            ("Host=db;Username=me;Root Certificate=ca.pem", "sslrootcert", "/ca.pem"),
+            ("postgres://db/app?passfile=a%20b", "passfile", "/a b"),
+            ("postgres://db/app?sslrootcert=system", "sslrootcert", "system"),
+            ("mysql://localhost/app?unix_socket=run/my.sock", "socket", "/run/my.sock"),
+            ("mysql://db/app?sslkey=../app.key", "ssl-key", "/../app.key"),
+            ("mssql://db/app?servercertificate=a.pem", "serverCertificate", "/a.pem"),
+            ("k8s://jobs?kubeconfig=config", "kubeconfig", "/config"),
+            ("etcds://one,two?ca=/etc/ca.pem", "cacert", "/etc/ca.pem"),
+            ("redis://cache?key_prefix=app", "key_prefix", "app"),
+            ("redis://cache?password_file=./later", "password_file", "/./later"),
+            ("redis://cache?password_file=hunter2", "password_file", "hunter2"),
+        ] {
+            let clean = StoreAddress::parse(address).unwrap();
+            let resolved = with_files_in(Path::new("/"), clean.expose()).unwrap();
+            let mut url =
+                StoreUrl::parse(StoreAddress::parse(&resolved).unwrap().expose()).unwrap();
+            assert_eq!(url.options().take(option).unwrap(), expected, "{address}");
+        }
+    }
+}
