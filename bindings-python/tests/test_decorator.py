@@ -198,3 +198,59 @@ def test_every_kind_of_lock_takes_its_name_from_the_arguments(memory):
     pair = memory.rwlock(str)
     for lock in (pair.read, pair.write, memory.semaphore(str, 2), memory.multi_lock(str.split)):
         assert lock(memory.status)("seven").held
+
+
+@pytest.mark.parametrize("kind", ["lock", "multi_lock", "rwlock", "semaphore", "election"])
+@pytest.mark.parametrize("arguments", [(), (7,), (unchanged,), (Response,), (1, 2)])
+def test_a_decorator_without_a_name_never_swallows_a_call(memory, kind, arguments):
+    bare = getattr(memory, kind)
+
+    def function():
+        @bare
+        @through(unchanged)
+        def ship(*orders):
+            return orders
+
+        ship(*arguments)
+
+    def coroutine():
+        @bare
+        async def ship(*orders):
+            return orders
+
+        ship(*arguments)
+
+    def method():
+        class Shop:
+            @bare
+            def ship(self, *orders):
+                return orders
+
+        Shop().ship(*arguments)
+
+    for slip in (function, coroutine, method):
+        with pytest.raises(TypeError):
+            slip()
+
+
+def test_a_lock_that_was_given_the_work_as_its_name_says_so(memory):
+    for slip in (lambda: memory.lock(unchanged)(7), lambda: memory.lock(asyncio.sleep)):
+        with pytest.raises(TypeError, match=r'@store.lock\("name"\)'):
+            slip()
+
+
+def test_a_name_can_come_from_a_function_with_a_definition(memory):
+    def both(order):
+        yield from (order, "stock")
+
+    @memory.lock
+    def per_order(order):
+        return f"order:{order}"
+
+    @per_order
+    @memory.multi_lock(both)
+    def ship(order):
+        return {lock.name for lock in memory.list()}
+
+    assert ship("7") == {"7", "order:7", "stock"}
+    assert memory.multi_lock(both)(memory.status)("7").held

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import inspect
 import math
+import sys
 from collections.abc import Callable
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, TypeVar, Union, cast
@@ -20,6 +21,7 @@ from ._errors import Busy, NoFixedName, NotHeld
 from ._frames import current_owner, current_task
 from ._holds import Holds
 from ._lease import BaseLease, JobLease, Lease, ReadLease
+from ._naming import Naming
 from ._nesting import Claim, refuse_deadlock
 from ._process import prepare, request, request_async
 from ._reports import lock_status
@@ -150,6 +152,8 @@ class Lock(BlockManager, Generic[L]):
         Raises `TypeError` for a generator function. If another decorator, such as
         `contextmanager`, hides one, the call raises it when the body would run after the release.
         """
+        if isinstance(self._source, Naming):
+            self._source.require_decoration(function, sys._getframe(1))
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release: use `with` inside it")
         bodies = deferred_bodies(function)

@@ -15,6 +15,7 @@ from ._election import Election
 from ._fence import Fence
 from ._lease import Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock, Target
+from ._naming import Naming
 from ._nesting import Claim
 from ._period import Time, native_period
 from ._process import request, request_async
@@ -44,14 +45,12 @@ PerCall = Union[N, Callable[..., N]]
 def connect(address: Address, *, lazy: bool = False) -> Store:
     """Connect to the store at a URL, a connection string or a folder, and run its self-check.
 
-    With `lazy=True`, the first request does both, and raises their errors.
+    With `lazy=True`, the first request does both, and raises their errors. Relative paths in the
+    address are resolved now in either case.
     """
     text = _text(address)
     if not lazy:
         return Store(Connection(text, request(_native.connect(text))))
-    # The working directory may change before the first use.
-    if text.startswith(("./", "../", os.curdir + os.sep, os.pardir + os.sep)):
-        text = os.path.join(os.getcwd(), text)
     return Store(Connection(text))
 
 
@@ -331,7 +330,7 @@ def _per_call(target: Callable[[Any], Target], name: object) -> Target | Callabl
     """Return the target for `name`, or a function that returns it if `name` is a function."""
     # An `Enum` class is callable too, and is a list of names.
     if callable(name) and not isinstance(name, Iterable):
-        return lambda *args, **kwargs: target(name(*args, **kwargs))
+        return Naming(name, target, sys._getframe(2))
     return target(name)
 
 
