@@ -9,8 +9,8 @@ use tenure_dialects::mysql::{SESSION, SILENCE};
 use tenure_store::{ConnectError, StoreError};
 use tenure_support::{
     race_connect,
-    sql::{Channel, Client, Datum, PING_INTERVAL, Response, connection_lost},
-    timeouts, tls,
+    sql::{Channel, Client, Datum, Response, connection_lost, silence},
+    tls,
 };
 use tokio::net::lookup_host;
 
@@ -19,7 +19,14 @@ use crate::{
     error::{connect_error, describe, server_error},
 };
 
-const _: () = assert!(PING_INTERVAL.as_secs() + timeouts::DEFAULT.as_secs() < SILENCE.as_secs());
+const _: () = assert!(SILENCE.as_secs() == silence::DEFAULT_LIMIT.as_secs());
+
+/// The seconds after which MariaDB's TCP keepalive gives up, with Linux's defaults for what is not
+/// set. A session cannot change these variables. MySQL lacks them, and returns 0.
+const KEEPALIVE_LIMIT: &str = "\
+SELECT 0 /*M!100303 + IF(@@tcp_keepalive_time, @@tcp_keepalive_time, 7200)
+    + IF(@@tcp_keepalive_interval, @@tcp_keepalive_interval, 75)
+    * IF(@@tcp_keepalive_probes, @@tcp_keepalive_probes, 9) */";
 
 /// How long one of a host's IP addresses may be silent before the next is tried as well.
 const CONNECT_STAGGER: Duration = Duration::from_secs(1);
@@ -30,6 +37,7 @@ pub(crate) struct Connection {
     address: Address,
     /// Any prepared statement that takes a parameter, for [`Client::shut_down`].
     with_parameter: Option<Statement>,
+    keepalive_limit: Option<Duration>,
 }
 
 impl Connection {
@@ -43,7 +51,16 @@ impl Connection {
         };
         // Boxed, because the future of a login is large.
         let conn = Box::pin(opening).await.map_err(|error| connect_error(&address, &error))?;
-        Ok(Self { conn, address, with_parameter: None })
+        Ok(Self { conn, address, with_parameter: None, keepalive_limit: None })
+    }
+
+    /// Reads the value for [`Client::fixed_silence_limit`].
+    pub(crate) async fn read_keepalive_limit(&mut self) -> Result<(), ConnectError> {
+        let row = self.conn.query_first::<Row, _>(KEEPALIVE_LIMIT).await;
+        let row = row.map_err(|error| connect_error(&self.address, &error))?;
+        let seconds = row.and_then(|row| row.get_opt::<u64, _>(0)?.ok());
+        self.keepalive_limit = seconds.filter(|seconds| *seconds > 0).map(Duration::from_secs);
+        Ok(())
     }
 
     /// Prepares a statement, which the client library then keeps.
@@ -77,6 +94,10 @@ impl Client for Connection {
 
     async fn ping(&mut self) -> bool {
         self.conn.ping().await.is_ok()
+    }
+
+    fn fixed_silence_limit(&self) -> Option<Duration> {
+        self.keepalive_limit
     }
 
     /// The client library's `disconnect` does nothing in the middle of a statement. But it shuts the

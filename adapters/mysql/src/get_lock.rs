@@ -15,8 +15,8 @@ use tenure_store::{
 use tenure_support::{
     delegate_sql_store,
     sql::{
-        Channel as _, LockSession, Session, SessionLockBackend, SessionLockStore, connect_in_time,
-        run, unknown_state,
+        Channel as _, LockSession, Response, Session, SessionLockBackend, SessionLockStore,
+        connect_in_time, run, unknown_state,
     },
 };
 use tokio::time::Instant;
@@ -129,6 +129,7 @@ impl UserLocks {
     async fn open(address: &Address) -> Result<(Self, Guarantees), ConnectError> {
         let (mut connection, guarantees) =
             open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
+        connection.read_keepalive_limit().await?;
         // The markers only help other clients, so a server that refuses them is still usable.
         let announced = connection.query(get_lock::ANNOUNCE.into(), Vec::new()).await;
         announced.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))?;
@@ -208,5 +209,17 @@ impl LockSession for UserLocks {
     async fn release(&mut self, lock: &LockName, _: Nonce) -> Result<Reply, StoreError> {
         let release = get_lock::release(UserLock::of(lock.as_bytes()));
         run(&mut self.session.channel(None), release).await
+    }
+
+    async fn set_silence_limit(&mut self, limit: Duration) -> Result<(), StoreError> {
+        let channel = &mut self.session.channel(None);
+        let set = format!("SET SESSION wait_timeout = {}", limit.as_secs());
+        match channel.query(set.into(), Vec::new()).await? {
+            Response::Error(error) => Err(StoreError::refused(format!(
+                "{channel}: cannot fit wait_timeout to the grace period (error {})",
+                error.number
+            ))),
+            Response::Rows(_) | Response::Done { .. } => Ok(()),
+        }
     }
 }

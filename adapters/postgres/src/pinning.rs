@@ -33,6 +33,12 @@ pub(crate) async fn is_soon_pinned(session: &Session) -> Result<bool, StoreError
     prove(session, Some(Duration::from_millis(1500))).await
 }
 
+/// Returns whether `session` reaches the server through a pooler, in any mode.
+pub(crate) async fn has_pooler(session: &Session) -> Result<bool, StoreError> {
+    let pid = backend(session).await.map_err(|error| not_connected(session.address(), &error))?;
+    Ok(pid != announced_pid(session.client()).await)
+}
+
 async fn prove(session: &Session, limit: Option<Duration>) -> Result<bool, StoreError> {
     let failed = |error| not_connected(session.address(), &error);
     let pid = backend(session).await.map_err(failed)?;

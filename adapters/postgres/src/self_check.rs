@@ -8,10 +8,16 @@ use crate::{
     address::Address,
     errors::{not_connected, not_initialised},
     parameter::cells,
-    pinning::{is_pinned, is_soon_pinned},
+    pinning::{has_pooler, is_pinned, is_soon_pinned},
     scope::Scope,
     session::Session,
 };
+
+const POOLER: &str = "advisory locks are held through a pooler, which Tenure's keepalive settings \
+    do not reach, so a holder whose machine vanishes can keep its lock for two hours: use the lease \
+    table (postgres://), or set PgBouncer's tcp_keepalive=1, tcp_keepidle=15, tcp_keepintvl=5, \
+    tcp_keepcnt=3 and tcp_user_timeout=30000; for a grace period above 5 s, add the excess to \
+    tcp_keepidle and tcp_user_timeout";
 
 /// The result of checking a server.
 #[derive(Debug)]
@@ -79,7 +85,12 @@ pub(crate) async fn self_check(
         is_soon_pinned(&session).await
     };
     let pooled = !pinned.map_err(ConnectError::Unreachable)?;
-    let guarantees = assess(settings, pooled, tenancy)?;
+    let mut guarantees = assess(settings, pooled, tenancy)?;
+    if tenancy == Tenancy::Session
+        && has_pooler(&session).await.map_err(ConnectError::Unreachable)?
+    {
+        guarantees.findings.push(Finding::new(POOLER));
+    }
     if tenancy == Tenancy::Term && scope.schema.is_none() {
         // Behind a pooler no statement is prepared, so nothing else would notice.
         return Err(ConnectError::Unreachable(not_initialised(address)));

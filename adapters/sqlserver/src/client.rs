@@ -1,6 +1,6 @@
 //! Executes statements with the client library.
 
-use std::{borrow::Cow, fmt, pin::Pin};
+use std::{borrow::Cow, fmt, pin::Pin, time::Duration};
 
 use mssql_tds::{
     connection::tds_client::{ResultSet as _, TdsClient},
@@ -76,6 +76,11 @@ impl Client for Connection {
 
     async fn ping(&mut self) -> bool {
         matches!(first_row(&mut self.client, "SELECT 1;", Vec::new()).await, Ok(Some(_)))
+    }
+
+    /// The default of the server's Keep Alive setting, which a session cannot change.
+    fn fixed_silence_limit(&self) -> Option<Duration> {
+        Some(Duration::from_secs(30))
     }
 
     async fn shut_down(&mut self) {

@@ -1,4 +1,4 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Input, Nonce};
 
@@ -9,12 +9,27 @@ use tenure_core::{Input, Nonce};
 #[derive(Clone)]
 pub struct Notices {
     deliver: Arc<dyn Fn(Input) + Send + Sync>,
+    grace_ms: u32,
 }
 
 impl Notices {
     /// Creates a channel that passes every notice to `deliver`, which must not block.
     pub fn new(deliver: impl Fn(Input) + Send + Sync + 'static) -> Self {
-        Self { deliver: Arc::new(deliver) }
+        Self { deliver: Arc::new(deliver), grace_ms: 0 }
+    }
+
+    /// Sets how long the holder's work may go on after [`session_lost`](Self::session_lost).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_grace(self, grace: Duration) -> Self {
+        Self { grace_ms: grace.as_millis().try_into().unwrap_or(u32::MAX), ..self }
+    }
+
+    /// Returns the holder's grace period, or zero if the driver has not set it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn grace(&self) -> Duration {
+        Duration::from_millis(self.grace_ms.into())
     }
 
     /// Wakes the waiter, because the lock may be free.

@@ -268,6 +268,10 @@ pub struct Profile {
     pub terms: (Duration, Duration),
     /// The most readers that a lock can have at a time, if there is a limit.
     pub max_readers: Option<u32>,
+    /// The longest grace period that ends before the server drops a silent session, if the client
+    /// cannot raise that limit.
+    #[doc(hidden)]
+    pub max_grace: Option<Duration>,
 }
 
 impl Profile {
@@ -275,7 +279,7 @@ impl Profile {
     #[must_use]
     pub const fn new(waiting: Waiting, quantum: Duration) -> Self {
         let terms = (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM);
-        Self { waiting, quantum, terms, max_readers: None }
+        Self { waiting, quantum, terms, max_readers: None, max_grace: None }
     }
 
     /// Sets the range of TTLs that the store grants. A requested TTL is clamped to this range.

@@ -222,6 +222,9 @@ impl LockBuilder {
     ///
     /// Allow at least the time that the protected work needs to stop. The default is a tenth of the
     /// TTL, clamped to between 100 ms and 5 s.
+    ///
+    /// If the server would give a session lock away sooner, and its limit cannot be raised, the
+    /// grace period is shortened with a warning in the log. [`Lock::config`] reports the result.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.config = self.config.grace(grace);
         self.grace = Some(grace);
@@ -364,6 +367,19 @@ impl LockBuilder {
             .waiting(profile.waiting)
             .assurance(guarantees.tenancy.into())
             .quantum(profile.quantum);
+        if let Some(longest) = profile.max_grace
+            && config.build().is_ok_and(|config| config.grace() > longest)
+        {
+            config = config.grace(longest);
+            self.grace = self.grace.map(|grace| {
+                tracing::warn!(
+                    "the grace period of \"{name}\" is shortened from {grace:?} to {longest:?}, because \
+                     the server keeps the session lock of an unreachable holder no longer: use the \
+                     lease table for a longer one"
+                );
+                longest
+            });
+        }
         if let Some(limit) = self.at_most {
             let limit =
                 TimeLimit::new(limit, self.grace, &config.build().map_err(LockError::Config)?)

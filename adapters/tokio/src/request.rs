@@ -30,6 +30,7 @@ impl Request {
         notices: Notices,
         time_left: Option<Duration>,
     ) -> ResponseFuture {
+        let notices = notices.with_grace(context.config.grace());
         let context = Arc::clone(context);
         match *self {
             Self::Store(request) => Box::pin(async move {

@@ -397,3 +397,25 @@ async fn who_releases_what_it_still_waits_for_never_gets_it() {
     assert_eq!(released.unwrap(), Reply::Gone);
     assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
 }
+
+#[tokio::test]
+async fn the_servers_limit_fits_every_grace_period() {
+    let database = Database::new().await;
+    let proxy = Proxy::before(database.port()).await.unwrap();
+    let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    sql::session::the_limit_fits_every_lock(&store, &proxy, database.name(), "wait_timeout = ")
+        .await;
+}
+
+#[tokio::test]
+async fn a_lock_is_kept_for_the_grace_period_after_a_late_probe() {
+    let database = Database::new().await;
+    let proxy = Proxy::before(database.port()).await.unwrap();
+    let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    sql::session::a_late_probe_frees_the_lock_after_the_grace_period(
+        &store,
+        &proxy,
+        database.name(),
+    )
+    .await;
+}

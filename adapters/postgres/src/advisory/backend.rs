@@ -55,7 +55,7 @@ impl Backend {
             RequestKind::Renew { term, .. } => self.renew(attempt, term).await,
             RequestKind::Release { .. } => self.release(attempt).await,
             RequestKind::Disconnect { .. } => {
-                self.pool.undo(attempt, within(call.time_left, timeouts::DEFAULT)).await;
+                self.pool.disconnect(attempt, within(call.time_left, timeouts::DEFAULT)).await;
                 Ok(Reply::Released)
             }
             RequestKind::Enqueue { .. }
@@ -115,7 +115,8 @@ impl Backend {
             Mode::Try => Some(self.admit(call.time_left).await?),
             Mode::Wait => None,
         };
-        let Some(checkout) = pending.checkout(mode, call.time_left).await? else {
+        let Some(checkout) = pending.checkout(mode, call.notices.grace(), call.time_left).await?
+        else {
             return Err(self.undone("it was cancelled"));
         };
         let connection = &checkout.connection;
@@ -134,7 +135,8 @@ impl Backend {
                 // The token may be from a block that an earlier request reserved.
                 connection.session.check_replicated()?;
                 let (connection, notices) = (Arc::clone(connection), call.notices.clone());
-                if pending.hold(Holding { connection, token, backend, notices }) {
+                if pending.hold(Holding { connection, token, backend, notices, unanswered: false })
+                {
                     Ok(granted(token, attempt))
                 } else {
                     Err(self.undone("it was cancelled, or the session has ended"))
@@ -155,8 +157,10 @@ impl Backend {
 
     async fn renew(&self, attempt: Attempt, term: Duration) -> Result<Reply, StoreError> {
         let Some(holding) = self.pool.holding(attempt) else { return Ok(Reply::Gone) };
+        self.pool.set_unanswered(attempt, true);
         let probed =
             holding.connection.session.converse(advisory::probe(holding.backend, term)).await?;
+        self.pool.set_unanswered(attempt, false);
         if probed == Reply::Gone {
             self.pool.close(&holding.connection);
         }

@@ -7,19 +7,20 @@ use std::{
     time::Duration,
 };
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
     postgres::advisory::{self, STATEMENTS},
     sql::Key,
 };
 use tenure_store::{Notices, StoreError};
-use tenure_support::{ConnectGate, locked, timeouts};
+use tenure_support::{ConnectGate, locked, sql::silence, timeouts};
 use tokio::{
     runtime::Handle,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
+use super::{heartbeat, silence_limit::SilenceLimit};
 use crate::{
     address::Address,
     errors::not_connected,
@@ -56,6 +57,7 @@ pub(crate) struct LockConnection {
     pub(crate) session: Session,
     /// How long one statement may wait for a lock.
     pub(crate) longest_wait: Duration,
+    silence_limit: SilenceLimit,
 }
 
 #[derive(Default)]
@@ -66,8 +68,8 @@ struct State {
 
 struct Entry {
     connection: Arc<LockConnection>,
-    /// The families of the locks that it holds or may hold.
-    families: HashSet<i64>,
+    /// The families of the locks that it holds or may hold, each with its holder's grace period.
+    families: HashMap<i64, Duration>,
     /// The number of requests that wait for its reply.
     in_flight: usize,
     /// It waits for a lock, and answers nothing else meanwhile.
@@ -101,6 +103,8 @@ pub(crate) struct Holding {
     pub(crate) token: Token,
     pub(crate) backend: i64,
     pub(crate) notices: Notices,
+    /// Its last probe has had no reply.
+    pub(crate) unanswered: bool,
 }
 
 /// How a lock is requested.
@@ -154,6 +158,32 @@ impl Pool {
         }
     }
 
+    /// Records whether the attempt's last probe is still without a reply.
+    pub(crate) fn set_unanswered(&self, attempt: Attempt, unanswered: bool) {
+        if let Some(Slot::Held(holding)) = self.state().slots.get_mut(&attempt) {
+            holding.unanswered = unanswered;
+        }
+    }
+
+    /// Like [`undo`](Self::undo). A holder that has given up on a probe is still stopping its work,
+    /// so its lock is undone in the background, after the grace period.
+    pub(crate) async fn disconnect(&self, attempt: Attempt, limit: Duration) {
+        let is_stopping =
+            |holding: &Holding| holding.unanswered && !holding.notices.grace().is_zero();
+        let Some(Holding { connection, notices, .. }) = self.holding(attempt).filter(is_stopping)
+        else {
+            return self.undo(attempt, limit).await;
+        };
+        connection.session.discard();
+        let me = Weak::clone(&self.me);
+        self.runtime.spawn(async move {
+            sleep(silence::linger(notices.grace())).await;
+            if let Some(pool) = me.upgrade() {
+                pool.undo(attempt, limit).await;
+            }
+        });
+    }
+
     /// Ensures that the attempt holds nothing. A session that is waiting, or does not answer in time,
     /// is closed with all of its locks.
     pub(crate) async fn undo(&self, attempt: Attempt, limit: Duration) {
@@ -178,11 +208,23 @@ impl Pool {
         Ok(Checkout { pool: self, connection })
     }
 
-    /// Notifies the holders of a session's locks, and then closes it.
-    pub(crate) fn close(&self, connection: &LockConnection) {
+    /// Notifies the holders of a session's locks, and closes it after their grace periods.
+    pub(crate) fn close(&self, connection: &Arc<LockConnection>) {
         connection.session.discard();
-        self.ended(connection.id);
-        connection.session.close();
+        let Some(grace) = self.ended(connection.id) else { return };
+        if grace.is_zero() {
+            return connection.session.close();
+        }
+        let connection = Arc::clone(connection);
+        self.runtime.spawn(async move {
+            sleep(silence::linger(grace)).await;
+            connection.session.close();
+        });
+    }
+
+    async fn fit_silence_limit(&self, connection: &LockConnection) -> Result<(), StoreError> {
+        let longest_grace = || self.state().longest_grace(connection).unwrap_or_default();
+        connection.silence_limit.fit(&connection.session, longest_grace).await
     }
 
     async fn unlock(&self, connection: &Arc<LockConnection>, key: Key, limit: Duration) {
@@ -228,7 +270,8 @@ impl Pool {
         let mut session = Session::open(&self.address, listener).await?;
         check_advisory_session(&session).await?;
         session.prepare(&STATEMENTS).await?;
-        let set = session.client().batch_execute(SETTINGS).await;
+        let (silence_limit, set_limit) = SilenceLimit::initial();
+        let set = session.client().batch_execute(&format!("{SETTINGS}; {set_limit}")).await;
         set.map_err(|error| not_connected(&self.address, &error))?;
         // Not every server platform supports this setting.
         let _ = session.client().batch_execute(CHECK_CLIENT).await;
@@ -237,12 +280,16 @@ impl Pool {
         let millis = row.and_then(|row| row.try_get::<_, i64>(0));
         let millis = millis.map_err(|error| not_connected(&self.address, &error))?;
         let longest_wait = Duration::from_millis(millis.unsigned_abs());
-        Ok(Arc::new(LockConnection { id, session, longest_wait }))
+        let connection = Arc::new(LockConnection { id, session, longest_wait, silence_limit });
+        self.runtime.spawn(heartbeat::run(Weak::clone(&self.me), Arc::downgrade(&connection)));
+        Ok(connection)
     }
 
-    fn ended(&self, id: u64) {
-        let lost = self.state().remove(id);
+    /// Notifies a session's holders. Returns their longest grace period, unless it had ended before.
+    fn ended(&self, id: u64) -> Option<Duration> {
+        let lost = self.state().remove(id)?;
         lost.iter().for_each(|(nonce, notices)| notices.session_lost(*nonce));
+        Some(lost.iter().map(|(_, notices)| notices.grace()).max().unwrap_or_default())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -250,14 +297,31 @@ impl Pool {
     }
 }
 
-/// No timeout ends a session, reserved tokens are on disk, and a vanished client is noticed within
-/// 30 s. No plan depends on a parameter, so each is made once. Settings that the server lacks are skipped.
+impl heartbeat::Sessions for Pool {
+    type Session = LockConnection;
+
+    /// Also lowers a limit that was raised for a lock that has since been released.
+    async fn ping(&self, connection: &LockConnection) {
+        let has_locks = |entry: &mut Entry| !entry.waiting && !entry.families.is_empty();
+        if self.state().entry(connection).is_some_and(has_locks) {
+            // An error is an answer too, and the listener reports a connection that has ended.
+            let _ = self.fit_silence_limit(connection).await;
+            let _ = connection.session.client().batch_execute("SELECT 1").await;
+        }
+    }
+
+    fn give_up(&self, connection: &Arc<LockConnection>) {
+        self.close(connection);
+    }
+}
+
+/// No timeout ends a session, and reserved tokens are on disk. No plan depends on a parameter,
+/// so each is made once. Settings that the server lacks are skipped.
 const SETTINGS: &str = "\
 SELECT set_config(name, value, false) FROM (VALUES
     ('default_transaction_isolation', 'read committed'), ('statement_timeout', '0'),
     ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
-    ('tcp_keepalives_idle', '15'), ('tcp_keepalives_interval', '5'), ('tcp_keepalives_count', '3'),
-    ('tcp_user_timeout', '30s'), ('plan_cache_mode', 'force_generic_plan')
+    ('plan_cache_mode', 'force_generic_plan')
 ) AS wanted (name, value) JOIN pg_settings USING (name);
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
@@ -273,7 +337,7 @@ impl State {
     fn add(&mut self, connection: Arc<LockConnection>) {
         self.connections.push(Entry {
             connection,
-            families: HashSet::default(),
+            families: HashMap::default(),
             in_flight: 0,
             waiting: false,
         });
@@ -288,7 +352,12 @@ impl State {
     }
 
     /// `None`: no session has room. `Some(None)`: the attempt was undone meanwhile.
-    fn checkout(&mut self, attempt: Attempt, mode: Mode) -> Option<Option<Arc<LockConnection>>> {
+    fn checkout(
+        &mut self,
+        attempt: Attempt,
+        mode: Mode,
+        grace: Duration,
+    ) -> Option<Option<Arc<LockConnection>>> {
         if !matches!(self.slots.get(&attempt), Some(Slot::Begun)) {
             return Some(None);
         }
@@ -297,7 +366,7 @@ impl State {
         let chosen = match mode {
             Mode::Wait => available.clone().find(|entry| entry.is_idle()),
             Mode::Try => {
-                let room = available.clone().filter(|entry| !entry.families.contains(&family));
+                let room = available.clone().filter(|entry| !entry.families.contains_key(&family));
                 room.min_by_key(|entry| entry.in_flight).filter(|entry| {
                     entry.in_flight < GROW_THRESHOLD || available.count() >= MAX_SHARED
                 })
@@ -305,7 +374,7 @@ impl State {
         };
         let connection = Arc::clone(&chosen?.connection);
         let entry = self.entry(&connection)?;
-        entry.families.insert(family);
+        entry.families.insert(family, grace);
         entry.in_flight += 1;
         entry.waiting = mode == Mode::Wait;
         self.slots.insert(attempt, Slot::Sent(Arc::clone(&connection)));
@@ -344,24 +413,29 @@ impl State {
         }
     }
 
+    fn longest_grace(&mut self, connection: &LockConnection) -> Option<Duration> {
+        self.entry(connection)?.families.values().copied().max()
+    }
+
     fn is_waiting(&self, connection: &LockConnection) -> bool {
         self.connections.iter().any(|entry| entry.connection.id == connection.id && entry.waiting)
     }
 
     /// Removes a session, and returns the holders to notify.
-    fn remove(&mut self, id: u64) -> Vec<(Nonce, Notices)> {
-        self.connections.retain(|entry| entry.connection.id != id);
+    fn remove(&mut self, id: u64) -> Option<Vec<(Nonce, Notices)>> {
+        let index = self.connections.iter().position(|entry| entry.connection.id == id)?;
+        self.connections.remove(index);
         let gone = self.slots.extract_if(|_, slot| match slot {
             Slot::Held(Holding { connection, .. })
             | Slot::Sent(connection)
             | Slot::Undone(connection) => connection.id == id,
             Slot::Begun => false,
         });
-        gone.filter_map(|(attempt, slot)| match slot {
+        let holders = gone.filter_map(|(attempt, slot)| match slot {
             Slot::Held(holding) => Some((attempt.nonce, holding.notices)),
             Slot::Begun | Slot::Sent(_) | Slot::Undone(_) => None,
-        })
-        .collect()
+        });
+        Some(holders.collect())
     }
 }
 
@@ -386,16 +460,24 @@ pub(crate) struct PendingAttempt<'a> {
 }
 
 impl PendingAttempt<'_> {
-    /// Returns a session for the request, or `None` if the attempt was undone meanwhile.
+    /// Returns a session for the request, or `None` if the attempt was undone meanwhile. The server
+    /// will keep that session long enough for a holder that needs `grace` to stop.
     pub(crate) async fn checkout(
         &self,
         mode: Mode,
+        grace: Duration,
         time_left: Option<Duration>,
     ) -> Result<Option<Checkout<'_>>, StoreError> {
         let Self { pool, attempt } = *self;
         let limit = timeouts::before_sending(time_left).min(timeouts::DEFAULT);
-        let connection = pool.find(limit, |state| state.checkout(attempt, mode)).await?;
-        Ok(connection.map(|connection| Checkout { pool, connection }))
+        let connection = pool.find(limit, |state| state.checkout(attempt, mode, grace)).await?;
+        let checkout = connection.map(|connection| Checkout { pool, connection });
+        if let Some(Checkout { connection, .. }) = &checkout
+            && !connection.silence_limit.is_default_for(grace)
+        {
+            Box::pin(pool.fit_silence_limit(connection)).await?;
+        }
+        Ok(checkout)
     }
 
     /// Records that the lock was not granted. The attempt may ask again.

@@ -540,3 +540,30 @@ async fn a_thousand_locks_are_held_by_a_few_connections() {
     }
     assert!(proxy.connections() - before <= 4, "{}", proxy.connections() - before);
 }
+
+#[tokio::test]
+async fn the_servers_limit_fits_every_grace_period() {
+    let database = Database::new().await;
+    let proxy = Proxy::before(database.port()).await.unwrap();
+    let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    sql::session::the_limit_fits_every_lock(
+        &store,
+        &proxy,
+        database.name(),
+        "'tcp_user_timeout', '",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_lock_is_kept_for_the_grace_period_after_a_late_probe() {
+    let database = Database::new().await;
+    let proxy = Proxy::before(database.port()).await.unwrap();
+    let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    sql::session::a_late_probe_frees_the_lock_after_the_grace_period(
+        &store,
+        &proxy,
+        database.name(),
+    )
+    .await;
+}

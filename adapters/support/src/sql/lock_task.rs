@@ -1,5 +1,7 @@
 use std::{
     collections::{HashMap, VecDeque},
+    future::ready,
+    mem,
     time::Duration,
 };
 
@@ -8,10 +10,10 @@ use tenure_store::{Call, LockName, Notices, StoreError};
 use tokio::{
     sync::{mpsc, oneshot},
     task::AbortHandle,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
-use super::{error::connection_lost, session::Session};
+use super::{error::connection_lost, session::Session, silence};
 use crate::timeouts;
 
 /// The statements that take, check and release locks in one session.
@@ -46,6 +48,15 @@ pub trait LockSession: Send + 'static {
         lock: &LockName,
         nonce: Nonce,
     ) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+
+    /// Sets after how long a silence the server ends the session, if it has such a setting.
+    #[doc(hidden)]
+    fn set_silence_limit(
+        &mut self,
+        _limit: Duration,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        ready(Ok(()))
+    }
 }
 
 /// The task that serves all lock requests of one session.
@@ -68,7 +79,12 @@ struct Request {
 impl LockTask {
     pub(super) fn start(session: impl LockSession) -> Self {
         let (requests, arrivals) = mpsc::unbounded_channel();
-        let locks = Locks { session, held: HashMap::new() };
+        let locks = Locks {
+            session,
+            held: HashMap::new(),
+            silence_limit: silence::DEFAULT_LIMIT,
+            requests: requests.downgrade(),
+        };
         Self { requests, task: tokio::spawn(serve(locks, arrivals)).abort_handle() }
     }
 
@@ -158,16 +174,21 @@ impl Queue {
     }
 }
 
-/// A session and its locks. Dropping it notifies their holders, and then closes the session.
-struct Locks<S> {
+/// A session and its locks. Dropping it notifies their holders, and then closes the session: after
+/// their grace periods, if it has failed or does not answer.
+struct Locks<S: LockSession> {
     session: S,
     held: HashMap<LockName, Held>,
+    silence_limit: Duration,
+    requests: mpsc::WeakUnboundedSender<Request>,
 }
 
 struct Held {
     nonce: Nonce,
     token: Token,
     notices: Notices,
+    /// The holder gave up on its last probe, so it counts the lock as lost and is stopping its work.
+    stopping: bool,
 }
 
 impl<S: LockSession> Locks<S> {
@@ -177,7 +198,16 @@ impl<S: LockSession> Locks<S> {
         let result = match kind {
             RequestKind::Acquire { .. } if reply.is_closed() => return true,
             RequestKind::Acquire { .. } => self.acquire(&lock, kind, queued, notices).await,
-            RequestKind::Renew { nonce, term } => self.probe(&lock, nonce, term).await,
+            RequestKind::Renew { nonce, term } => {
+                let probed = self.probe(&lock, nonce, term).await;
+                if let Some(held) = self.held.get_mut(&lock).filter(|held| held.nonce == nonce) {
+                    held.stopping = reply.is_closed();
+                }
+                probed
+            }
+            RequestKind::Disconnect { nonce } if self.defer_disconnect(&lock, nonce) => {
+                Ok(Reply::Released)
+            }
             RequestKind::Release { nonce } | RequestKind::Disconnect { nonce } => {
                 self.release(&lock, nonce).await
             }
@@ -215,7 +245,9 @@ impl<S: LockSession> Locks<S> {
         }
         let reply = self.session.acquire(lock, request, queued).await?;
         if let Reply::Granted { nonce, token, .. } = reply {
-            self.held.insert(lock.clone(), Held { nonce, token, notices });
+            let limit = self.limit_for(notices.grace()).max(self.silence_limit);
+            self.set_silence_limit(limit).await?;
+            self.held.insert(lock.clone(), Held { nonce, token, notices, stopping: false });
         }
         Ok(reply)
     }
@@ -244,7 +276,46 @@ impl<S: LockSession> Locks<S> {
         }
         let reply = self.session.release(lock, nonce).await?;
         self.held.remove(lock);
+        if self.silence_limit > silence::DEFAULT_LIMIT {
+            self.set_silence_limit(self.limit_for(self.longest_grace())).await?;
+        }
         Ok(reply)
+    }
+
+    /// Queues the disconnect again after the grace period, and returns `true`, if the lock's holder
+    /// is stopping its work.
+    fn defer_disconnect(&mut self, lock: &LockName, nonce: Nonce) -> bool {
+        let Some(held) = self.held.get_mut(lock) else { return false };
+        if held.nonce != nonce || held.notices.grace().is_zero() || !mem::take(&mut held.stopping) {
+            return false;
+        }
+        let (requests, lock, notices) = (self.requests.clone(), lock.clone(), held.notices.clone());
+        tokio::spawn(async move {
+            sleep(silence::linger(notices.grace())).await;
+            let (kind, (reply, _)) = (RequestKind::Disconnect { nonce }, oneshot::channel());
+            if let Some(requests) = requests.upgrade() {
+                let _ =
+                    requests.send(Request { queued: Instant::now(), lock, kind, notices, reply });
+            }
+        });
+        true
+    }
+
+    /// Any failure counts as an unknown outcome, which closes the session.
+    async fn set_silence_limit(&mut self, limit: Duration) -> Result<(), StoreError> {
+        if limit != self.silence_limit {
+            self.session.set_silence_limit(limit).await.map_err(StoreError::unknown)?;
+            self.silence_limit = limit;
+        }
+        Ok(())
+    }
+
+    fn limit_for(&self, grace: Duration) -> Duration {
+        silence::limit(self.session.session().timing.detection(), grace)
+    }
+
+    fn longest_grace(&self) -> Duration {
+        self.held.values().map(|held| held.notices.grace()).max().unwrap_or_default()
     }
 
     fn holds(&self, lock: &LockName, nonce: Nonce) -> bool {
@@ -252,8 +323,12 @@ impl<S: LockSession> Locks<S> {
     }
 }
 
-impl<S> Drop for Locks<S> {
+impl<S: LockSession> Drop for Locks<S> {
     fn drop(&mut self) {
+        let session = self.session.session();
+        if !session.is_healthy() || session.pending() > 0 {
+            session.linger(silence::linger(self.longest_grace()));
+        }
         self.held.values().for_each(|held| held.notices.session_lost(held.nonce));
     }
 }

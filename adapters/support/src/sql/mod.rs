@@ -14,6 +14,8 @@ mod session;
 mod session_lock;
 mod session_pool;
 mod shared;
+#[doc(hidden)]
+pub mod silence;
 mod tables;
 
 pub use channel::{Channel, Datum, Response, Rows, run};
@@ -21,8 +23,9 @@ pub use connect::{connect_in_time, reconnect_error};
 pub use error::{ServerError, connection_lost, of_trouble, unknown_state};
 pub use lease::{LeaseBackend, LeaseStore};
 pub use lock_task::LockSession;
-pub use session::{Client, PING_INTERVAL, Session};
+pub use session::{Client, Session};
 pub use session_lock::{SessionLockBackend, SessionLockStore};
 pub use session_pool::{SessionConnector, SessionPool};
 pub use shared::{ReaderStore, SharedView};
+pub use silence::PING_INTERVAL;
 pub use tables::{PrunedBatch, TableService, Tables};

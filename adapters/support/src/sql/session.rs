@@ -5,7 +5,7 @@ use std::{
     panic::AssertUnwindSafe,
     process,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -16,18 +16,15 @@ use tenure_store::StoreError;
 use tokio::{
     sync::{mpsc, oneshot},
     task::AbortHandle,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::{
     channel::{Channel, Datum, Response},
     error::connection_lost,
+    silence::Timing,
 };
 use crate::timeouts;
-
-/// The idle time after which a connection is pinged. The client libraries notice a closed
-/// connection only when they use it, and a server may close an idle one.
-pub const PING_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long a connection to a read-only server is kept, which limits the rate of reconnecting.
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,6 +39,12 @@ pub trait Client: Channel + 'static {
 
     /// Returns whether the server answers.
     fn ping(&mut self) -> impl Future<Output = bool> + Send;
+
+    /// Returns after how long a silence the server ends the session, if the client cannot raise that.
+    #[doc(hidden)]
+    fn fixed_silence_limit(&self) -> Option<Duration> {
+        None
+    }
 
     /// Shuts the connection down, even in the middle of a statement. Closing alone tells the server
     /// nothing while a forked child has a copy. Only a [session for locks](Session::start_for_locks)
@@ -60,6 +63,7 @@ pub struct Session {
     commands: mpsc::UnboundedSender<Command>,
     state: Arc<State>,
     task: Task,
+    pub(super) timing: Timing,
 }
 
 enum Task {
@@ -75,6 +79,8 @@ struct State {
     broken: AtomicBool,
     /// The number of running and queued statements.
     pending: AtomicUsize,
+    /// How long the connection stays open after the session is dropped.
+    linger: OnceLock<Duration>,
 }
 
 struct Command {
@@ -87,8 +93,9 @@ struct Command {
 impl Session {
     /// Starts the task on the caller's runtime.
     pub fn start(mut client: impl Client) -> Self {
-        Self::with_task(client.to_string(), |queue, state| {
-            let task = tokio::spawn(async move { serve(&mut client, queue, state).await });
+        let timing = Timing::DEFAULT;
+        Self::with_task(client.to_string(), timing, |queue, state| {
+            let task = tokio::spawn(async move { serve(&mut client, queue, &state, timing).await });
             Task::Abortable(task.abort_handle())
         })
     }
@@ -98,10 +105,11 @@ impl Session {
     /// Then it is [shut down](Client::shut_down).
     pub fn start_for_locks(mut client: impl Client) -> Self {
         let ((alive, dropped), opener) = (oneshot::channel(), process::id());
-        Self::with_task(client.to_string(), |queue, state| {
+        let timing = client.fixed_silence_limit().map_or(Timing::DEFAULT, Timing::within);
+        Self::with_task(client.to_string(), timing, |queue, state| {
             tokio::spawn(async move {
                 let serving = async {
-                    serve(&mut client, queue, state).await;
+                    serve(&mut client, queue, &state, timing).await;
                     pending().await
                 };
                 tokio::select! {
@@ -110,6 +118,9 @@ impl Session {
                     () = serving => {}
                 }
                 if process::id() == opener {
+                    if let Some(linger) = state.linger.get() {
+                        sleep(*linger).await;
+                    }
                     let _ = timeout(timeouts::DEFAULT, client.shut_down()).await;
                 }
             });
@@ -119,17 +130,19 @@ impl Session {
 
     fn with_task(
         server: String,
+        timing: Timing,
         start: impl FnOnce(mpsc::UnboundedReceiver<Command>, Arc<State>) -> Task,
     ) -> Self {
         let ((commands, queue), state) = (mpsc::unbounded_channel(), Arc::<State>::default());
-        Self { server, commands, task: start(queue, Arc::clone(&state)), state }
+        Self { server, commands, task: start(queue, Arc::clone(&state)), state, timing }
     }
 
     /// Returns the channel for a request that has `time_left`. Each statement may take at least
     /// [`timeouts::DEFAULT`], because a late grant must still be seen and released (invariant S7).
+    /// Only a session for locks allows less, if its server would drop it sooner.
     #[must_use]
     pub fn channel(&self, time_left: Option<Duration>) -> impl Channel {
-        let limit = time_left.unwrap_or_default().max(timeouts::DEFAULT);
+        let limit = time_left.unwrap_or_default().max(self.timing.timeout);
         SessionChannel { session: self, limit }
     }
 
@@ -139,6 +152,11 @@ impl Session {
         if let Task::Abortable(task) = &self.task {
             task.abort();
         }
+    }
+
+    /// Keeps a session for locks open for `time` after it is dropped.
+    pub(super) fn linger(&self, time: Duration) {
+        self.state.linger.get_or_init(|| time);
     }
 
     pub(super) async fn closed(&self) {
@@ -196,15 +214,16 @@ impl fmt::Display for SessionChannel<'_> {
 async fn serve<C: Client>(
     client: &mut C,
     mut queue: mpsc::UnboundedReceiver<Command>,
-    state: Arc<State>,
+    state: &State,
+    timing: Timing,
 ) {
     let opened = Instant::now();
     loop {
         let Command { text, values, limit, reply } =
-            match timeout(PING_INTERVAL, queue.recv()).await {
+            match timeout(timing.ping_interval, queue.recv()).await {
                 Ok(Some(command)) => command,
                 Ok(None) => return,
-                Err(_) if timeout(timeouts::DEFAULT, client.ping()).await == Ok(true) => continue,
+                Err(_) if timeout(timing.timeout, client.ping()).await == Ok(true) => continue,
                 Err(_) => return,
             };
         if reply.is_closed() {

@@ -46,6 +46,7 @@ struct Shared<B: SessionLockBackend> {
     tables: TableService<B>,
     guarantees: Guarantees,
     scope: String,
+    profile: Profile,
 }
 
 struct LockConnector<B>(Arc<B>);
@@ -53,10 +54,13 @@ struct LockConnector<B>(Arc<B>);
 impl<B: SessionLockBackend> SessionLockStore<B> {
     /// Creates the store from its first session and the result of the self-check.
     pub fn new(backend: B, first: B::Session, guarantees: Guarantees, scope: String) -> Self {
+        let mut profile = Profile::new(Waiting::Poll, Duration::from_millis(1));
+        profile.max_grace = first.session().timing.max_grace;
         let backend = Arc::new(backend);
         let connector = LockConnector(Arc::clone(&backend));
         let locks = Reconnecting::with_connection(connector, LockTask::start(first));
-        Self(Arc::new(Shared { locks, tables: TableService::new(backend), guarantees, scope }))
+        let tables = TableService::new(backend);
+        Self(Arc::new(Shared { locks, tables, guarantees, scope, profile }))
     }
 
     async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
@@ -82,7 +86,7 @@ impl<B: SessionLockBackend> SessionLockStore<B> {
 
 impl<B: SessionLockBackend> Store for SessionLockStore<B> {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::Poll, Duration::from_millis(1))
+        self.0.profile
     }
 
     fn guarantees(&self) -> &Guarantees {

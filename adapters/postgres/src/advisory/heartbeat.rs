@@ -1,0 +1,44 @@
+//! Notices within [`MAX_DETECTION`] that a session with locks is cut off, however rarely their
+//! holders probe it.
+
+use std::{
+    pin::pin,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use tenure_support::sql::silence::MAX_DETECTION;
+use tokio::time::{Instant, sleep, timeout};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The last part of a ping's timeout. It has its own timer, so that a process that was suspended
+/// reads the reply before it gives up.
+const LAST_WAIT: Duration = Duration::from_secs(1);
+
+/// The sessions that are watched.
+pub(super) trait Sessions {
+    type Session;
+
+    /// Returns when the server has answered, or at once if the session holds no lock.
+    fn ping(&self, session: &Self::Session) -> impl Future<Output = ()> + Send;
+
+    /// Ends a session that does not answer.
+    fn give_up(&self, session: &Arc<Self::Session>);
+}
+
+/// Pings `session` until it is dropped or does not answer.
+pub(super) async fn run<S: Sessions>(sessions: Weak<S>, session: Weak<S::Session>) {
+    let mut round_trip = Duration::ZERO;
+    loop {
+        sleep(INTERVAL.saturating_sub(round_trip)).await;
+        let Some((sessions, session)) = sessions.upgrade().zip(session.upgrade()) else { return };
+        // The silence counts from when the previous ping was sent.
+        let wait = MAX_DETECTION.saturating_sub(INTERVAL.max(round_trip) + LAST_WAIT);
+        let (sent, mut ping) = (Instant::now(), pin!(sessions.ping(&session)));
+        if timeout(wait, &mut ping).await.is_err() && timeout(LAST_WAIT, ping).await.is_err() {
+            return sessions.give_up(&session);
+        }
+        round_trip = sent.elapsed().min(wait + LAST_WAIT);
+    }
+}

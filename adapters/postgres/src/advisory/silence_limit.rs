@@ -1,0 +1,57 @@
+//! The time after which the server ends the session of a client whose machine does not answer.
+
+use std::time::Duration;
+
+use tenure_store::StoreError;
+use tenure_support::sql::silence::{self, DEFAULT_LIMIT, MAX_DETECTION};
+use tokio::sync::Mutex;
+
+use crate::{errors::statement_failed, session::Session};
+
+/// The highest `tcp_keepalives_idle` that Linux accepts. There, `tcp_user_timeout` decides anyway.
+const MAX_IDLE_SECONDS: u64 = 32_767;
+
+/// One session's limit. It is `None` while the server has not confirmed a change.
+pub(super) struct SilenceLimit(Mutex<Option<Duration>>);
+
+impl SilenceLimit {
+    /// Returns the default limit, and the statement that sets it in a new session.
+    pub(super) fn initial() -> (Self, String) {
+        (Self(Mutex::new(Some(DEFAULT_LIMIT))), statement(DEFAULT_LIMIT))
+    }
+
+    /// Returns whether the default limit is set, and is enough for `grace`.
+    pub(super) fn is_default_for(&self, grace: Duration) -> bool {
+        silence::limit(MAX_DETECTION, grace) == DEFAULT_LIMIT
+            && self.0.try_lock().is_ok_and(|limit| *limit == Some(DEFAULT_LIMIT))
+    }
+
+    /// Raises or lowers the limit to fit the session's longest grace period.
+    pub(super) async fn fit(
+        &self,
+        session: &Session,
+        longest_grace: impl FnOnce() -> Duration,
+    ) -> Result<(), StoreError> {
+        let mut current = self.0.lock().await;
+        let limit = silence::limit(MAX_DETECTION, longest_grace());
+        if current.take() != Some(limit) {
+            let set = session.client().batch_execute(&statement(limit)).await;
+            set.map_err(|error| statement_failed(session.address(), &error))?;
+        }
+        *current = Some(limit);
+        Ok(())
+    }
+}
+
+/// Overrides what the address, the role or the server has set. Keepalives are not sent while data
+/// is unacknowledged, so that case has its own timeout.
+fn statement(limit: Duration) -> String {
+    let (seconds, interval, count) = (limit.as_secs(), 5, 3);
+    let idle = seconds.saturating_sub(interval * count).min(MAX_IDLE_SECONDS);
+    format!(
+        "SELECT set_config(name, value, false) FROM (VALUES \
+         ('tcp_keepalives_idle', '{idle}'), ('tcp_keepalives_interval', '{interval}'), \
+         ('tcp_keepalives_count', '{count}'), ('tcp_user_timeout', '{seconds}s')\
+         ) AS wanted (name, value) JOIN pg_settings USING (name)"
+    )
+}
