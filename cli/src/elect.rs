@@ -19,7 +19,9 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
         value.as_deref().map_or(Ok(()), secrets::check_value)?;
         Ok(command)
     });
+    let grace = lease.grace;
     Holder::attend(Request::exclusive(lease, name), command, async |holder, command| {
+        holder.report().grace(grace, holder.lock().config().grace());
         let value = value.map_or_else(gethostname, Ok).map_err(Failure::system)?;
         let election = Election::new(holder.lock().clone()).map_err(Failure::usage)?;
         loop {

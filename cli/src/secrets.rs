@@ -81,6 +81,10 @@ pub(crate) fn redact(text: &OsStr) -> OsString {
         Some((scheme, _)) if scheme.chars().all(is_scheme_char) => format!("{scheme}://…").into(),
         None if !lossy.contains(['@', '=']) => text.to_owned(),
         None if is_time_or_schedule(&lossy) => text.to_owned(),
+        // The prefix stays, so that the parser can advise --tz.
+        None if Cron::names_zone(&lossy) => {
+            format!("{}=…", lossy.split('=').next().unwrap_or_default()).into()
+        }
         Some(_) | None => "(hidden)".into(),
     }
 }

@@ -1,4 +1,6 @@
-//! Cron expressions as in crontab(5). They match local times, and know no time zone.
+//! Cron expressions as in crontab(5) and Kubernetes. They match local times, and know no time zone.
+
+use std::array;
 
 use croner::parser::CronParser;
 use jiff::civil::{DateTime, date};
@@ -6,24 +8,29 @@ use jiff::civil::{DateTime, date};
 const EXPECTED: &str = "write five fields (minute, hour, day of month, month, day of week) in \
     quotes, as in '0 3 * * *', or @hourly, @daily, @weekly, @monthly or @yearly";
 
-/// The name and the values of each field.
-const FIELDS: [(&str, &str); 5] = [
-    ("minute", "0 to 59"),
-    ("hour", "0 to 23"),
-    ("day of month", "1 to 31"),
-    ("month", "1 to 12 or jan to dec"),
-    ("day of week", "0 to 7 or sun to sat"),
+/// The name and the values of each field, and the value at which `N/STEP` ends.
+const FIELDS: [(&str, &str, u8); 5] = [
+    ("minute", "0 to 59", 59),
+    ("hour", "0 to 23", 23),
+    ("day of month", "1 to 31", 31),
+    ("month", "1 to 12 or jan to dec", 12),
+    ("day of week", "0 to 7 or sun to sat", 6),
 ];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cron {
     matcher: croner::Cron,
     fixed_times: bool,
+    /// The spelling of what Kubernetes takes this expression to mean, if that has more days.
+    either_day: Option<String>,
 }
 
 impl Cron {
     /// Reads five fields, or an alias such as `@daily`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        if Self::names_zone(text) {
+            return Err("write only the five fields here, and give the zone with --tz".to_owned());
+        }
         if text.trim_start().starts_with('@') {
             let alias = CronParser::new().parse(text).map_err(|_| EXPECTED)?;
             return Self::of_fields(alias.pattern.as_str());
@@ -31,7 +38,17 @@ impl Cron {
         Self::of_fields(text)
     }
 
-    /// Returns whether neither the minute nor the hour starts with `*`.
+    /// Returns whether `text` starts with a zone, as some schedulers allow.
+    pub(crate) fn names_zone(text: &str) -> bool {
+        ["CRON_TZ=", "TZ="].iter().any(|prefix| text.trim_start().starts_with(prefix))
+    }
+
+    /// Returns the expression that fires when Kubernetes does, if Kubernetes fires on more days.
+    pub(super) fn as_in_kubernetes(&self) -> Option<&str> {
+        self.either_day.as_deref()
+    }
+
+    /// Returns whether neither the minute nor the hour starts with `*` or `?`, or has `N/STEP`.
     pub(super) const fn has_fixed_times(&self) -> bool {
         self.fixed_times
     }
@@ -48,23 +65,39 @@ impl Cron {
 
     fn of_fields(text: &str) -> Result<Self, String> {
         let fields: Vec<&str> = text.split_whitespace().collect();
-        let [minute, hour, day, _, weekday] = fields[..] else { return Err(EXPECTED.to_owned()) };
-        for (index, (name, values)) in FIELDS.into_iter().enumerate() {
+        let [minute, hour, _, _, _] = fields[..] else { return Err(EXPECTED.to_owned()) };
+        let is_fixed = |field: &str| {
+            !field.starts_with(['*', '?']) && field.split(',').all(|it| open_step(it).is_none())
+        };
+        let fixed_times = is_fixed(minute) && is_fixed(hour);
+        let fields = array::from_fn(|index| as_in_crontab(fields[index], FIELDS[index].2));
+        let [_, _, day, month, weekday] = &fields;
+        for (index, (name, values, _)) in FIELDS.into_iter().enumerate() {
             let mut alone = ["*"; 5];
-            alone[index] = fields[index];
-            if has_extension(fields[index]) || CronParser::new().parse(&alone.join(" ")).is_err() {
+            alone[index] = &fields[index];
+            if has_extension(&fields[index]) || CronParser::new().parse(&alone.join(" ")).is_err() {
                 return Err(format!(
                     "the {name} is invalid: write *, or values from {values}, as a list (1,3), a \
-                     rising range (1-5), or a step (*/2 or 1-5/2)"
+                     rising range (1-5), or a step (*/2, 1/2 or 1-5/2)"
                 ));
             }
         }
         // Vixie cron accepts either day field only if neither starts with `*`, which includes `*/2`.
         let both_days = day.starts_with('*') || weekday.starts_with('*');
         let parser = CronParser::builder().dom_and_dow(both_days).build();
+        // Kubernetes accepts either unless one has a `*` that leaves out no day.
+        let is_every_day = |item: &str| {
+            item == "*" || item.strip_prefix("*/").is_some_and(|step| step.parse() == Ok(1_u8))
+        };
+        let differs = both_days && !day.split(',').chain(weekday.split(',')).any(is_every_day);
+        let either_day = differs.then(|| {
+            let (day, weekday) = (day.replace('*', "1-31"), weekday.replace('*', "0-6"));
+            format!("{minute} {hour} {day} {month} {weekday}")
+        });
         let cron = Self {
-            matcher: parser.parse(text).map_err(|_| EXPECTED)?,
-            fixed_times: !minute.starts_with('*') && !hour.starts_with('*'),
+            matcher: parser.parse(&fields.join(" ")).map_err(|_| EXPECTED)?,
+            fixed_times,
+            either_day,
         };
         if cron.next(date(2000, 1, 1).at(0, 0, 0, 0), true).is_none() {
             return Err("it never fires, because none of its months has such a day".to_owned());
@@ -73,7 +106,22 @@ impl Cron {
     }
 }
 
-/// Finds what the parser accepts but cron does not, such as `L`, `15W`, `5#2` and `?`.
+/// Rewrites `?` as `*`, and `N/STEP` as a range up to `last`.
+fn as_in_crontab(field: &str, last: u8) -> String {
+    let rewrite = |item: &str| match open_step(item) {
+        Some((first, step)) => format!("{first}-{last}/{step}"),
+        None if item == "?" || item.starts_with("?/") => item.replacen('?', "*", 1),
+        None => item.to_owned(),
+    };
+    field.split(',').map(rewrite).collect::<Vec<_>>().join(",")
+}
+
+/// Splits an item of the form `N/STEP`.
+fn open_step(item: &str) -> Option<(&str, &str)> {
+    item.split_once('/').filter(|(first, _)| !first.is_empty() && !first.contains(['*', '?', '-']))
+}
+
+/// Finds what the parser accepts but cron does not, such as `L`, `15W` and `5#2`.
 fn has_extension(field: &str) -> bool {
     let is_name = |word: &str| word.len() == 3 && word.bytes().all(|it| it.is_ascii_alphabetic());
     let is_number = |word: &str| word.bytes().all(|it| it.is_ascii_digit());

@@ -1,10 +1,13 @@
 //! The instants at which a cron expression fires in a time zone, and the periods between them.
 //!
-//! - Local times that a clock change skips fire once, at the change.
-//! - A local time that is repeated fires the first time. If the minute or the hour of the expression
-//!   starts with `*`, it fires both times, because cron starts such a job both times.
+//! When clocks change, it does what cron does:
+//!
+//! - Fixed times that are skipped fire once, at the change. A repeated one fires the first time.
+//! - Any other expression follows the clock: a skipped time does not fire, and a repeated one fires
+//!   twice.
 
 mod cron;
+mod mismatch;
 #[cfg(test)]
 mod tests;
 mod zone;
@@ -20,7 +23,7 @@ use jiff::{
     tz::{AmbiguousOffset, Offset, TimeZone},
 };
 
-pub(crate) use self::{cron::Cron, zone::parse as parse_zone};
+pub(crate) use self::{cron::Cron, mismatch::explain_skip, zone::parse as parse_zone};
 
 /// How long before a firing a start already belongs to it.
 const EARLY_START: Duration = Duration::from_secs(5);
@@ -54,7 +57,9 @@ impl Calendar {
             let firing = offset.to_timestamp(local).ok()?;
             (time, inclusive) = match self.zone.following(time).next() {
                 Some(change) if change.timestamp() <= firing => {
-                    if local < change.offset().to_datetime(change.timestamp()) {
+                    if self.cron.has_fixed_times()
+                        && local < change.offset().to_datetime(change.timestamp())
+                    {
                         return Some(change.timestamp());
                     }
                     (change.timestamp(), true)
@@ -74,7 +79,9 @@ impl Calendar {
             time = match self.zone.preceding(shifted(time, 1)?).next().map(|it| it.timestamp()) {
                 Some(change) if firing < change => {
                     let before = shifted(change, -1)?;
-                    if local >= self.zone.to_offset(before).to_datetime(change) {
+                    if self.cron.has_fixed_times()
+                        && local >= self.zone.to_offset(before).to_datetime(change)
+                    {
                         return Some(change);
                     }
                     before

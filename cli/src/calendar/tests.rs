@@ -25,10 +25,10 @@ const ZONES: [(&str, i16); 13] = [
     ("Antarctica/Troll", 2023), // two hours
 ];
 
-/// An expression, whether it fires again in a repeated hour, and its meaning.
+/// An expression, whether it follows the clock, and its meaning.
 type Case = (&'static str, bool, fn(Local) -> bool);
 
-const CASES: [Case; 14] = [
+const CASES: [Case; 20] = [
     ("@daily", false, |it| it.time == (0, 0)),
     ("30 1 * * *", false, |it| it.time == (1, 30)),
     ("0,45 2,3 * * sun", false, |it| matches!(it.time, (2 | 3, 0 | 45)) && it.weekday == 0),
@@ -43,6 +43,14 @@ const CASES: [Case; 14] = [
     ("@hourly", true, |it| it.time.1 == 0),
     ("30 */2 * * *", true, |it| it.time.0 % 2 == 0 && it.time.1 == 30),
     ("*/30 1 * * *", true, |it| matches!(it.time, (1, 0 | 30))),
+    ("*/15 0,2 * * *", true, |it| matches!(it.time.0, 0 | 2)),
+    ("15/30 0-2,23 * * ?", true, |it| matches!(it.time, (0..=2 | 23, 15 | 45))),
+    ("0 0/2 * * *", true, |it| it.time.0 % 2 == 0 && it.time.1 == 0),
+    ("45 ? * * *", true, |it| it.time.1 == 45),
+    ("0 2 ? feb/2 1/2", false, |it| it.time == (2, 0) && it.month % 2 == 0 && it.weekday % 2 == 1),
+    ("0 2 2/10 * sun/3", false, |it| {
+        it.time == (2, 0) && (it.day % 10 == 2 || it.weekday % 3 == 0)
+    }),
 ];
 
 #[derive(Clone, Copy)]
@@ -105,7 +113,7 @@ fn each_firing_has_exactly_one_period_and_the_periods_tile_time() {
             let calendar = calendar(expression, zone);
             let fires = |it: &&Reading| {
                 (matches(it.shown) && (repeats || !it.is_repeated))
-                    || it.skipped.iter().copied().any(matches)
+                    || (!repeats && it.skipped.iter().copied().any(matches))
             };
             let firings: Vec<_> = clock.iter().filter(fires).map(|it| it.unix).collect();
             // Far from a change, a frequent expression is only sampled.
@@ -159,13 +167,13 @@ fn known_periods() {
 fn refuses_what_cron_would_not_run() {
     for (cause, expressions) in [
         ("five fields", "|0 3 * *|0 0 3 * * *|0 3 * * * ./job|daily|@reboot|@every 1h|@daily x"),
-        ("the minute", "60 * * * *|*/0 * * * *|5/10 * * * *|1,,2 * * * *|H * * * *|½ * * * *"),
+        ("the minute", "60 * * * *|*/0 * * * *|60/10 * * * *|1,,2 * * * *|H * * * *|½ * * * *"),
         ("the hour", "0 24 * * *|0 22-2 * * *|0 -1 * * *|0 mon * * *"),
-        ("the day of month", "0 0 0 * *|0 0 L * *|0 0 15W * *|0 0 ? * 1|0 0 LLL * *"),
+        ("the day of month", "0 0 0 * *|0 0 L * *|0 0 15W * *|0 0 1? * 1|0 0 LLL * *"),
         ("the month", "0 0 1 13 *|0 0 1 january *"),
         ("the day of week", "0 0 * * 8|0 0 * * 5#2|0 0 * * 5L|0 0 * * FRIL|0 0 1 * +1"),
         ("never fires", "0 0 30 2 *|0 0 31 4,6 */2"),
-        ("five fields", "CRON_TZ=Europe/London 0 3 * * *"),
+        ("--tz", "CRON_TZ=Europe/London 0 3 * * *|TZ=UTC @daily"),
     ] {
         for text in expressions.split('|') {
             let error = Cron::parse(text).err();

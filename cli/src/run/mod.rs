@@ -38,9 +38,11 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let started = timestamp::now();
     let args::Run { name, command, script, lease, mode, schedule, waiting, .. } = args;
     let command = Invocation::of(&name, command, script);
+    let grace = lease.grace;
     let request = Request::new(lease, name, mode, waiting.limit(), args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
     Holder::attend(request, command, async |holder, command| {
+        holder.report().grace(grace, holder.lock().config().grace());
         let schedule = Schedule::of(schedule, started, holder.report())?;
         let mut locks = holder.request()?;
         if let Some(schedule) = &schedule {
@@ -71,7 +73,7 @@ async fn run_if_due(
         match holder.check(schedule.check(due)).await {
             Ok(Ok(None)) => variables = schedule.variables(due),
             Ok(Ok(Some(skip))) => {
-                holder.report().skipped(&skip, due);
+                holder.report().skipped(&skip, due, schedule.mismatch());
                 return Ok(0);
             }
             Ok(Err(failure)) => return Err(failure),

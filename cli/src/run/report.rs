@@ -146,6 +146,22 @@ impl Report {
         self.notice("warning", json!({ "text": text }), || text.to_owned());
     }
 
+    /// Like [`advice`](Self::advice), but also with `--quiet`, because it can cost a run.
+    pub(super) fn hazard(&self, text: &str) {
+        self.warning("warning", json!({ "text": text }), || text.to_owned());
+    }
+
+    /// Warns if the store allows a shorter grace period than `--grace` has `asked` for.
+    pub(crate) fn grace(&self, asked: Option<Duration>, allowed: Duration) {
+        if asked.is_some_and(|asked| asked > allowed) {
+            self.hazard(&format!(
+                "warning: --grace is shortened to {}, because this server keeps the session lock of \
+                 an unreachable holder no longer: use the lease table for a longer grace period",
+                spoken(allowed)
+            ));
+        }
+    }
+
     /// Starts the timer for the time held. The main lock comes first in `locks`.
     pub(super) fn acquired(&self, locks: &[(&OsStr, Tokens)], remaining: Option<Duration>) {
         self.progress().granted_at = Some(now());
@@ -172,20 +188,28 @@ impl Report {
         }
     }
 
-    pub(super) fn skipped(&self, skip: &Skip, due: &Due) {
+    /// `mismatch` says why the scheduler may have meant this start as a new run.
+    pub(super) fn skipped(&self, skip: &Skip, due: &Due, mismatch: Option<String>) {
         let [until, start, end] = [skip.until, due.start(), due.end()].map(timestamp::in_seconds);
         let name = &self.name;
-        let mut fields = json!({ "until": until, "unexpected": skip.unexpected });
-        if !skip.unexpected {
+        let unexpected = skip.unexpected || mismatch.is_some();
+        let mut fields = json!({ "until": until, "unexpected": unexpected });
+        if !unexpected {
             return self.notice("skipped", fields, || {
                 format!("{name:?} has already run, and is not due again before {until}: skipped")
             });
         }
-        let text = format!(
-            "warning: {name:?} is skipped, but may not have run for the period from {start} to \
-             {end}: it is recorded as done until {until}, so a later period has begun, the schedule \
-             or the record was changed, or a clock is wrong; {REPAIR}"
-        );
+        let text = match mismatch.filter(|_| !skip.unexpected) {
+            Some(mismatch) => format!(
+                "warning: {name:?} is skipped, because it has run in the period from {start} to \
+                 {end}, but this start may be for a new firing: {mismatch}"
+            ),
+            None => format!(
+                "warning: {name:?} is skipped, but may not have run for the period from {start} to \
+                 {end}: it is recorded as done until {until}, so a later period has begun, the \
+                 schedule or the record was changed, or a clock is wrong; {REPAIR}"
+            ),
+        };
         fields["text"] = text.as_str().into();
         self.warning("skipped", fields, || text);
     }

@@ -7,11 +7,12 @@ use std::{
 
 use jiff::tz::TimeZone;
 use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, StoreError, TurnError};
+use tenure_core::PeriodCheck;
 
 use super::report::{REPAIR, Report};
 use crate::{
     args,
-    calendar::Calendar,
+    calendar::{self, Calendar},
     duration::spoken,
     exit::{self, Failure},
     timestamp, variables,
@@ -26,6 +27,8 @@ pub(super) struct Schedule {
     option: &'static str,
     period: Period,
     calendar: Option<Calendar>,
+    /// Whether `--tz` was given.
+    zone_is_chosen: bool,
     /// The time that selects the period, unless the schedule is a minimum interval.
     time: Option<SystemTime>,
     /// Whether the run is recorded before it starts, and not after its success.
@@ -41,6 +44,7 @@ impl Schedule {
         report: &Report,
     ) -> Result<Option<Self>, Failure> {
         let time = options.due.unwrap_or(started);
+        let zone_is_chosen = options.tz.is_some();
         let zone = options.tz.unwrap_or(TimeZone::UTC);
         let calendar = options.schedule.map(|cron| Calendar { cron, zone });
         let (option, period, length) = if let Some(calendar) = &calendar {
@@ -57,6 +61,14 @@ impl Schedule {
             let length = whole_seconds("--once-per", length)?;
             ("--once-per", Period::of(length).offset(offset).due(time), length)
         } else {
+            if options.due.is_some() {
+                report.hazard(if options.at_least.is_some() {
+                    "warning: --due is ignored, because --at-least counts by the clock: use \
+                     --schedule or --once-per to run once for each scheduled time"
+                } else {
+                    "warning: --due is ignored without --schedule or --once-per"
+                });
+            }
             if options
                 .at_least
                 .is_some_and(|it| it.as_secs().is_multiple_of(MONTH) && it.as_secs() > 0)
@@ -70,22 +82,18 @@ impl Schedule {
                 option: "--at-least",
                 period: Period::at_least(interval),
                 calendar: None,
+                zone_is_chosen,
                 time: None,
                 counts_failures: true,
             }));
         };
-        if time.duration_since(started).is_ok_and(|ahead| ahead > length) {
-            report.advice(&format!(
-                "warning: --due is in the future: once this run is recorded, the job cannot run for \
-                 any time before {}",
-                timestamp::in_seconds(time)
-            ));
-        }
+        warn_about_due(time, started, length, report);
         let period = if options.no_retry { period.no_retry() } else { period };
         Ok(Some(Self {
             option,
             period,
             calendar,
+            zone_is_chosen,
             time: Some(time),
             counts_failures: options.no_retry,
         }))
@@ -129,6 +137,11 @@ impl Schedule {
         Ok(Some(skip))
     }
 
+    /// Returns the cause and the remedy, if the scheduler may have meant a skipped start as a new run.
+    pub(super) fn mismatch(&self) -> Option<String> {
+        calendar::explain_skip(self.calendar.as_ref()?, self.zone_is_chosen, self.time?)
+    }
+
     /// Returns the command's variables. A minimum interval has no period that runs could agree on.
     pub(super) fn variables(&self, due: &Due) -> Vec<(String, OsString)> {
         let bounds = [(variables::PERIOD_START, due.start()), (variables::PERIOD_END, due.end())];
@@ -143,6 +156,28 @@ pub(super) fn unchecked(error: &StoreError) -> Failure {
     let text = format!("cannot tell whether the job is due, so it was not started: {error}");
     Failure::new(if is_usage { exit::USAGE } else { exit::UNAVAILABLE }, text)
         .caused_by(error.kind(), error.code())
+}
+
+/// Warns if `due` is decades away, or more than a period's `length` ahead.
+fn warn_about_due(due: SystemTime, now: SystemTime, length: Duration, report: &Report) {
+    let unix = |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let second = tenure_core::Schedule::every(Duration::from_secs(1)).due(unix(due));
+    let shown = timestamp::in_seconds(due);
+    let text = if due > now {
+        format!(
+            "warning: --due is in the future: once this run is recorded, the job cannot run for any \
+             time before {shown}"
+        )
+    } else {
+        format!("warning: --due is {shown}, so this run or later ones may be skipped")
+    };
+    if PeriodCheck::new(second, unix(now)).is_ok_and(|check| check.is_distant(unix(now))) {
+        report.hazard(&format!(
+            "{text}; that is many years away, so check its unit: a number means Unix seconds"
+        ));
+    } else if due.duration_since(now).is_ok_and(|ahead| ahead > length) {
+        report.advice(&text);
+    }
 }
 
 fn record_ahead(name: &LockName, ahead: Duration) -> Failure {

@@ -6,6 +6,7 @@ mod holders;
 mod nesting;
 mod period_record;
 mod periods;
+mod schedulers;
 mod sharing;
 mod stopping;
 mod typed;

@@ -29,6 +29,7 @@ mod record_stores;
 mod redis;
 mod rotation;
 mod server_settings;
+mod sessions;
 mod signals;
 mod sqlserver;
 mod stores;

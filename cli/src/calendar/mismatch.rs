@@ -1,0 +1,69 @@
+//! Finds out whether a start is skipped only because its scheduler reads the expression differently.
+//!
+//! That is so if two of the scheduler's firings fall into one period, and the start belongs to the
+//! later one. A reading that merely shifts the firings loses no run, so its duplicates are not reported.
+
+use std::{
+    cmp::Reverse,
+    env,
+    time::{Duration, SystemTime},
+};
+
+use jiff::tz::TimeZone;
+
+use super::{Calendar, Cron, shifted, system_time, timestamp, zone};
+
+/// How soon after its firing a CronJob's pod is taken to start.
+const POD_START: Duration = Duration::from_secs(5 * 60);
+
+/// Returns the cause and the remedy, if another reading would run the skipped start at `time`.
+/// A zone that the user has chosen is not questioned.
+pub(crate) fn explain_skip(
+    calendar: &Calendar,
+    zone_is_chosen: bool,
+    time: SystemTime,
+) -> Option<String> {
+    let start = calendar.period(time)?.start;
+    // Each reading of the days and of the zone comes with its advice, and ours with none.
+    let mut crons = vec![(calendar.cron.clone(), None)];
+    if let Some(text) = calendar.cron.as_in_kubernetes() {
+        let advice = format!(
+            "Kubernetes fires if either day field matches, but --schedule needs both, as cron does: \
+             for a CronJob, write --schedule '{text}'"
+        );
+        crons.extend(Cron::parse(text).map(|cron| (cron, Some(advice))));
+    }
+    // The latest firing explains the start best, and of equal ones that with the least to change.
+    let explain = |zones: Vec<(TimeZone, Option<String>)>, earliest: SystemTime| {
+        let readings = zones.iter().flat_map(|zone| crons.iter().map(move |cron| (zone, cron)));
+        let lost = readings.filter_map(|((zone, for_zone), (cron, for_days))| {
+            let other = Calendar { cron: cron.clone(), zone: zone.clone() };
+            let firing = other.period(time)?.start;
+            let previous = system_time(other.last_by(shifted(timestamp(firing)?, -1)?)?)?;
+            let advice: Vec<_> = for_zone.iter().chain(for_days).map(String::as_str).collect();
+            (previous >= start && firing >= earliest).then_some((firing, advice))
+        });
+        let best = lost.min_by_key(|(firing, advice)| (Reverse(*firing), advice.len()));
+        best.map(|(_, advice)| advice.join("; also, "))
+    };
+    let mut zones = vec![(calendar.zone.clone(), None)];
+    if zone_is_chosen {
+        return explain(zones, start);
+    }
+    zones.extend(zone::of_machine().into_iter().map(|zone| {
+        let name = zone.iana_name().filter(|name| zone::parse(name).is_ok());
+        let advice = format!(
+            "cron fires in this machine's time zone, but --schedule is in UTC: add --tz {} on every machine",
+            name.unwrap_or("with the name of that zone")
+        );
+        (zone, Some(advice))
+    }));
+    explain(zones, start).or_else(|| {
+        // A pod cannot see its CronJob's zone, so any zone counts in which the job has just fired.
+        env::var_os("KUBERNETES_SERVICE_HOST")?;
+        let advice = "it has just fired in another time zone, but --schedule is in UTC: add --tz with \
+                      the CronJob's timeZone, or --tz UTC if it has none";
+        let zones = zone::all().map(|zone| (zone, Some(advice.to_owned())));
+        explain(zones.collect(), time.checked_sub(POD_START)?)
+    })
+}
