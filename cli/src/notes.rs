@@ -96,9 +96,12 @@ Five fields as in crontab(5): minute, hour, day of month, month and day
 of week, as in `30 6 * * mon-fri`. Or @hourly, @daily, @weekly, @monthly
 or @yearly. A period runs from one firing to the next.
 
-Local times that a clock change skips fire once, at the change. A
-repeated time fires only the first time, unless the minute or the hour
-starts with *: then it fires both times, as in cron.",
+As in Kubernetes, ? means *, and 5/15 means every 15th value from 5.
+
+When clocks change, a fixed time that is skipped fires at the change,
+and a repeated one only the first time. If the minute or the hour starts
+with * or is N/STEP, the schedule follows the clock, as in cron: a
+skipped time does not fire, and a repeated one fires twice.",
     ),
     (
         "Readers, limits and several locks",
@@ -286,7 +289,7 @@ tenure extend --ttl 30m
 tenure release
 unset TENURE_TICKET
 
-tenure acquire --no-wait deploy > ticket
+tenure acquire --ttl 1h --no-wait deploy > ticket
 tenure release < ticket",
     ),
     (

@@ -93,3 +93,13 @@ fn mistakes_are_named_and_never_show_the_ticket() {
     }
     expect(&home, "ln -s locks.db link.db; tenure release --store sqlite:link.db < ticket", 0, "");
 }
+
+#[test]
+fn the_default_ttl_is_announced_and_no_example_relies_on_it() {
+    let home = Home::new();
+    expect(&home, "tenure acquire job > ticket", 0, "without --ttl, the lock ends after 30s");
+    assert_eq!(stderr(&run(&home, "tenure acquire --ttl 30s other")), "");
+    let help = expect(&home, "tenure acquire --help", 0, "");
+    let mut examples = help.lines().filter(|line| line.contains("tenure acquire -"));
+    assert!(examples.all(|line| line.contains("--ttl")), "{help}");
+}

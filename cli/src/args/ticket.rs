@@ -16,10 +16,9 @@ pub(crate) struct Acquire {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
 
-    /// How long the lock stays taken, unless it is extended or released; nothing renews it
-    #[arg(long, value_name = "DUR", default_value = "30s", value_parser = duration::parse,
-          allow_hyphen_values = true)]
-    pub(crate) ttl: Duration,
+    /// How long the lock stays taken, unless it is extended or released; nothing renews it [default: 30s]
+    #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
+    pub(crate) ttl: Option<Duration>,
 
     /// A text that `tenure status` and `tenure list` show beside this holder
     #[arg(long, value_name = "TEXT")]

@@ -14,11 +14,14 @@ use tenure::{Store, Ticket, ticket};
 use super::{holder::Holder, request::Request};
 use crate::{
     args,
+    duration::typed,
     exit::{self, Failure},
 };
 
 /// The default of `tenure run --release-timeout`.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
+
+const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
 static STDOUT_WAS_CLOSED: AtomicBool = AtomicBool::new(false);
 
@@ -40,7 +43,7 @@ pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
     let args::Acquire { name, store, ttl, label, json, quiet, waiting } = args;
     let lease = args::Lease {
         store,
-        ttl,
+        ttl: ttl.unwrap_or(DEFAULT_TTL),
         grace: None,
         release_timeout: RELEASE_TIMEOUT,
         label,
@@ -67,6 +70,13 @@ pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
                 return Err(exit::of_ticket(&error));
             }
         };
+        if ttl.is_none() {
+            holder.report().advice(&format!(
+                "warning: without --ttl, the lock ends after {}, and nothing renews it: give a --ttl \
+                 that covers the work, or run `tenure extend` in time",
+                typed(DEFAULT_TTL)
+            ));
+        }
         let Err(error) = print(&ticket) else { return Ok(0) };
         let outcome = match ticket::release(&store, &ticket).await {
             Ok(_) => "the lock was released".to_owned(),
