@@ -7,6 +7,8 @@ use rustls::ClientConfig;
 use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFiles};
 use tenure_support::tls;
 
+use crate::services;
+
 const EXPECTED: &str = "s3://[KEY_ID:SECRET@]BUCKET/PREFIX?region=REGION&endpoint=https://HOST";
 const OPTIONS: &str =
     "endpoint, region, profile, path_style, session_token, password_file, cacert, cert, key";
@@ -25,6 +27,8 @@ pub(crate) struct Address {
     /// `None` selects the AWS credential chain.
     pub(crate) credentials: Option<Credential>,
     pub(crate) has_password_file: bool,
+    /// The profile's `services` section names another server.
+    pub(crate) ignores_services: bool,
 }
 
 impl Address {
@@ -53,11 +57,15 @@ impl Address {
             _ => return Err(invalid("credentials need both a key ID and a secret key")),
         };
 
+        let mut ignored = None;
         if endpoint.is_none() || region.is_none() {
             let config = profile.iter().fold(SharedConfig::new(), SharedConfig::with_profile);
             let config = config.load(context).await.map_err(|_| {
                 ConnectError::Invalid("cannot read the AWS config or credentials file".into())
             })?;
+            if endpoint.is_none() {
+                ignored = services::endpoint(&config, context).await;
+            }
             endpoint = (endpoint.or_else(|| context.env_var("AWS_ENDPOINT_URL_S3")))
                 .or_else(|| config.endpoint_url().map(Into::into));
             region = region.or_else(|| config.region().map(Into::into));
@@ -76,6 +84,9 @@ impl Address {
         let suffix = if region.starts_with("cn-") { ".cn" } else { "" };
         let endpoint = endpoint.unwrap_or_else(|| format!("s3.{region}.amazonaws.com{suffix}"));
         let (host, is_secure) = host_of(&endpoint)?;
+        let ignores_services = ignored.is_some_and(|other| {
+            !host_of(&other).is_ok_and(|(other, _)| other.eq_ignore_ascii_case(&host))
+        });
         if bucket.ends_with("--x-s3") && host.contains(".amazonaws.com") {
             return Err(invalid(
                 "directory buckets (S3 Express) are not supported: use a general purpose bucket",
@@ -96,6 +107,7 @@ impl Address {
             profile,
             credentials,
             has_password_file,
+            ignores_services,
         })
     }
 }

@@ -6,6 +6,7 @@ mod context;
 mod credentials;
 mod fence;
 mod records;
+mod services;
 mod store;
 mod xml;
 

@@ -2,11 +2,11 @@ use std::sync::Arc;
 
 use http::Method;
 use tenure_store::{
-    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy,
+    ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
 };
 use tenure_support::record::{Backend as _, RecordStore, probe};
 
-use crate::bucket::Bucket;
+use crate::{bucket::Bucket, services};
 
 /// The domains of Tigris's endpoints.
 const TIGRIS: [&str; 3] = [".t3.storage.dev", ".t3.storageapi.dev", ".tigris.dev"];
@@ -31,7 +31,7 @@ impl S3Store {
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let bucket = Bucket::new(url).await?;
         let mut guarantees = guarantees_at(&bucket.address.host);
-        guarantees.findings.extend(probe(&bucket).await?);
+        guarantees.findings.extend(check(&bucket).await?);
         let scope = format!("bucket {bucket}");
         Ok(Self(Arc::new(RecordStore::new(bucket, guarantees, scope))))
     }
@@ -50,7 +50,7 @@ tenure_support::delegate_record_store!(S3Store);
 /// As for [`S3Store::connect`], or if the bucket cannot be created.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let bucket = Bucket::new(url).await?;
-    match probe(&bucket).await {
+    match check(&bucket).await {
         Err(error) if error.kind() == ErrorKind::NotInitialised => {}
         checked => return checked.map(drop),
     }
@@ -67,7 +67,30 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     if !matches!(response.status, 200 | 409) {
         return Err(ConnectError::Unreachable(bucket.error(&response, false, None)));
     }
-    probe(&bucket).await.map(drop)
+    check(&bucket).await.map(drop)
+}
+
+/// Probes the server. An ignored endpoint is a finding, and the likely cause of a failure.
+async fn check(bucket: &Bucket) -> Result<Vec<Finding>, ConnectError> {
+    let probed = probe(bucket).await.map(Vec::from_iter);
+    match probed {
+        _ if !bucket.address.ignores_services => probed,
+        Ok(mut findings) => {
+            findings.push(Finding::about_address(services::WARNING));
+            Ok(findings)
+        }
+        Err(ConnectError::Unreachable(error)) => {
+            let text = format!("{error}; {}", services::WARNING);
+            let explained = StoreError::new(error.failure(), text).with_kind(error.kind());
+            Err(ConnectError::Unreachable(
+                error.code().into_iter().fold(explained, StoreError::with_code),
+            ))
+        }
+        Err(ConnectError::Unsafe(text)) => {
+            Err(ConnectError::Unsafe(format!("{text}; {}", services::WARNING)))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Returns the guarantees of the service at `host`, as far as no probe can show them.

@@ -1,6 +1,6 @@
 //! The command on S3 and Kubernetes, with the rights that their pages list.
 
-use std::process::Output;
+use std::{fs, process::Output};
 
 use tenure_servers::{
     Server,
@@ -50,7 +50,7 @@ fn outlasts_a_restart(home: &Home, url: &str, server: &mut Server) {
     late.tells("no_answer");
     server.restart().unwrap();
     late.tells("waiting");
-    std::fs::write(home.folder.path().join("done"), "").unwrap();
+    fs::write(home.folder.path().join("done"), "").unwrap();
     assert_eq!(holder.code(), 0);
     for waiter in [&mut early, &mut late] {
         assert_eq!((waiter.line(), waiter.code()), ("ran".to_owned(), 0));
@@ -101,4 +101,41 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
     assert!(denied.contains(r#".lock-hash.tenure (the lock "other~"#), "{denied}");
 
     outlasts_a_restart(&home, &url, &mut api);
+}
+
+#[test]
+fn an_endpoint_in_the_services_section_of_a_profile_gets_a_warning() {
+    let (minio, home) = (s3::start_minio().unwrap(), Home::new());
+    let explicit = s3::url(minio.port(), "locks");
+    let (url, used) = explicit.split_once("&endpoint=").unwrap();
+    let other = used.replace("127.0.0.1", "localhost");
+    let profiles = [("default", "other"), ("profile same", "same"), ("profile sts", "sts")].map(
+        |(name, services)| format!("[{name}]\nendpoint_url = {used}\nservices = {services}\n"),
+    );
+    let config = profiles.concat()
+        + &format!(
+            "[services other]\nsts =\n  endpoint_url = {used}\ns3 =\n  # ours\n  endpoint_url = {other}\n\
+         [services same]\ns3 =\n  endpoint_url = {used}/\n\
+         [services sts]\ns3 =\n  a = b\nsts =\n  endpoint_url = {other}\n"
+        );
+    fs::write(home.folder.path().join("config"), config).unwrap();
+    for (url, line, code, warns) in [
+        (url, "tenure status job", 69, true),
+        (url, "tenure store init", 0, true),
+        (url, "tenure run job true", 0, true),
+        (url, "AWS_PROFILE=same tenure status job", 0, false),
+        (url, "AWS_PROFILE=sts tenure status job", 0, false),
+        (url, &format!("AWS_ENDPOINT_URL={used} tenure status job"), 0, false),
+        (&format!("{url}&profile=default"), "AWS_PROFILE=same tenure status job", 0, true),
+        (&explicit, "tenure status job", 0, false),
+    ] {
+        let output = output(&home, url, &format!("AWS_CONFIG_FILE=config {line}"));
+        let said = stderr(&output);
+        assert_eq!(output.status.code(), Some(code), "{line}: {said}");
+        assert_eq!(
+            said.contains("`services`") && said.contains("`endpoint`"),
+            warns,
+            "{line}: {said}"
+        );
+    }
 }
