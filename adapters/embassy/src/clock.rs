@@ -1,3 +1,5 @@
+use core::{pin::pin, task::Context};
+
 use embassy_time::{Duration, Timer};
 use tenure_core::Instant;
 
@@ -9,4 +11,10 @@ pub(crate) fn now() -> Instant {
 pub(crate) fn alarm(due: Instant) -> Timer {
     let left = due.as_micros().saturating_sub(now().as_micros());
     Timer::after(Duration::from_micros(left))
+}
+
+/// Wakes the task at `due`.
+pub(crate) fn wake_at(cx: &mut Context<'_>, due: Instant) {
+    // A timer's first poll schedules the wake-up, and is never ready.
+    let _ = pin!(alarm(due)).poll(cx);
 }

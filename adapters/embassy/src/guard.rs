@@ -1,9 +1,10 @@
 use core::{fmt, future::poll_fn, pin::pin, task::Poll};
 
-use tenure_core::{Held, Input, LossReason, Token};
+use embassy_futures::select::{Either, select};
+use tenure_core::{Basis, Held, Input, LossReason, Token};
 
 use crate::{
-    Lost,
+    Lost, clock,
     slot::{Slot, State, Told},
 };
 
@@ -74,15 +75,23 @@ impl<'a> Guard<'a> {
     ///
     /// This method is cancel-safe: the runner completes the release if the future is dropped.
     pub async fn release(self) -> Released {
+        const UNCONFIRMED: Released = Released { confirmed: false, found_gone: false };
+        let Some(Held { basis: Basis::Term { until }, .. }) = self.held() else {
+            return UNCONFIRMED;
+        };
         self.attempt.0.handle(Input::Release);
         let released = self.attempt.0.until(|state| match state.told {
             Told::Released { confirmed, found_gone } => {
                 Some(Released { confirmed: confirmed && !found_gone, found_gone })
             }
-            Told::Lost(_) => Some(Released { confirmed: false, found_gone: false }),
+            Told::Lost(_) => Some(UNCONFIRMED),
             Told::Nothing | Told::Acquired(_) | Told::Stopping | Told::Denied(_) => None,
         });
-        released.await
+        // Without a runner the release is never sent, and so never times out.
+        match select(released, clock::alarm(until)).await {
+            Either::First(released) => released,
+            Either::Second(()) => UNCONFIRMED,
+        }
     }
 }
 

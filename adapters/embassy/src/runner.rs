@@ -92,8 +92,7 @@ impl<'a, const N: usize> Runner<'a, N> {
             }
         }
         if let Some(due) = first_due {
-            // A timer's first poll asks to be woken, and is never ready.
-            let _ = pin!(clock::alarm(due)).poll(cx);
+            clock::wake_at(cx, due);
         }
         Poll::Pending
     }

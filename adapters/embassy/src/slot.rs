@@ -101,12 +101,20 @@ impl<'a> Slot<'a> {
 
     pub(crate) fn poll_until<T>(
         &self,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
         check: impl Fn(&State) -> Option<T>,
     ) -> Poll<T> {
         let state = &mut *self.state.borrow_mut();
+        // The runner may have been dropped, so the holder advances the machine and has its own alarm.
+        let want = state.advance(false);
+        if let Some(found) = check(state) {
+            return Poll::Ready(found);
+        }
         state.holder.register(cx.waker());
-        check(state).map_or(Poll::Pending, Poll::Ready)
+        if let Want::Wait(Some(due)) = want {
+            clock::wake_at(cx, due);
+        }
+        Poll::Pending
     }
 
     pub(crate) fn read<T>(&self, read: impl Fn(&State) -> T) -> T {
@@ -118,10 +126,17 @@ impl<'a> Slot<'a> {
     pub(crate) fn poll(&self, cx: &Context<'_>, line_is_free: bool) -> Want {
         let state = &mut *self.state.borrow_mut();
         state.runner.register(cx.waker());
-        state.lease.handle(clock::now(), Input::Tick);
+        state.advance(line_is_free)
+    }
+}
+
+impl State {
+    /// Applies the time and the events, and takes the next request only if the line is free.
+    fn advance(&mut self, line_is_free: bool) -> Want {
+        self.lease.handle(clock::now(), Input::Tick);
         loop {
             // A request that was polled counts as sent. So a copy is asked first.
-            let mut ahead = state.lease.clone();
+            let mut ahead = self.lease.clone();
             match ahead.poll() {
                 Output::Request { .. } if !line_is_free => loop {
                     if let Output::Wait(due) = ahead.poll() {
@@ -129,23 +144,21 @@ impl<'a> Slot<'a> {
                     }
                 },
                 Output::Request { op, kind, respond_by } => {
-                    state.lease = ahead;
+                    self.lease = ahead;
                     return Want::Request(Request { op, kind, respond_by });
                 }
                 Output::Event { event, .. } => {
-                    state.lease = ahead;
-                    state.tell(event);
+                    self.lease = ahead;
+                    self.tell(event);
                 }
                 Output::Wait(due) => {
-                    state.lease = ahead;
+                    self.lease = ahead;
                     return Want::Wait(due);
                 }
             }
         }
     }
-}
 
-impl State {
     pub(crate) fn held(&self) -> Option<Held> {
         self.lease.held(clock::now())
     }

@@ -123,6 +123,32 @@ fn a_silent_server_ends_the_work_before_the_lease() {
 }
 
 #[test]
+fn a_guard_signals_in_time_without_its_runner() {
+    for (wait, millis) in [("stopping", 9_000), ("lost", 10_000), ("run", 10_000)] {
+        let redis = Redis::default();
+        let mut leases = Leases::new(config(), ["valve"]).unwrap();
+        let ([mut valve], mut runner) = leases.split();
+        play(async {
+            let Either::First(guard) =
+                select(valve.acquire([1; 16]), runner.run(redis.clone())).await;
+            let guard = guard.unwrap();
+            match wait {
+                "stopping" => guard.stopping().await,
+                "lost" => assert_eq!(guard.lost().await, LossReason::Expired),
+                _ => assert!(guard.run(pending::<()>()).await.is_err()),
+            }
+            let now = Instant::now().as_millis();
+            assert!((millis - 100..millis).contains(&now), "{wait} at {now} ms");
+            assert!(!guard.release().await.confirmed);
+
+            let Either::First(again) =
+                select(valve.acquire([2; 16]), runner.run(redis.clone())).await;
+            assert!(again.is_ok());
+        });
+    }
+}
+
+#[test]
 fn a_late_answer_is_not_taken_for_the_next() {
     let redis = Redis::default();
     redis.take("pump");
