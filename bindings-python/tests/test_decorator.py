@@ -202,6 +202,7 @@ def test_every_kind_of_lock_takes_its_name_from_the_arguments(memory):
 
 @pytest.mark.parametrize("kind", ["lock", "multi_lock", "rwlock", "semaphore", "election"])
 @pytest.mark.parametrize("arguments", [(), (7,), (unchanged,), (Response,), (1, 2)])
+@pytest.mark.filterwarnings("error::RuntimeWarning")
 def test_a_decorator_without_a_name_never_swallows_a_call(memory, kind, arguments):
     bare = getattr(memory, kind)
 
@@ -229,7 +230,7 @@ def test_a_decorator_without_a_name_never_swallows_a_call(memory, kind, argument
         Shop().ship(*arguments)
 
     for slip in (function, coroutine, method):
-        with pytest.raises(TypeError):
+        with pytest.raises((TypeError, RuntimeWarning)):
             slip()
 
 
@@ -254,3 +255,5 @@ def test_a_name_can_come_from_a_function_with_a_definition(memory):
 
     assert ship("7") == {"7", "order:7", "stock"}
     assert memory.multi_lock(both)(memory.status)("7").held
+    with pytest.warns(RuntimeWarning):
+        assert per_order(lambda _: memory.status("order:7").held)(7)

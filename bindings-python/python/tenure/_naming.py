@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dis
 import inspect
+import warnings
 from collections.abc import Callable
 from types import CodeType, FrameType
 from typing import Generic, TypeVar
@@ -29,8 +30,11 @@ class Naming(Generic[T]):
 
     def require_decoration(self, argument: object, caller: FrameType) -> None:
         """Raise `TypeError` if a call of the lock was meant for the naming function itself."""
-        if not callable(argument) or (self._replaces_function and not _being_decorated(caller)):
+        if not callable(argument):
             raise self._missing_name()
+        # This may also be a decoration without `@`, which is valid.
+        if self._replaces_function and not _being_decorated(caller):
+            warnings.warn(str(self._missing_name()), RuntimeWarning, stacklevel=3)
 
     def _missing_name(self) -> TypeError:
         name = getattr(self._function, "__name__", type(self._function).__name__)
