@@ -1,6 +1,6 @@
 use std::{fmt, future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 
-use tenure_core::{Held, LossReason, Token};
+use tenure_core::{Held, JobInput, LossReason, Token};
 use tenure_store::{ErrorKind, FenceError, Fences, Holder, LockName, StoreError};
 use tokio_util::sync::CancellationToken;
 
@@ -127,8 +127,8 @@ impl Guard {
     /// [`Status::Stopping`](crate::Status::Stopping), when
     /// the lease is lost, or when the guard is released or dropped, whichever comes first.
     ///
-    /// The renewal task cancels the token, so a busy runtime can delay the cancellation.
-    /// [`run`](Self::run) reads the clock itself.
+    /// Tenure's own thread cancels the token before the deadline even if the caller's runtime is
+    /// blocked or dropped, unless the lock has a [custom clock](crate::LockBuilder::clock).
     ///
     /// Use the token to stop work that dropping a future does not stop:
     ///
@@ -162,7 +162,10 @@ impl Guard {
     ///
     /// [`Lost`] if the lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
-        run_while_held(|| self.check(), self.lost(), work).await
+        self.view().report_job(JobInput::Started);
+        let output = run_while_held(|| self.check(), self.lost(), work).await;
+        self.view().report_job(JobInput::Ended);
+        output
     }
 
     /// Returns both tokens if this grant's token is not higher than the highest seen for the lock,

@@ -10,6 +10,7 @@ mod group;
 mod handle;
 mod scheduler;
 mod schedulers;
+mod stop_signal;
 mod task;
 mod timers;
 mod view;

@@ -2,7 +2,6 @@ use std::{future::pending, mem, sync::Arc, time::Duration};
 
 use tenure_core::{Held, Instant, LossReason, Nonce, TimeLimit, Token};
 use tokio::{sync::watch, time::sleep};
-use tokio_util::sync::CancellationToken;
 
 use super::task::LeaseTask;
 use crate::{
@@ -41,7 +40,7 @@ impl LeaseView {
     }
 
     pub(crate) fn stopping(&self) -> Option<Stopping> {
-        self.with_engine(|engine| engine.stopping()).unwrap_or(Some(NO_TIME_LEFT))
+        self.with_engine(Engine::signal_stop_if_due).unwrap_or(Some(NO_TIME_LEFT))
     }
 
     pub(crate) fn token_went_back(&self) -> Option<TokenWentBack> {
@@ -72,11 +71,6 @@ impl LeaseView {
         Ok(())
     }
 
-    /// Has `token` cancelled together with this lease's own cancellation token.
-    pub(crate) fn also_cancel(&self, token: &CancellationToken) {
-        self.with_engine(|engine| engine.publisher().also_cancel(token));
-    }
-
     /// Keeps `value` until the lease is lost or its release has ended.
     pub(crate) fn keep_until_end(&self, value: Box<dyn Send>) {
         self.with_engine(|engine| engine.publisher().keep_until_end(value));
@@ -93,14 +87,6 @@ impl LeaseView {
     pub(crate) fn subscribe(&self) -> watch::Receiver<Status> {
         self.with_engine(|engine| engine.publisher().subscribe())
             .unwrap_or_else(|| watch::channel(FORKED).1)
-    }
-
-    pub(crate) fn cancellation_token(&self) -> CancellationToken {
-        self.with_engine(|engine| engine.publisher().cancellation_token()).unwrap_or_else(|| {
-            let token = CancellationToken::new();
-            token.cancel();
-            token
-        })
     }
 
     /// Waits for the loss. Returns `None` if the lease is released first.

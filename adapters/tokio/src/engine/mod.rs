@@ -191,6 +191,11 @@ impl Engine {
         self.publisher.end_work();
     }
 
+    /// Gives the stop signal if it is due by the clock, even if a step is overdue, and returns it.
+    pub(crate) fn signal_stop_if_due(&mut self) -> Option<Stopping> {
+        self.stopping().inspect(|_| self.publisher.signal_stop())
+    }
+
     /// Ends an active lease or wait, because its store is being closed.
     pub(crate) fn close(&mut self) {
         const LOST: LossReason = LossReason::Closed;
@@ -284,7 +289,7 @@ impl Engine {
     }
 
     /// Returns the time left if the grace period has begun or the lease is lost.
-    pub(crate) fn stopping(&self) -> Option<Stopping> {
+    fn stopping(&self) -> Option<Stopping> {
         // Read first, so that a deadline that passes in between is seen as a loss.
         let remaining = self.remaining();
         if self.loss().is_some() {

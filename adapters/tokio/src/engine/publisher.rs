@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use tenure_core::Basis;
+use tenure_core::{Basis, JobInput, JobProgress};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -10,6 +10,7 @@ use crate::status::Status;
 pub(crate) struct StatusPublisher {
     status: Status,
     work_ended: bool,
+    pub(crate) job: JobProgress,
     /// Created on demand, because most leases have no subscriber.
     subscribers: Option<Box<Subscribers>>,
 }
@@ -25,9 +26,14 @@ struct Subscribers {
 }
 
 impl StatusPublisher {
-    pub(super) const fn new() -> Self {
+    pub(super) fn new() -> Self {
         // The application cannot see the status before the grant replaces it.
-        Self { status: Status::Released, work_ended: false, subscribers: None }
+        Self {
+            status: Status::Released,
+            work_ended: false,
+            job: JobProgress::default(),
+            subscribers: None,
+        }
     }
 
     pub(crate) const fn status(&self) -> Status {
@@ -46,6 +52,10 @@ impl StatusPublisher {
             stop.cancel();
         }
         stop.child_token()
+    }
+
+    pub(crate) fn has_token(&self) -> bool {
+        self.subscribers.as_ref().is_some_and(|it| it.stop.is_some() || it.group_stop.is_some())
     }
 
     /// Has `token` cancelled once no new work should start. It replaces an earlier one.
@@ -93,9 +103,17 @@ impl StatusPublisher {
         }
     }
 
+    /// Like [`end_work`](Self::end_work), but wakes nobody a second time.
+    pub(super) fn signal_stop(&mut self) {
+        if !self.work_ended {
+            self.end_work();
+        }
+    }
+
     /// Tells the protected work to stop.
     pub(super) fn end_work(&mut self) {
         self.work_ended = true;
+        self.job.handle(JobInput::Stop);
         let Some(subscribers) = &self.subscribers else { return };
         subscribers.stop.iter().chain(&subscribers.group_stop).for_each(CancellationToken::cancel);
         subscribers.changed.iter().for_each(|changed| changed.notify_waiters());

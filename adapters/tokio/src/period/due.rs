@@ -1,7 +1,7 @@
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::Either;
-use tenure_core::{LossReason, PeriodCheck, PeriodStep, Wait};
+use tenure_core::{PeriodCheck, PeriodStep, Wait};
 use tenure_store::StoreError;
 use tokio::time::timeout;
 
@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     driver::DelayClose, engine::Usage, process::thread, sharing::MultiGuard, status::Released,
-    watch::Watch,
 };
 
 /// One period of one job, from [`Period::current`](crate::Period::current) or a
@@ -40,7 +39,17 @@ pub enum Begin {
 }
 
 impl Due {
-    pub(super) const fn new(check: PeriodCheck, record: Record, wait: Wait) -> Self {
+    pub(super) fn new(check: PeriodCheck, record: Record, wait: Wait) -> Self {
+        let now = time_of_day();
+        if check.is_distant(now) {
+            let years = check.start().abs_diff(now.as_secs()) / (365 * 86_400);
+            let side = if check.start() < now.as_secs() { "past" } else { "future" };
+            tracing::warn!(
+                lock = %record.name,
+                "the run is scheduled {years} years in the {side}, so this run or later ones may be \
+                 skipped: check the unit of `due`, or of the period's start and end"
+            );
+        }
         Self { check, record, wait }
     }
 
@@ -111,8 +120,10 @@ impl Due {
     ///
     /// # Errors
     ///
-    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the
-    /// guard's grace period has begun, or its time limit has passed. The lock is released in any case.
+    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the grace
+    /// period began, or the lease was lost, before the job ended. The job ends when its last
+    /// [`run`](MultiGuard::run) returns, or with this call if it does not use `run`. The lock is
+    /// released in any case.
     ///
     /// # Panics
     ///
@@ -131,7 +142,7 @@ impl Due {
         guard: MultiGuard,
         limit: Duration,
     ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
-        let is_stopped = was_told_to_stop(&guard.watch()) && self.records_success();
+        let is_stopped = guard.watch().end_job() && self.records_success();
         let record = self.record_success();
         drop(guard.view().set_usage(Usage::Recording));
         let both = detached(self.record.background, async move {
@@ -191,12 +202,6 @@ impl Due {
         }
         Ok(Some(skip))
     }
-}
-
-/// Work that heeds the warning returns as if it had succeeded. Any other loss fails `run` and `check`,
-/// so a caller that still reports a success knows that the job had ended.
-fn was_told_to_stop(lease: &Watch) -> bool {
-    lease.check().map_or_else(|lost| lost.reason == LossReason::TimeLimit, |()| lease.should_stop())
 }
 
 /// Starts `work` on the runtime that drives the store's leases. Dropping the result does not stop it.

@@ -3,7 +3,7 @@ use std::os::fd::OwnedFd;
 use std::{fmt, ops::Deref, sync::OnceLock, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_core::{Basis, LossReason, ReadToken, Token};
+use tenure_core::{Basis, JobInput, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
 use tokio_util::sync::CancellationToken;
 
@@ -129,7 +129,10 @@ impl MultiGuard {
     ///
     /// [`Lost`] if a lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
-        run_while_held(|| self.check(), self.lost(), work).await
+        self.view().report_job(JobInput::Started);
+        let output = run_while_held(|| self.check(), self.lost(), work).await;
+        self.view().report_job(JobInput::Ended);
+        output
     }
 
     /// Calls [`Holding::install_fence`] for every member. Call it once, before reading any of the

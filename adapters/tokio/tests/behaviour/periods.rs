@@ -347,6 +347,54 @@ async fn a_job_that_was_told_to_stop_is_not_recorded() {
     assert!(turn.done().await.is_ok(), "it was recorded before it began");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_job_that_a_loss_has_stopped_is_not_recorded() {
+    for form in ["without run", "dropped by run", "second step", "inner step", "multi-lock"] {
+        let (store, other) = (Fenced::new(), Fenced::new());
+        let data = Lock::builder(other.clone(), "data").clock(VirtualClock::new()).build().unwrap();
+        let request = Request::new([store.lock(), data].map(|lock| (lock, Access::Exclusive)));
+        let request = request.unwrap().period(Period::of(HOUR)).unwrap();
+        let Ok(Outcome::Granted(guard, Some(due))) = request.acquire(None).await else { panic!() };
+        let job = guard.cancellation_token().cancelled_owned();
+        if form == "multi-lock" { &other } else { &store }.locks.flush();
+        match form {
+            "dropped by run" => _ = guard.run(job).await,
+            "second step" => _ = (guard.run(async {}).await, guard.run(job).await),
+            "inner step" => _ = guard.run(async { (guard.run(async {}).await, job.await) }).await,
+            _ => job.await,
+        }
+        let result = due.finish_and_release(guard).await;
+        assert!(matches!(result, Err(TurnError::Stopped)), "{form}: {result:?}");
+        assert_eq!(store.record(), 1, "{form}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_blocks_past_the_deadline_is_not_recorded() {
+    let (store, clock) = (Fenced::new(), VirtualClock::new());
+    let lock = Lock::builder(store.clone(), "job").clock(clock.clone()).build().unwrap();
+    let turn = lock.once_per(Period::of(HOUR)).await.unwrap().unwrap();
+    turn.run(async { clock.suspend(HOUR) }).await.unwrap();
+    assert!(matches!(turn.done().await, Err(TurnError::Stopped)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_finished_before_the_signal_is_recorded() {
+    for is_broken in [true, false] {
+        let store = Fenced::new();
+        let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new());
+        let lock = builder.at_most(60 * SECOND).build().unwrap();
+        let turn = lock.once_per(Period::of(HOUR).due(at(7_200))).await.unwrap().unwrap();
+        turn.run(async {}).await.unwrap();
+        if is_broken {
+            store.locks.flush();
+        }
+        turn.stopping().await;
+        turn.done().await.unwrap();
+        assert_eq!(store.record(), 10_800);
+    }
+}
+
 #[test]
 fn the_blocking_form_does_not_record_a_job_that_was_told_to_stop() {
     let lock = blocking::Lock::builder(Fenced::new(), "job").at_most(2 * SECOND).build().unwrap();

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use tenure::{Guard, Lock};
+use tenure::{Guard, Lock, MultiGuard, blocking::Pending};
 use tokio::{
     runtime::{Builder, Runtime},
     time::sleep,
@@ -150,6 +150,35 @@ fn a_runtime_that_shuts_down_with_guards_in_its_tasks_does_so() {
     });
     drop(runtime);
     assert!(!store.is_free());
+}
+
+#[test]
+fn cancellation_tokens_do_not_need_the_runtime_that_renews() {
+    let (blocked, dropped) = (runtime(), runtime());
+    let acquire = |runtime: &Runtime| {
+        let lock = Lock::builder(TestStore::new(), "lock").ttl(Duration::from_secs(2));
+        runtime.block_on(lock.build().unwrap().acquire()).unwrap()
+    };
+    let guards = (acquire(&blocked), MultiGuard::from(acquire(&blocked)), acquire(&dropped));
+    let tokens = [
+        guards.0.cancellation_token(),
+        guards.1.cancellation_token(),
+        guards.2.cancellation_token(),
+    ];
+    drop(dropped);
+    for token in tokens {
+        assert!(Pending::new(token.cancelled()).wait_timeout(Duration::from_secs(30)).is_some());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_cancellation_token_agrees_with_should_stop() {
+    let clock = VirtualClock::new();
+    let guard = TestStore::new().lock(&clock).acquire().await.unwrap();
+    let token = guard.cancellation_token();
+    clock.suspend(Duration::from_millis(9_500));
+    assert!(guard.watch().should_stop() && guard.check().is_ok());
+    assert!(token.is_cancelled());
 }
 
 fn runtime() -> Runtime {
