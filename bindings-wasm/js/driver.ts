@@ -123,6 +123,13 @@ export class Driver implements Caller {
     return this.#stopped ? undefined : this.#machine.held(clock.now());
   }
 
+  /** Reports the grace period if it has begun, without waiting for the timer. */
+  warnIfDue(): void {
+    if (this.#stopped) return;
+    const now = clock.now();
+    if (now >= (this.#deadline(now) ?? Infinity) - this.#machine.grace()) this.handle({ kind: "tick" });
+  }
+
   releaseFoundGone(): boolean {
     return !this.#stopped && this.#machine.releaseFoundGone();
   }

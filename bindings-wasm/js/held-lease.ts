@@ -53,10 +53,14 @@ export class HeldLease implements AsyncDisposable {
    * Aborts when the protected work must stop: when the lease is lost, one grace period before it expires unrenewed,
    * or before the release that follows a callback's failure. Any other release leaves it as it is, so that a response
    * that was fetched with it can still be read.
+   *
+   * Reading this property checks the clock. Work that does not yield must read it at each step, because no timer runs.
    */
   get signal(): AbortSignal {
     this.#checkClock();
-    return (this.#controller ??= new AbortController()).signal;
+    const { signal } = (this.#controller ??= new AbortController());
+    if (this.#state === "held" && !signal.aborted) this.#driver.warnIfDue();
+    return signal;
   }
 
   /** Throws `LeaseLostError` if the lease is not held right now. Call it before every step that is not fenced. */

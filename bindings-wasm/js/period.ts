@@ -46,7 +46,6 @@ export class Period {
   #acquisition!: Acquisition;
   /** Set while the success is being recorded, and once it is. */
   #recording: Promise<unknown> | undefined;
-  #hasSucceeded = false;
   /** The release of a job that was told to stop. */
   #stopping: Promise<boolean> | undefined;
 
@@ -75,6 +74,12 @@ export class Period {
     this.#shared = shared;
     this.#name = name;
     this.#options = options;
+    if (check.is_distant(Date.now())) {
+      this.#warn(
+        `the job "${printable(name)}" is scheduled for ${this.#bounds.start.toISOString()}, so this run or later ones ` +
+          "may be skipped: give `due` and `period` as dates, or in milliseconds since 1970",
+      );
+    }
   }
 
   /**
@@ -112,15 +117,15 @@ export class Period {
 
   #done(lease: Releasable): Promise<boolean> {
     const { atLeast, noRetry } = this.#options;
-    const isRecorded = this.#hasSucceeded || atLeast !== undefined || noRetry;
-    if (isRecorded || !lease.signal.aborted) return this.#record(lease);
+    const isRecorded = atLeast !== undefined || noRetry;
+    if (isRecorded || !this.#check.end_job(lease.signal.aborted)) return this.#record(lease);
     return (this.#stopping ??= lease.release().finally(() => {
       this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
     }));
   }
 
   async #record(lease: Releasable): Promise<boolean> {
-    this.#hasSucceeded = this.#acquisition.isRecording = true;
+    this.#acquisition.isRecording = true;
     try {
       if (!this.#recording) this.#check.succeeded();
       await (this.#recording ??= this.#drive());

@@ -3,7 +3,9 @@
 
 use core::time::Duration;
 
-use tenure_core::{LeaseConfig, PeriodCheck, PeriodStep, RecordFailure, Schedule};
+use tenure_core::{
+    JobInput, JobProgress, LeaseConfig, PeriodCheck, PeriodStep, RecordFailure, Schedule,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -12,9 +14,9 @@ use crate::js::{
     host::{self, Key},
 };
 
-/// A [`PeriodCheck`] in the module's memory. `js/period.ts` drives it.
+/// A [`PeriodCheck`] and its job in the module's memory. `js/period.ts` drives them.
 #[wasm_bindgen]
-pub(crate) struct RawPeriod(PeriodCheck);
+pub(crate) struct RawPeriod(PeriodCheck, JobProgress);
 
 /// Selects the period of a run that starts at `now`. Returns `undefined` if the `Scheduled` is invalid.
 #[wasm_bindgen]
@@ -27,7 +29,9 @@ pub fn new_period(scheduled: &JsValue, now: f64) -> Result<Option<RawPeriod>, Js
     };
     let schedule = due.map_or(schedule, |due| schedule.due(due.0));
     let schedule = if no_retry { schedule.no_retry() } else { schedule };
-    Ok(PeriodCheck::new(schedule, duration(now)).ok().map(RawPeriod))
+    Ok(PeriodCheck::new(schedule, duration(now))
+        .ok()
+        .map(|check| RawPeriod(check, JobProgress::default())))
 }
 
 #[wasm_bindgen]
@@ -45,6 +49,19 @@ impl RawPeriod {
     /// `higher` is the record if it is higher than the token that was offered.
     pub fn handle(&mut self, now: f64, higher: &JsValue) -> Result<(), JsValue> {
         Option::from_js(higher).map(|higher| self.0.handle(duration(now), higher))
+    }
+
+    pub fn is_distant(&self, now: f64) -> bool {
+        self.0.is_distant(duration(now))
+    }
+
+    /// Reports the job's end, after its signal if that has aborted. Returns whether it was told to stop.
+    pub fn end_job(&mut self, aborted: bool) -> bool {
+        if aborted {
+            self.1.handle(JobInput::Stop);
+        }
+        self.1.handle(JobInput::Ended);
+        self.1.was_told_to_stop()
     }
 
     pub fn succeeded(&mut self) {

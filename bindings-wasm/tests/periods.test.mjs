@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { LockManager, StoreError } from "tenure";
+import { LockManager, StoreError, memory } from "tenure";
+import { Election } from "tenure/election";
 
 import { deferred, until } from "./behaviour/helpers.mjs";
 import { fencedMemory } from "./portable/memory-store.mjs";
@@ -106,6 +107,40 @@ test("a job that was told to stop is not recorded, whatever it returns", limit, 
     assert.equal(await locks.request("job", daily, Boolean), true);
     assert.deepEqual(warnings, ['the job "job" was told to stop, so it is not recorded, and may run again']);
   }
+});
+
+test("work that never yields sees the signal in the grace period, and is not recorded", limit, async (t) => {
+  const skip = skipper(t);
+  for (const names of [["job"], ["job", "data"]]) {
+    const { locks, warnings } = setUp({ ttl: HOUR, grace: 600_000 });
+    const job = (turn) => [turn.signal.aborted, (skip(HOUR - 300_000), turn.check(), turn.signal.aborted)];
+    const seen = names[1] ? locks.requestAll(names, daily, job) : locks.request("job", daily, job);
+    assert.deepEqual(await seen, [false, true]);
+    assert.match(warnings.join(), /was told to stop/);
+  }
+});
+
+test("a time in the wrong unit gets a warning", limit, async () => {
+  for (const options of [
+    { oncePer: DAY, due: midnight / 1_000 },
+    { oncePer: DAY, due: midnight * 1_000 },
+    { atLeast: HOUR, due: midnight * 2 },
+    { period: { start: midnight / 1_000, end: (midnight + DAY) / 1_000 } },
+  ]) {
+    const { locks, warnings } = setUp();
+    assert.equal(await locks.request("job", options, Boolean), true);
+    assert.match(warnings.join(), /"job" is scheduled for .*`due`.*milliseconds/);
+  }
+});
+
+test("an election warns that it ignores a schedule", limit, async () => {
+  const warnings = [];
+  const election = new Election(memory(), "job", { onWarning: (text) => warnings.push(text) });
+  await election.campaign("me", { ...daily, ttl: HOUR }, () => {});
+  assert.deepEqual(
+    warnings.map((text) => /`(\w+)`.*no effect/.exec(text)[1]),
+    ["oncePer", "due"],
+  );
 });
 
 test("a job is recorded even if the signal for its wait has aborted since", limit, async () => {
