@@ -27,6 +27,8 @@ func (l *Lease) Done() error {
 	if cancelled := l.cancellation(); cancelled != nil {
 		return l.finish(l.release, cancelled)
 	}
+	// The lease may be lost while finish waits for a fence's request. It reports an invalid handle.
+	_ = l.call(func(*arena) status { return C.tenure_client_end_job(l.handle) })
 	return l.finish(func(_ *arena, done completion) status {
 		return C.tenure_client_done_async(l.handle, done.callback, done.data)
 	}, nil)

@@ -77,7 +77,7 @@ typedef enum {
     // The object was never initialised, has another type, or was freed.
     TENURE_ERROR_NOT_INITIALISED = 18,
     // A `kind`, or another field that holds an enum, has an invalid value. Also an invalid schedule or
-    // time limit.
+    // time limit, and `entropy` that is all zeros.
     TENURE_ERROR_NO_SUCH_VALUE = 19,
     // A fencing token is 0, or above INT64_MAX.
     TENURE_ERROR_TOKEN = 20,
@@ -472,7 +472,8 @@ typedef struct {
     uint32_t kind;
     // REPLY, FAILED: the `op` of the request.
     tenure_op op;
-    // ACQUIRE: 16 fresh random bytes. Never reuse them, on any host.
+    // ACQUIRE: 16 fresh random bytes. Never reuse them, on any host. All zeros is refused with
+    // TENURE_ERROR_NO_SUCH_VALUE.
     uint8_t entropy[16];
     // ACQUIRE: the instant at which to stop waiting for another holder. Use 0 to not wait, or
     // TENURE_NEVER to wait indefinitely.
@@ -931,6 +932,13 @@ tenure_result tenure_time_limit_cancel(tenure_time_limit *limit);
 tenure_result tenure_period_init(tenure_period *period,
                                  const tenure_schedule *schedule,
                                  uint64_t unix_now);
+
+// Writes 1 if the period ended more than 20 years before `unix_now`, or starts more than 10 years
+// after it, and otherwise 0. Warn your user if it is 1: `due` is probably in the wrong unit, and runs
+// would then be skipped.
+tenure_result tenure_period_is_distant(const tenure_period *period,
+                                       uint64_t unix_now,
+                                       uint32_t *distant);
 
 // Writes the next step, to be taken while holding the job's lock. It stays the same until
 // tenure_period_handle() or tenure_period_succeeded() is called.

@@ -102,6 +102,19 @@ internal static class StopSignals
     }
 
     [Test(StoreKind.Folder)]
+    private static async Task AJobThatEndedBeforeTheWarningIsRecorded(Sandbox box)
+    {
+        var schedule = Schedule.OncePer(TimeSpan.FromDays(36_500));
+        var job = box.Store.Lock("job", LongTtl with { Schedule = schedule, Grace = Seconds(300), AtMost = Seconds(304) });
+        var lease = await job.AcquireAsync(WaitLimit);
+
+        // The record waits for this callback, and the warning comes meanwhile.
+        lease.Stopping.Register(() => Thread.Sleep(Seconds(4.5)));
+        await lease.CompleteAsync();
+        await ThrowsAsync<AlreadyDoneException>(() => PassThrough(job));
+    }
+
+    [Test(StoreKind.Folder)]
     private static async Task ACancelledJobCannotRecordItself(Sandbox box)
     {
         var job = box.Store.Lock("job", LongTtl with { Schedule = Schedule.OncePer(TimeSpan.FromDays(1)) });

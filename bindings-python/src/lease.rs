@@ -100,6 +100,11 @@ impl Lease {
         self.watch.should_stop()
     }
 
+    /// Reports that the job has returned, and returns whether it was told to stop.
+    fn end_job(&self) -> bool {
+        self.watch.end_job()
+    }
+
     fn remaining(&self) -> Option<f64> {
         self.watch.remaining().map(|remaining| remaining.as_secs_f64())
     }

@@ -137,6 +137,12 @@ def test_a_job_that_was_told_to_stop_is_not_recorded(memory, name, caplog, endin
     assert len(warnings(caplog, name, "not recorded, so the job may run again")) == 1
 
 
+@pytest.mark.parametrize("year", [1971, 2162])
+def test_a_due_that_is_decades_away_gets_a_warning(memory, name, caplog, year):
+    assert runs(memory.lock(name, once_per=3600, due=datetime(year, 1, 1, tzinfo=timezone.utc)))
+    eventually(lambda: warnings(caplog, name, "check the unit of `due`"))
+
+
 def test_a_job_that_handles_a_cancellation_of_its_own_is_recorded(memory, name):
     job = memory.lock(name, once_per=CENTURY)
 

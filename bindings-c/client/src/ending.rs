@@ -30,10 +30,12 @@ impl Ending {
         Ok(Self { lease, held, release, records: false })
     }
 
-    /// Records the run of a lease that has a period and is still held, and releases it.
+    /// Records the run of a lease that has a period, unless it was told to stop, and releases it.
     pub(crate) fn done(lease: Arc<Lease>) -> Result<Self> {
         let Some(due) = &lease.due else { return Self::release(lease) };
-        if lease.with(|any| either!(any, guard => guard.check().is_err()))? {
+        let watch = lease.with(|any| either!(any, guard => guard.as_async().watch()))?;
+        // A release reports a loss with its cause.
+        if watch.end_job() && watch.check().is_err() {
             return Self::release(lease);
         }
         let AnyGuard::Locks(guard) = lease.take()? else { unreachable!("a leader has no period") };

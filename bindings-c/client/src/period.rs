@@ -9,7 +9,7 @@ use crate::{
     error::{Error, Result},
     handles,
     lease::tenure_client_lease,
-    lease_state::Lease,
+    lease_state::{Lease, either},
     options::{Settings, tenure_client_options},
     status::tenure_client_status,
     store::tenure_client_store,
@@ -107,6 +107,16 @@ pub unsafe extern "C" fn tenure_client_get_period(
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_done(lease: tenure_client_lease) -> tenure_client_status {
     call(|| Ending::done(Lease::remove(lease.id)?)?.wait())
+}
+
+/// Reports that the job has returned, for a program that cannot call tenure_client_done() at once. A
+/// later warning or loss then does not prevent the record. It does not block.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_end_job(lease: tenure_client_lease) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        lease.with(|any| either!(any, guard => guard.as_async().watch().end_job())).map(drop)
+    })
 }
 
 impl tenure_client_schedule {

@@ -242,6 +242,10 @@ public class Lease : IAsyncDisposable
             if (HasEnded)
                 return null;
             causeAtEnd = GetStopCause();
+
+            // A warning during the waits below comes after the job.
+            if (Period is not null)
+                _ = Native.tenure_client_end_job(handle);
             ended = finished.Task;
             calls = [.. blockingCalls];
             cancellation = complete && Period is not null ? GetCancellation() : null;

@@ -317,13 +317,12 @@ class JobLease(BaseLease):
 
     def _begin_record(self) -> _Release | None:
         """Begin the record and the release that follows it, if there is a success to record."""
+        if self._records_success and not self._released and not self._native.end_job():
+            return self._end(self._native.finish)
         self.check()
-        if not self._records_success:
-            return None
-        if self.should_stop:
+        if self._records_success:
             self._warn_unrecorded("the job was told to stop")
-            return None
-        return self._end(self._native.finish)
+        return None
 
     def _finish_record(self, record: _Release) -> None:
         self._finish_release(record)

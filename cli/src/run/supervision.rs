@@ -6,7 +6,7 @@ use nix::{
     unistd::{Pid, getpid},
 };
 use tenure::{Basis, Clock, Instant, LossReason, Status, SystemClock};
-use tenure_core::TimeLimit;
+use tenure_core::{JobInput, JobProgress, TimeLimit};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -72,7 +72,9 @@ pub(super) async fn supervise(
     let mut failures = trouble.clone();
     // The kinds of failure that have been reported since the last good renewal.
     let mut causes = Vec::new();
-    let (mut interrupted, mut signalled, mut done) = (false, false, false);
+    let (mut interrupted, mut done) = (false, false);
+    // Only the watchdog sees the command's signals and its end in their true order.
+    let mut job = JobProgress::default();
     // Then losing the lease while the leftovers are stopped does not change the outcome.
     let mut exited_by_itself = false;
     keeper.order(Order::Stop(limits));
@@ -81,7 +83,7 @@ pub(super) async fn supervise(
             biased;
             note = keeper.note() => match note {
                 Some(Note::Stopping) => {
-                    signalled = true;
+                    job.handle(JobInput::Stop);
                     standing = stopping(standing, limits, guard.remaining().unwrap_or_default());
                 }
                 // Only now the shell can see that its job was suspended. Where there is none, the command goes on.
@@ -97,8 +99,11 @@ pub(super) async fn supervise(
                     report.leftovers(plan.leftovers);
                 }
                 Some(Note::Interrupted) => interrupted = true,
-                Some(Note::Signalled) => signalled = true,
-                Some(Note::Done) => done = true,
+                Some(Note::Signalled) => job.handle(JobInput::Stop),
+                Some(Note::Done) => {
+                    job.handle(JobInput::Ended);
+                    done = true;
+                }
                 None => break,
             },
             // The watchdog hears of it before people do: to tell them may take a while.
@@ -176,7 +181,7 @@ pub(super) async fn supervise(
         }
     };
     let work = match end {
-        End::Exited(0) if signalled => Work::CutShort,
+        End::Exited(0) if job.was_told_to_stop() => Work::CutShort,
         End::Exited(0) => Work::Done,
         End::Exited(_) | End::WatchdogDied => Work::Failed,
     };

@@ -60,6 +60,9 @@ internal static partial class Native
     internal static partial Status tenure_client_get_period(LeaseHandle lease, out long start, out long end);
 
     [LibraryImport(Name)]
+    internal static partial Status tenure_client_end_job(LeaseHandle lease);
+
+    [LibraryImport(Name)]
     internal static partial Status tenure_client_slot_name(
         byte[] name, nuint nameLength, uint slot, out nint slotName, out nuint slotNameLength);
 
