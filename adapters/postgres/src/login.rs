@@ -13,7 +13,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::{
     address::Address,
     errors::{not_connected, unreachable, wrong_kind_of_host},
-    socket::{Peer, Socket},
+    socket::{Peer, Socket, UserTimeout},
 };
 
 pub(crate) type Connection =
@@ -24,6 +24,7 @@ pub(crate) struct Login {
     pub(crate) client: Client,
     pub(crate) connection: Connection,
     pub(crate) server: Server,
+    pub(crate) user_timeout: UserTimeout,
 }
 
 /// The server that a connection leads to.
@@ -76,6 +77,7 @@ impl Server {
     async fn log_in(self, mut tls: MakeRustlsConnect) -> Result<Login, LoginError> {
         let socket = self.peer.connect(&self.host).await.map_err(LoginError::Unreachable)?;
         let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, self.name());
+        let user_timeout = socket.user_timeout.clone();
         let (client, mut connection) =
             self.host.connect_raw(socket, tls).await.map_err(LoginError::Failed)?;
         let wanted = self.host.get_target_session_attrs();
@@ -85,7 +87,7 @@ impl Server {
                 return Err(LoginError::WrongKind { read_only });
             }
         }
-        Ok(Login { client, connection, server: self })
+        Ok(Login { client, connection, server: self, user_timeout })
     }
 
     /// Returns the name that the server's certificate must have. No certificate has an empty one.

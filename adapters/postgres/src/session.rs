@@ -34,6 +34,7 @@ use crate::{
     login::{Login, LoginError, Server, log_in},
     notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
+    socket::UserTimeout,
 };
 
 pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
@@ -56,6 +57,7 @@ pub(crate) struct Session {
     address: Address,
     client: Client,
     server: Arc<Server>,
+    pub(crate) user_timeout: UserTimeout,
     prepared: Vec<(&'static str, OnceCell<tokio_postgres::Statement>)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
@@ -84,7 +86,7 @@ impl Session {
         listener: impl SessionListener,
     ) -> Result<Self, StoreError> {
         let address = address.with_current_passwords();
-        let Login { client, connection, server } = connect(&address).await?;
+        let Login { client, connection, server, user_timeout } = connect(&address).await?;
         let broken = Arc::new(AtomicBool::new(false));
         let (latest, notifications) = watch::channel(String::new());
         let notices = Arc::new(NoticeLog::default());
@@ -112,6 +114,7 @@ impl Session {
             address,
             client,
             server: Arc::new(server),
+            user_timeout,
             prepared: Vec::new(),
             opened: Instant::now(),
             broken,

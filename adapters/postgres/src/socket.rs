@@ -6,6 +6,10 @@ use std::{
     net::{Shutdown, SocketAddr},
     pin::Pin,
     process,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
     task::{Context, Poll},
     time::Duration,
 };
@@ -61,7 +65,7 @@ impl Peer {
                 #[cfg(unix)]
                 Self::Unix(path) => Box::new(tokio::net::UnixStream::connect(path).await?),
             };
-            Ok(Socket { stream, process: process::id() })
+            Ok(Socket { stream, process: process::id(), user_timeout: UserTimeout::default() })
         };
         let limit = config.get_connect_timeout().copied().unwrap_or(Duration::MAX);
         let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connection timed out");
@@ -74,6 +78,18 @@ impl Peer {
 pub(crate) struct Socket {
     stream: Box<dyn Stream>,
     process: u32,
+    pub(crate) user_timeout: UserTimeout,
+}
+
+/// Changes the `TCP_USER_TIMEOUT` of a socket that the client library owns, at its next write. Only
+/// Linux has that option.
+#[derive(Clone, Default)]
+pub(crate) struct UserTimeout(Arc<AtomicU32>);
+
+impl UserTimeout {
+    pub(crate) fn set(&self, timeout: Duration) {
+        self.0.store(timeout.as_millis().try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
+    }
 }
 
 impl Drop for Socket {
@@ -100,6 +116,14 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        #[cfg(target_os = "linux")]
+        if let millis @ 1.. = self.user_timeout.0.swap(0, Ordering::Relaxed) {
+            // It fails on a Unix socket, which needs no timeout.
+            let _ = self
+                .stream
+                .socket()
+                .set_tcp_user_timeout(Some(Duration::from_millis(millis.into())));
+        }
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
 
@@ -162,12 +186,17 @@ mod tests {
         let url = format!("postgres://user@db.invalid:{port}/db?hostaddr=127.0.0.1");
         let address = Address::parse(&url).unwrap();
         let (_, config) = address.hosts().next().unwrap();
-        let connected = Peer::resolve(config).await.unwrap()[0].connect(config).await.unwrap();
+        let mut connected = Peer::resolve(config).await.unwrap()[0].connect(config).await.unwrap();
         let socket = connected.stream.socket();
         assert!(socket.tcp_nodelay().unwrap() && socket.keepalive().unwrap());
         assert_eq!(socket.tcp_keepalive_time().unwrap(), Duration::from_secs(15));
         assert_eq!(socket.tcp_keepalive_interval().unwrap(), Duration::from_secs(5));
         assert_eq!(socket.tcp_keepalive_retries().unwrap(), 3);
         assert_eq!(socket.tcp_user_timeout().unwrap(), Some(Duration::from_secs(30)));
+
+        let longer = Duration::from_secs(70);
+        connected.user_timeout.set(longer);
+        std::future::poll_fn(|cx| Pin::new(&mut connected).poll_write(cx, b"x")).await.unwrap();
+        assert_eq!(connected.stream.socket().tcp_user_timeout().unwrap(), Some(longer));
     }
 }

@@ -35,6 +35,9 @@ impl SilenceLimit {
         let mut current = self.0.lock().await;
         let limit = silence::limit(MAX_DETECTION, longest_grace());
         if current.take() != Some(limit) {
+            // If this end gave up first, it would answer the server with a reset once the network
+            // is back, and so free the locks during the grace period.
+            session.user_timeout.set(limit);
             let set = session.client().batch_execute(&statement(limit)).await;
             set.map_err(|error| statement_failed(session.address(), &error))?;
         }
