@@ -48,6 +48,11 @@ impl Cron {
         self.either_day.as_deref()
     }
 
+    /// Returns the same expression, without the special treatment of fixed times when clocks change.
+    pub(super) fn following_the_clock(&self) -> Self {
+        Self { fixed_times: false, ..self.clone() }
+    }
+
     /// Returns whether neither the minute nor the hour starts with `*` or `?`, or has `N/STEP`.
     pub(super) const fn has_fixed_times(&self) -> bool {
         self.fixed_times

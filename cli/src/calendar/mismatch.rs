@@ -14,7 +14,7 @@ use jiff::tz::TimeZone;
 use super::{Calendar, Cron, shifted, system_time, timestamp, zone};
 
 /// How soon after its firing a CronJob's pod is taken to start.
-const POD_START: Duration = Duration::from_secs(5 * 60);
+const POD_START: Duration = Duration::from_secs(30 * 60);
 
 /// Returns the cause and the remedy, if another reading would run the skipped start at `time`.
 /// A zone that the user has chosen is not questioned.
@@ -32,6 +32,12 @@ pub(crate) fn explain_skip(
              for a CronJob, write --schedule '{text}'"
         );
         crons.extend(Cron::parse(text).map(|cron| (cron, Some(advice))));
+    }
+    let is_pod = env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+    if is_pod && calendar.cron.has_fixed_times() {
+        let advice = "Kubernetes fires twice at a time that a clock change repeats, but --schedule only \
+                      once, as cron does: to run both, write the minute or the hour as N/STEP";
+        crons.push((calendar.cron.following_the_clock(), Some(advice.to_owned())));
     }
     // The latest firing explains the start best, and of equal ones that with the least to change.
     let explain = |zones: Vec<(TimeZone, Option<String>)>, earliest: SystemTime| {
@@ -60,7 +66,7 @@ pub(crate) fn explain_skip(
     }));
     explain(zones, start).or_else(|| {
         // A pod cannot see its CronJob's zone, so any zone counts in which the job has just fired.
-        env::var_os("KUBERNETES_SERVICE_HOST")?;
+        is_pod.then_some(())?;
         let advice = "it has just fired in another time zone, but --schedule is in UTC: add --tz with \
                       the CronJob's timeZone, or --tz UTC if it has none";
         let zones = zone::all().map(|zone| (zone, Some(advice.to_owned())));
