@@ -272,12 +272,14 @@ fn a_period_decades_from_the_clock_is_distant() {
 
 #[test]
 fn a_job_was_told_to_stop_if_a_signal_came_before_its_end() {
-    use JobInput::{Ended, Lease, Started, Stop};
+    use JobInput::{Continued, Ended, Lease, Started, Stop};
     let warning = Event::Stopping { until: Instant::ZERO };
     for signal in [Stop, Lease(warning), Lease(Event::Lost { reason: LossReason::Gone })] {
         for (inputs, told) in [
             (&[signal][..], true),
             (&[signal, Ended], true),
+            (&[Ended, Continued, signal, Ended], true),
+            (&[Started, Continued, Ended, signal], false),
             (&[Ended, signal, Ended], false),
             (&[Lease(Event::AtRisk), Ended], false),
             (&[Started, Ended, Started, Ended, signal], false),

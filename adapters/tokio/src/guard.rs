@@ -1,11 +1,11 @@
-use std::{fmt, future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
+use std::{fmt, future::poll_fn, pin::pin, slice, sync::Arc, task::Poll, time::Duration};
 
-use tenure_core::{Held, JobInput, LossReason, Token};
+use tenure_core::{Held, LossReason, Token};
 use tenure_store::{ErrorKind, FenceError, Fences, Holder, LockName, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    driver::{Driver, GroupView, LeaseView},
+    driver::{Driver, GroupView, JobPart, LeaseView},
     engine::Milestone,
     error::Lost,
     status::{Released, StatusReceiver, Stopping, TokenWentBack},
@@ -162,9 +162,9 @@ impl Guard {
     ///
     /// [`Lost`] if the lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
-        self.view().report_job(JobInput::Started);
+        let part = JobPart::start(slice::from_ref(self.view()));
         let output = run_while_held(|| self.check(), self.lost(), work).await;
-        self.view().report_job(JobInput::Ended);
+        part.finish();
         output
     }
 

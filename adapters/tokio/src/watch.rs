@@ -1,6 +1,6 @@
 use std::{fmt, time::Duration};
 
-use tenure_core::{JobInput, LossReason};
+use tenure_core::LossReason;
 
 use crate::{driver::GroupView, error::Lost, status::Stopping};
 
@@ -36,14 +36,14 @@ impl Watch {
     /// released.
     #[must_use]
     pub fn should_stop(&self) -> bool {
-        self.0.stopping().is_some() || !self.is_held()
+        self.0.should_stop() || !self.is_held()
     }
 
     /// For the bindings: reports that the job has returned, and returns whether it was told to stop.
     #[doc(hidden)]
     #[must_use]
     pub fn end_job(&self) -> bool {
-        self.0.report_job(JobInput::Ended)
+        self.0.end_job()
     }
 
     /// Waits until a lease is lost. Returns `None` if the guard is released or dropped first.

@@ -42,6 +42,8 @@ pub enum JobInput {
     Started,
     /// The job, or a part of it, has returned. First report any warning that is due by the clock.
     Ended,
+    /// The job continues after the part that has ended, so another `Ended` follows.
+    Continued,
 }
 
 impl JobProgress {
@@ -56,6 +58,7 @@ impl JobProgress {
                 self.running = self.running.saturating_add(1);
                 self.finished = false;
             }
+            JobInput::Continued => self.finished = false,
             JobInput::Ended => {
                 self.running = self.running.saturating_sub(1);
                 self.finished = self.running == 0;

@@ -30,7 +30,7 @@ macro_rules! guard_methods {
             /// lease is lost.
             #[must_use]
             pub fn should_stop(&self) -> bool {
-                self.as_async().view().stopping().is_some()
+                self.as_async().view().should_stop()
             }
 
             /// Returns the lease's status, as last seen by Tenure's thread.

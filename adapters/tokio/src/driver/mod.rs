@@ -20,5 +20,6 @@ pub(crate) use self::{
     closing::{DelayClose, end_leases_of_closed_stores},
     group::GroupView,
     handle::Driver,
+    stop_signal::JobPart,
     view::LeaseView,
 };

@@ -1,5 +1,7 @@
 //! A lease's cancellation tokens, and whether its job was told to stop.
 
+use std::{mem, slice};
+
 use tenure_core::JobInput;
 use tokio_util::sync::CancellationToken;
 
@@ -26,7 +28,7 @@ impl LeaseView {
     /// for the warning. A custom clock may be virtual, and is left to its own runtime.
     fn prepare_cancellation(&self) {
         let context = self.context();
-        if self.stopping().is_some()
+        if self.should_stop()
             || context.background
             || context.custom_clock().is_some()
             || self.with_engine(|engine| engine.publisher().has_token()) != Some(false)
@@ -43,9 +45,14 @@ impl LeaseView {
         }
     }
 
+    /// See [`should_stop`].
+    pub(crate) fn should_stop(&self) -> bool {
+        should_stop(slice::from_ref(self))
+    }
+
     /// Reports `input` after any stop signal that is due, and returns whether the job was told to
     /// stop.
-    pub(crate) fn report_job(&self, input: JobInput) -> bool {
+    fn report_job(&self, input: JobInput) -> bool {
         self.with_engine(|engine| {
             engine.signal_stop_if_due();
             let job = &mut engine.publisher().job;
@@ -57,8 +64,47 @@ impl LeaseView {
 }
 
 impl GroupView {
-    /// Calls [`LeaseView::report_job`] for every lease.
-    pub(crate) fn report_job(&self, input: JobInput) -> bool {
-        self.0.iter().fold(false, |told, lease| told | lease.report_job(input))
+    /// See [`should_stop`].
+    pub(crate) fn should_stop(&self) -> bool {
+        should_stop(&self.0)
     }
+
+    /// Reports the job's end, and returns whether it was told to stop.
+    pub(crate) fn end_job(&self) -> bool {
+        report(&self.0, JobInput::Ended)
+    }
+}
+
+/// A part of the job that runs under some leases. If it is dropped unfinished, the job continues.
+pub(crate) struct JobPart<'a>(&'a [LeaseView]);
+
+impl<'a> JobPart<'a> {
+    pub(crate) fn start(leases: &'a [LeaseView]) -> Self {
+        report(leases, JobInput::Started);
+        Self(leases)
+    }
+
+    pub(crate) fn finish(mut self) {
+        report(mem::take(&mut self.0), JobInput::Ended);
+    }
+}
+
+impl Drop for JobPart<'_> {
+    fn drop(&mut self) {
+        report(self.0, JobInput::Ended);
+        report(self.0, JobInput::Continued);
+    }
+}
+
+/// Returns whether a warning or a loss is due. If not, the caller is taken to continue its job.
+fn should_stop(leases: &[LeaseView]) -> bool {
+    let is_due = leases.iter().any(|lease| lease.stopping().is_some());
+    if !is_due {
+        report(leases, JobInput::Continued);
+    }
+    is_due
+}
+
+fn report(leases: &[LeaseView], input: JobInput) -> bool {
+    leases.iter().fold(false, |told, lease| told | lease.report_job(input))
 }

@@ -122,8 +122,8 @@ impl Due {
     ///
     /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the grace
     /// period began, or the lease was lost, before the job ended. The job ends when its last
-    /// [`run`](MultiGuard::run) returns, or with this call if it does not use `run`. The lock is
-    /// released in any case.
+    /// [`run`](MultiGuard::run) returns, or with this call if it does not use `run`, or has since
+    /// called `should_stop` or `cancellation_token` before any signal. The lock is released in any case.
     ///
     /// # Panics
     ///

@@ -3,7 +3,7 @@ use std::os::fd::OwnedFd;
 use std::{fmt, ops::Deref, sync::OnceLock, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_core::{Basis, JobInput, LossReason, ReadToken, Token};
+use tenure_core::{Basis, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
 use tokio_util::sync::CancellationToken;
 
@@ -12,7 +12,7 @@ use super::{
     named::Named,
 };
 use crate::{
-    driver::{GroupView, LeaseView},
+    driver::{GroupView, JobPart, LeaseView},
     error::Lost,
     guard::{Guard, run_while_held},
     scoped::Scope,
@@ -120,6 +120,9 @@ impl MultiGuard {
             self.view.0.iter().for_each(|lease| lease.also_cancel(&stop));
             stop
         });
+        if self.view.should_stop() {
+            stop.cancel();
+        }
         stop.child_token()
     }
 
@@ -129,9 +132,9 @@ impl MultiGuard {
     ///
     /// [`Lost`] if a lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
-        self.view().report_job(JobInput::Started);
+        let part = JobPart::start(&self.view.0);
         let output = run_while_held(|| self.check(), self.lost(), work).await;
-        self.view().report_job(JobInput::Ended);
+        part.finish();
         output
     }
 

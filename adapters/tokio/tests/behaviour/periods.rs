@@ -349,7 +349,15 @@ async fn a_job_that_was_told_to_stop_is_not_recorded() {
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_a_loss_has_stopped_is_not_recorded() {
-    for form in ["without run", "dropped by run", "second step", "inner step", "multi-lock"] {
+    for form in [
+        "without run",
+        "dropped by run",
+        "second step",
+        "inner step",
+        "after run",
+        "asks",
+        "multi-lock",
+    ] {
         let (store, other) = (Fenced::new(), Fenced::new());
         let data = Lock::builder(other.clone(), "data").clock(VirtualClock::new()).build().unwrap();
         let request = Request::new([store.lock(), data].map(|lock| (lock, Access::Exclusive)));
@@ -361,6 +369,8 @@ async fn a_job_that_a_loss_has_stopped_is_not_recorded() {
             "dropped by run" => _ = guard.run(job).await,
             "second step" => _ = (guard.run(async {}).await, guard.run(job).await),
             "inner step" => _ = guard.run(async { (guard.run(async {}).await, job.await) }).await,
+            "after run" => _ = (guard.run(async {}).await, guard.cancellation_token(), job.await),
+            "asks" => _ = (guard.run(async {}).await, guard.watch().should_stop(), job.await),
             _ => job.await,
         }
         let result = due.finish_and_release(guard).await;
@@ -385,6 +395,7 @@ async fn a_job_that_finished_before_the_signal_is_recorded() {
         let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new());
         let lock = builder.at_most(60 * SECOND).build().unwrap();
         let turn = lock.once_per(Period::of(HOUR).due(at(7_200))).await.unwrap().unwrap();
+        tokio::time::timeout(SECOND, turn.run(std::future::pending::<()>())).await.unwrap_err();
         turn.run(async {}).await.unwrap();
         if is_broken {
             store.locks.flush();
