@@ -226,8 +226,8 @@ export class LockManager implements AsyncDisposable {
   async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
     const options = this.#toOptions(given);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
-    const { oncePer, atLeast, period, due } = options;
-    warnOfUnknown({ oncePer, atLeast, period, due }, [], this.#warn);
+    const { oncePer, atLeast, period, due, offset, noRetry } = options;
+    warnOfUnknown({ oncePer, atLeast, period, due, offset, noRetry }, [], this.#warn);
     const acquisition = new Acquisition(this[LIFETIME], name, options.signal);
     return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
   }

@@ -20,7 +20,7 @@ function seesArgument(callback: Callback): boolean {
   const source = Function.prototype.toString.call(callback).replaceAll(STRINGS_AND_COMMENTS, "");
   const withoutParameters = /^[^(]*\(\s*\)\s*(=>)?/.exec(source);
   // An arrow function has no `arguments` of its own.
-  return !withoutParameters || (!withoutParameters[1] && /\barguments\b/.test(source));
+  return !withoutParameters || (!withoutParameters[1] && /(^|[^.]|\.\.\.)\barguments\b/.test(source));
 }
 
 const STRINGS_AND_COMMENTS = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\/\*[^]*?\*\/|\/\/.*/g;

@@ -45,7 +45,7 @@ fn setting<'a>(
             if above.map(|(_, name)| name) == parent && name.trim().eq_ignore_ascii_case(key) {
                 found = Some(value.trim());
             }
-            outer = above.or(Some((indent, name.trim())));
+            outer = above.or_else(|| Some((indent, name.trim())));
         }
     }
     found.filter(|value| !value.is_empty())

@@ -658,6 +658,10 @@ tenure_client_status tenure_client_get_period(tenure_client_lease lease,
 // release reveals; its message says so.
 tenure_client_status tenure_client_done(tenure_client_lease lease);
 
+// Reports that the job has returned, for a program that cannot call tenure_client_done() at once. A
+// later warning or loss then does not prevent the record. It does not block.
+tenure_client_status tenure_client_end_job(tenure_client_lease lease);
+
 // Stops holding and renewing the lease, leaves it in the store, and writes its ticket: a string with
 // which any process can extend or release it. Free the ticket with free(). It is a secret, so keep it
 // out of logs and command lines. Two processes with one ticket would be two holders with one token, so

@@ -485,6 +485,7 @@ static void a_job_that_was_told_to_stop_is_not_recorded(void)
         return;
     OK(tenure_client_acquire_scheduled(store, JOB("stopped"), &schedule, &options, LONG, &lease));
     EXPECT(STOPPING, tenure_client_wait_stopping(lease, LONG));
+    OK(tenure_client_end_job(lease));
     EXPECT(STOPPING, tenure_client_done(lease));
     SAYS("not recorded");
     OK(run_job("stopped", &schedule, tenure_client_done));
