@@ -2,4 +2,5 @@
 
 mod permits;
 mod readers;
+mod redis_client;
 mod resp;

@@ -203,7 +203,7 @@ impl Ask for Look {
     }
 }
 
-fn command(
+pub(super) fn command(
     layout: Layout,
     lock: &[u8],
     request: RequestKind,

@@ -1,6 +1,8 @@
 //! The dialect for Redis and compatible servers, such as Valkey.
 //!
-//! Check a server with [`settings`] before taking locks on it.
+//! If you have a socket, use [`client`]. The rest of this module is for hosts that have their own Redis
+//! client. They must check the server with [`settings`] before taking locks on it, and close a
+//! connection after a timeout, so that a late reply cannot answer the next request.
 //!
 //! # Storage layout
 //!
@@ -45,6 +47,7 @@
 //! ```
 
 pub mod admin;
+pub mod client;
 mod command;
 mod conversation;
 mod error_reply;

@@ -66,7 +66,11 @@ impl<'p> Namespace<'p> {
         if prefix.contains(&b'{') && !has_hash_tag(prefix) {
             return Err(InvalidPrefix::Brace);
         }
-        Ok(Self { prefix, clock_tokens: false, quorum: false })
+        Ok(Self::of_valid(prefix))
+    }
+
+    pub(super) const fn of_valid(prefix: &'p [u8]) -> Self {
+        Self { prefix, clock_tokens: false, quorum: false }
     }
 
     /// Sets whether tokens are raised to the server's time.

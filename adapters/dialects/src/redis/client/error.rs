@@ -1,0 +1,115 @@
+use core::{error, fmt};
+
+use tenure_core::ConfigError;
+
+use crate::redis::{ErrorReply, Trouble, layout::position, settings::Concern};
+
+/// Why a request or a connection failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Error<'a> {
+    /// The server replied with an error.
+    #[non_exhaustive]
+    Server {
+        /// The kind of error.
+        reply: ErrorReply,
+        /// The start of the server's own text, in printable ASCII and without the password.
+        text: &'a str,
+    },
+    /// The server cannot keep locks safely.
+    Unsafe(Concern),
+    /// The server is a node of a cluster.
+    Cluster,
+    /// The host could not connect, or not in time.
+    Unreachable,
+    /// The connection ended before the reply.
+    Closed,
+    /// No reply came in time.
+    Timeout,
+    /// The received bytes are not a possible reply.
+    Garbled,
+}
+
+impl Error<'static> {
+    /// Classifies an error reply. Its text stays in the connection's buffer until it is reported.
+    pub(super) fn server(line: &[u8]) -> Self {
+        Self::Server { reply: ErrorReply::read(line), text: "" }
+    }
+}
+
+impl fmt::Display for Error<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Server { text, .. } => return write!(f, "Redis replied: {text}"),
+            Self::Unsafe(concern) => concern.text(),
+            Self::Cluster => {
+                "the server is in a Redis cluster, which the sans-IO connection does not support: \
+                 use a single server"
+            }
+            Self::Unreachable => "cannot connect to Redis",
+            Self::Closed => "the connection to Redis ended before the reply",
+            Self::Timeout => "Redis did not reply in time",
+            Self::Garbled => {
+                "received bytes that are not a reply to the command: check that the address leads \
+                 to Redis, and that nothing else uses the socket"
+            }
+        })
+    }
+}
+
+impl error::Error for Error<'_> {}
+
+/// Why a call was refused. Nothing was changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum UsageError {
+    /// The lock's name is empty, or longer than 192 bytes together with the prefix.
+    NameLength,
+    /// The lock's name [is reserved](crate::redis::is_reserved).
+    ReservedName,
+    /// The lease's configuration is invalid.
+    Config(ConfigError),
+    /// The entropy is all zeros, so it was probably never filled.
+    ZeroEntropy,
+    /// The outcome of the previous request has not been polled yet.
+    Busy,
+    /// The request is not an acquire, a renewal or a release, or its TTL is under 1 ms.
+    Unsupported,
+}
+
+impl fmt::Display for UsageError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NameLength => {
+                "a lock's name must not be empty, or longer than 192 bytes together with the prefix"
+            }
+            Self::ReservedName => return Trouble::ReservedName.fmt(f),
+            Self::Config(error) => return error.fmt(f),
+            Self::ZeroEntropy => "the entropy is all zeros: fill it with random bytes",
+            Self::Busy => "the connection already has a request: wait for its outcome",
+            Self::Unsupported => "the connection serves only leases that have a TTL and poll",
+        })
+    }
+}
+
+impl error::Error for UsageError {}
+
+/// Makes a server's error safe to print.
+pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
+    // The error for an unknown command repeats its arguments.
+    let end = position(b", with args", text).unwrap_or(text.len());
+    let text = text.get_mut(..end).unwrap_or_default();
+    // A repeated password may be cut short, so its start is enough.
+    let start = password.get(..8).unwrap_or(password);
+    let mut rest = &mut *text;
+    while !start.is_empty()
+        && let Some(found) = position(start, rest).and_then(|at| rest.get_mut(at..))
+    {
+        let same = found.iter().zip(password).take_while(|(a, b)| a == b).count();
+        let (secret, after) = found.split_at_mut(same);
+        secret.fill(b'*');
+        rest = after;
+    }
+    text.iter_mut().filter(|byte| !(b' '..=b'~').contains(byte)).for_each(|byte| *byte = b'?');
+    core::str::from_utf8(text).unwrap_or_default()
+}

@@ -1,0 +1,155 @@
+use core::fmt;
+
+use tenure_core::{
+    Assurance, Basis, Event, Failure, Held, Input, Instant, Lease, LeaseConfigBuilder, LossReason,
+    Output, Wait, Waiting,
+};
+
+use super::{
+    action::Action, connection::Connection, error::UsageError, options::Options,
+    request::check_name,
+};
+
+/// An exclusive lock with its own [`Connection`].
+///
+/// After every call that changes it, [`poll`](Self::poll) until [`Action::Wait`]. Read the clock for
+/// each call: an event loop's cached time stands still while the work runs, and hides an expiry.
+///
+/// Its events are those of a [`Lease`], except that a release which finds the lease gone gives
+/// [`Event::Lost`]. After [`Event::Closed`] it can be acquired again, on the same socket.
+pub struct Lock<T> {
+    name: T,
+    lease: Lease,
+    connection: Connection<T>,
+}
+
+impl<T: AsRef<[u8]>> Lock<T> {
+    /// Creates a lock. The configuration's waiting mode and assurance are overridden: waiters poll,
+    /// and leases have a TTL. Renewals and releases are retried after a refusal.
+    ///
+    /// # Errors
+    ///
+    /// [`UsageError`] if the name or the configuration is invalid.
+    pub fn new(
+        name: T,
+        config: LeaseConfigBuilder,
+        options: Options<T>,
+    ) -> Result<Self, UsageError> {
+        check_name(name.as_ref(), options.namespace())?;
+        let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
+        let lease = Lease::new(config.build().map_err(UsageError::Config)?, 1);
+        Ok(Self { name, lease, connection: Connection::new(options) })
+    }
+
+    /// Starts to acquire the lock. `entropy` must be random bytes that no other call on any host gets.
+    ///
+    /// # Errors
+    ///
+    /// [`UsageError::ZeroEntropy`]. Every other failure is an [`Event::Denied`].
+    pub fn acquire(
+        &mut self,
+        now: Instant,
+        entropy: [u8; 16],
+        wait: Wait,
+    ) -> Result<(), UsageError> {
+        if entropy == [0; 16] {
+            return Err(UsageError::ZeroEntropy);
+        }
+        self.lease.handle(now, Input::Acquire { entropy, wait });
+        Ok(())
+    }
+
+    /// Releases the lock, or stops waiting for it. Poll until [`Event::Closed`] to complete that. It
+    /// does nothing if the lease has already ended.
+    pub fn release(&mut self, now: Instant) {
+        self.lease.handle(now, Input::Release);
+    }
+
+    /// Returns the token and the deadline if the lease is valid at `now`, which it still is during the
+    /// grace period.
+    pub fn held(&self, now: Instant) -> Option<Held> {
+        self.lease.held(now)
+    }
+
+    /// Returns whether the grace period has begun at `now`, or the lease is not held. Call it before
+    /// each step of the work. It is correct even if the lock has not been polled.
+    pub fn should_stop(&self, now: Instant) -> bool {
+        let Some(Held { basis: Basis::Term { until }, .. }) = self.held(now) else { return true };
+        until.saturating_since(now) <= self.lease.config().grace()
+    }
+
+    /// See [`Connection::connected`].
+    pub fn connected(&mut self, now: Instant, connection: u32) {
+        self.connection.connected(now, connection);
+        self.advance(now);
+    }
+
+    /// See [`Connection::received`].
+    pub fn received(&mut self, now: Instant, connection: u32, bytes: &[u8]) {
+        self.connection.received(now, connection, bytes);
+        self.advance(now);
+    }
+
+    /// See [`Connection::closed`].
+    pub fn closed(&mut self, now: Instant, connection: u32) {
+        self.connection.closed(now, connection);
+        self.advance(now);
+    }
+
+    /// Returns the next action.
+    pub fn poll(&mut self, now: Instant) -> Action<'_, Event> {
+        let alarm = loop {
+            self.advance(now);
+            if self.connection.has_notice() {
+                break None;
+            }
+            match self.poll_lease() {
+                Output::Event { event: Event::Released { .. }, .. }
+                    if self.lease.release_found_gone() =>
+                {
+                    return Action::Event(Event::Lost { reason: LossReason::Gone });
+                }
+                Output::Event { event, .. } => return Action::Event(event),
+                Output::Request { op, kind, respond_by } => {
+                    let name = self.name.as_ref();
+                    if self.connection.request(now, name, op, kind, respond_by).is_err() {
+                        self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
+                    }
+                }
+                Output::Wait(alarm) => break alarm,
+            }
+        };
+        self.connection.next_action(alarm)
+    }
+
+    fn advance(&mut self, now: Instant) {
+        self.connection.advance(now);
+        let input = self.connection.take_outcome().map_or(Input::Tick, |outcome| outcome.input);
+        self.lease.handle(now, input);
+    }
+
+    /// Polls the lease, but leaves its requests with it while the connection is busy, because a request
+    /// counts as sent once it is polled.
+    fn poll_lease(&mut self) -> Output {
+        if self.connection.is_busy() {
+            let mut copy = self.lease.clone();
+            if matches!(copy.poll(), Output::Request { .. }) {
+                loop {
+                    if let wait @ Output::Wait(_) = copy.poll() {
+                        return wait;
+                    }
+                }
+            }
+        }
+        self.lease.poll()
+    }
+}
+
+impl<T: AsRef<[u8]>> fmt::Debug for Lock<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Lock")
+            .field("name", &format_args!("\"{}\"", self.name.as_ref().escape_ascii()))
+            .field("connection", &self.connection)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,47 @@
+//! A sans-IO client for one Redis server: bytes in, bytes out.
+//!
+//! A [`Lock`] is one lease with its own connection. A [`Connection`] alone serves any number of
+//! [`Lease`](tenure_core::Lease)s. Both log in, select the database, check the server, apply the key
+//! prefix, load scripts and decide when to reconnect. The host supplies a socket, a clock and random
+//! bytes, and does what each [`Action`] says.
+//!
+//! Waiters poll. There is no support for a cluster, Sentinel, the fair queue or the turnstile, so
+//! overlapping readers can starve a waiter. `docs/guide/embedding.md` in Tenure's repository has
+//! complete drivers.
+//!
+//! ```
+//! use tenure_core::{Instant, LeaseConfig, Wait};
+//! use tenure_dialects::redis::client::{Action, Lock, Options};
+//!
+//! let options = Options::new().login("app", "secret").database(2).prefix("shop:")?;
+//! let mut lock = Lock::new("orders", LeaseConfig::builder(), options)?;
+//! let (now, random) = (Instant::from_micros(1), [7; 16]); // from the host
+//! lock.acquire(now, random, Wait::Forever)?;
+//!
+//! let Action::Connect { connection, .. } = lock.poll(now) else { panic!() };
+//! lock.connected(now, connection);
+//! assert!(matches!(lock.poll(now), Action::Send(_)));
+//! lock.received(now, connection, b"-WRONGPASS invalid username-password pair\r\n");
+//!
+//! let Action::Error(error) = lock.poll(now) else { panic!() };
+//! assert!(error.to_string().contains("WRONGPASS"));
+//! assert!(matches!(lock.poll(now), Action::Close));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod action;
+mod connection;
+mod error;
+mod handshake;
+mod lock;
+mod options;
+mod reader;
+mod request;
+
+pub use self::{
+    action::{Action, Outcome},
+    connection::Connection,
+    error::{Error, UsageError},
+    lock::Lock,
+    options::Options,
+};

@@ -1,0 +1,80 @@
+use core::fmt;
+
+use crate::redis::{InvalidPrefix, Namespace};
+
+/// The options of a connection. All clients of a lock must use the same database, prefix and kind of
+/// tokens.
+///
+/// `T` holds text or bytes, such as `&str` or `String`.
+#[derive(Clone, Copy)]
+#[must_use]
+pub struct Options<T> {
+    login: Option<(T, T)>,
+    pub(super) database: u32,
+    prefix: Option<T>,
+    clock_tokens: bool,
+}
+
+impl<T: AsRef<[u8]>> Options<T> {
+    /// Returns the options of the address `redis://HOST`: no login, database 0 and no prefix.
+    pub const fn new() -> Self {
+        Self { login: None, database: 0, prefix: None, clock_tokens: false }
+    }
+
+    /// Sets the login. An empty `user` is `default`. If both are empty, there is no login.
+    pub fn login(self, user: T, password: T) -> Self {
+        Self { login: Some((user, password)), ..self }
+    }
+
+    /// Sets the number of the database.
+    pub fn database(self, database: u32) -> Self {
+        Self { database, ..self }
+    }
+
+    /// Sets the [key prefix](Namespace#prefix), like `?prefix=` in an address.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidPrefix`], which names the cause.
+    pub fn prefix(self, prefix: T) -> Result<Self, InvalidPrefix> {
+        Namespace::new(prefix.as_ref())?;
+        Ok(Self { prefix: Some(prefix), ..self })
+    }
+
+    /// Turns on [clock tokens](Namespace#clock-tokens), like `?tokens=clock` in an address.
+    pub fn clock_tokens(self) -> Self {
+        Self { clock_tokens: true, ..self }
+    }
+
+    /// Returns the user and the password.
+    pub(super) fn credentials(&self) -> Option<(&[u8], &[u8])> {
+        let (user, password) = self.login.as_ref()?;
+        match (user.as_ref(), password.as_ref()) {
+            ([], []) => None,
+            ([], password) => Some((b"default", password)),
+            both => Some(both),
+        }
+    }
+
+    pub(super) fn namespace(&self) -> Namespace<'_> {
+        let prefix = self.prefix.as_ref().map(T::as_ref).unwrap_or_default();
+        Namespace::of_valid(prefix).with_clock_tokens(self.clock_tokens)
+    }
+}
+
+impl<T: AsRef<[u8]>> Default for Options<T> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// Omits the login.
+impl<T: AsRef<[u8]>> fmt::Debug for Options<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Options")
+            .field("database", &self.database)
+            .field("prefix", &format_args!("\"{}\"", self.namespace().prefix().escape_ascii()))
+            .field("clock_tokens", &self.clock_tokens)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,114 @@
+//! Reads one RESP2 reply of any length through a short buffer.
+
+use core::mem;
+
+use crate::redis::resp::{Malformed, number};
+
+/// Splits a reply into [`Piece`]s.
+#[derive(Clone, Copy)]
+pub(super) struct Reader {
+    state: State,
+    /// The length of the current piece so far, including what did not fit.
+    length: usize,
+    /// The number of values that are not complete.
+    missing: u64,
+    /// The number of values that are, counting the header of an array as one.
+    complete: u32,
+    /// Whether each line of a bulk string is a piece.
+    by_line: bool,
+}
+
+#[derive(Clone, Copy)]
+enum State {
+    Start,
+    /// In the line that began with this type byte.
+    Line(u8),
+    /// Before the line feed that ends it.
+    LineEnd(u8),
+    /// In a bulk string, with this many bytes left.
+    Bulk(u64),
+}
+
+/// A value, or a line of one. Its text is at the start of the buffer.
+#[derive(Clone, Copy)]
+pub(super) struct Piece {
+    pub(super) kind: Kind,
+    pub(super) length: usize,
+    /// 0 for the reply itself, and from 1 for the values inside an array.
+    pub(super) index: u32,
+    pub(super) is_last: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// A string or an integer.
+    Text,
+    /// An error, or as much of it as fits.
+    Error,
+    /// A null, the header of an array, or a text that does not fit.
+    Other,
+}
+
+impl Reader {
+    pub(super) const fn new(by_line: bool) -> Self {
+        Self { state: State::Start, length: 0, missing: 1, complete: 0, by_line }
+    }
+
+    /// Takes the next byte, and returns the piece that it completes, if any.
+    pub(super) fn push(&mut self, byte: u8, buffer: &mut [u8]) -> Result<Option<Piece>, Malformed> {
+        match (self.state, byte) {
+            (State::Start, b'+' | b'-' | b':' | b'$' | b'*') => self.state = State::Line(byte),
+            (State::Line(kind), b'\r') => self.state = State::LineEnd(kind),
+            (State::LineEnd(kind), b'\n') => return self.end_line(kind, buffer),
+            (State::Bulk(0), b'\r') => self.state = State::LineEnd(b'+'),
+            (State::Start | State::LineEnd(_) | State::Bulk(0), _) => return Err(Malformed),
+            (State::Line(_), _) => self.keep(byte, buffer),
+            (State::Bulk(left), _) => {
+                self.state = State::Bulk(left.saturating_sub(1));
+                if self.by_line && byte == b'\n' {
+                    return Ok(Some(self.take_piece(Kind::Text, buffer)));
+                }
+                self.keep(byte, buffer);
+            }
+        }
+        Ok(None)
+    }
+
+    fn keep(&mut self, byte: u8, buffer: &mut [u8]) {
+        if let Some(place) = buffer.get_mut(self.length) {
+            *place = byte;
+        }
+        self.length = self.length.saturating_add(1);
+    }
+
+    fn end_line(&mut self, kind: u8, buffer: &[u8]) -> Result<Option<Piece>, Malformed> {
+        let line = buffer.get(..self.length).unwrap_or_default();
+        let kind = match kind {
+            b'$' | b'*' if line == b"-1" => Kind::Other,
+            b'$' => {
+                (self.state, self.length) = (State::Bulk(number(line).ok_or(Malformed)?), 0);
+                return Ok(None);
+            }
+            b'*' => {
+                self.missing = self.missing.saturating_add(number(line).ok_or(Malformed)?);
+                Kind::Other
+            }
+            b'-' => Kind::Error,
+            _ => Kind::Text,
+        };
+        (self.state, self.missing) = (State::Start, self.missing.saturating_sub(1));
+        let piece = self.take_piece(kind, buffer);
+        self.complete = self.complete.saturating_add(1);
+        Ok(Some(piece))
+    }
+
+    fn take_piece(&mut self, kind: Kind, buffer: &[u8]) -> Piece {
+        let length = mem::take(&mut self.length);
+        Piece {
+            kind: if kind == Kind::Text && length > buffer.len() { Kind::Other } else { kind },
+            length: length.min(buffer.len()),
+            index: self.complete,
+            is_last: self.missing == 0,
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! The sans-IO Redis connection and lock, against scripted replies on a virtual clock.
+#![allow(
+    clippy::arithmetic_side_effects,
+    clippy::indexing_slicing,
+    clippy::panic,
+    clippy::unwrap_used,
+    reason = "a test may panic"
+)]
+
+use core::{mem, time::Duration};
+
+use tenure_core::{Failure, Input, Instant, LeaseConfig, Nonce, OpId, RequestKind, Wait};
+use tenure_dialects::redis::{
+    Script,
+    client::{Action, Connection, Lock, Options, UsageError},
+    resp::{self, Value},
+};
+
+const SAFE: &str =
+    "role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n";
+
+/// Drives a lock with a TTL of 12 s, so requests time out after 2 s and the first renewal is at 4 s.
+struct Host<'a> {
+    lock: Lock<&'a str>,
+    now: Instant,
+    socket: u32,
+    sent: Vec<u8>,
+    log: String,
+    alarm: Option<Instant>,
+}
+
+impl<'a> Host<'a> {
+    fn new(name: &'a str, options: Options<&'a str>) -> Self {
+        let config = LeaseConfig::builder().term(Duration::from_secs(12));
+        let mut lock = Lock::new(name, config, options).unwrap();
+        lock.acquire(ms(0), [1; 16], Wait::Forever).unwrap();
+        let mut host =
+            Self { lock, now: ms(0), socket: 0, sent: vec![], log: String::new(), alarm: None };
+        host.drain();
+        host
+    }
+
+    fn ready() -> Self {
+        let mut host = Self::new("job", Options::new());
+        host.connect();
+        host.check(SAFE);
+        host
+    }
+
+    fn holding() -> Self {
+        let mut host = Self::ready();
+        host.answer("EVALSHA", &bulk("granted 7"));
+        host.expect(&["Acquired"]);
+        host
+    }
+
+    fn drain(&mut self) {
+        loop {
+            match self.lock.poll(self.now) {
+                Action::Connect { connection, .. } => self.socket = connection,
+                Action::Send(bytes) => self.sent.extend(bytes),
+                Action::Close => (self.sent, self.log) = (vec![], format!("{}close\n", self.log)),
+                Action::Warning(concern) => self.log += &format!("{concern:?}\n"),
+                Action::Error(error) => self.log += &format!("{error}\n"),
+                Action::Event(event) => self.log += &format!("{event:?}\n"),
+                Action::Wait(until) => return self.alarm = until,
+            }
+        }
+    }
+
+    fn connect(&mut self) {
+        self.lock.connected(self.now, self.socket);
+        self.drain();
+    }
+
+    fn wake(&mut self) {
+        self.now = self.alarm.unwrap();
+        self.drain();
+    }
+
+    /// Replies, byte by byte, to the command that was sent, and returns that command.
+    #[track_caller]
+    fn answer(&mut self, start: &str, reply: &str) -> String {
+        let sent = mem::take(&mut self.sent);
+        let Ok(Some((Value::Array(words), length))) = resp::decode(&sent) else {
+            panic!("{sent:?}")
+        };
+        let words: Vec<_> = words.iter().map(|word| word.as_text().unwrap()).collect();
+        let command = String::from_utf8(words.join(&b' ')).unwrap();
+        assert!(command.starts_with(start) && length == sent.len(), "{command}");
+        let socket = self.socket;
+        for byte in reply.bytes() {
+            self.lock.received(self.now, socket, &[byte]);
+            self.drain();
+        }
+        command
+    }
+
+    fn check(&mut self, info: &str) {
+        self.answer("INFO", &bulk(info));
+        self.answer("CONFIG GET appendfsync", "*2\r\n+appendfsync\r\n$6\r\nalways\r\n");
+        self.answer("PUBSUB", "*2\r\n+__sentinel__:hello\r\n:0\r\n");
+        self.answer("CONFIG GET maxmemory-policy", "*0\r\n");
+    }
+
+    /// Checks that the log has gained one line with each of `parts`.
+    #[track_caller]
+    fn expect(&mut self, parts: &[&str]) {
+        let log = mem::take(&mut self.log);
+        let is_same = log.lines().zip(parts).all(|(line, part)| line.contains(part));
+        assert!(is_same && log.lines().count() == parts.len(), "{log}");
+    }
+}
+
+const fn ms(millis: u64) -> Instant {
+    Instant::from_micros(millis * 1_000)
+}
+
+fn bulk(text: &str) -> String {
+    format!("${}\r\n{text}\r\n", text.len())
+}
+
+#[test]
+fn every_option_is_applied_through_the_short_buffer() {
+    let password = "p".repeat(2_000);
+    for prefix_length in [1, 96, 191] {
+        let (prefix, name) = ("x".repeat(prefix_length), "n".repeat(192 - prefix_length));
+        let options = Options::new().login("", &password).database(3).clock_tokens();
+        let mut host = Host::new(&name, options.prefix(&prefix).unwrap());
+        host.connect();
+        host.answer(&format!("AUTH default {password}"), "+OK\r\n");
+        host.answer("SELECT 3", "+OK\r\n");
+        host.check(&format!("long:{}\r\n{SAFE}", "y".repeat(5_000)));
+        host.answer("EVALSHA", "-NOSCRIPT No matching script\r\n");
+        let start = format!("EVAL {} 2 {prefix}__tenure:1:lock:", Script::ACQUIRE.source);
+        let acquire = host.answer(&start, &bulk("granted 7"));
+        assert!(acquire.contains(&format!(":{name} {prefix}__tenure:1:token ")));
+        assert!(acquire.ends_with(" 12000 clock"));
+        host.lock.release(host.now);
+        host.drain();
+        let release = host.answer("EVALSHA", &bulk("released"));
+        assert!(release.ends_with(&format!(" {prefix}__tenure:1:free")));
+        host.expect(&["Acquired", "confirmed: true", "Closed"]);
+    }
+}
+
+#[test]
+fn bad_arguments_are_refused() {
+    let long = "n".repeat(192);
+    let new = |name| Lock::new(name, LeaseConfig::builder(), Options::new().prefix("p").unwrap());
+    assert_eq!(new("").unwrap_err(), UsageError::NameLength);
+    assert_eq!(new(&long).unwrap_err(), UsageError::NameLength);
+    assert_eq!(new("__tenure:x").unwrap_err(), UsageError::ReservedName);
+    let mut lock = new("job").unwrap();
+    assert_eq!(lock.acquire(ms(0), [0; 16], Wait::Once), Err(UsageError::ZeroEntropy));
+    assert_eq!(lock.poll(ms(0)), Action::Wait(None));
+}
+
+#[test]
+fn a_refused_database_takes_no_lock() {
+    let mut host = Host::new("job", Options::new().database(99));
+    host.connect();
+    host.answer("SELECT 99", "-ERR DB index is out of range\r\n");
+    host.expect(&["DB index is out of range", "close", "permanent: true", "Closed"]);
+}
+
+#[test]
+fn an_error_has_the_servers_text_without_the_password_or_control_bytes() {
+    let long = format!("-MISCONF {}\r\n", "z".repeat(900));
+    for (reply, shown) in [
+        ("-ERR unknown command 'AUTH', with args beginning with: 'hunt'\r\n", "command 'AUTH'\n"),
+        ("-ERR hunter2-secret or hunter2-s\r\n", "ERR ************** or *********\n"),
+        ("-WRONGPASS \x1b[2J\u{e9}\r\n", "WRONGPASS ?[2J??\n"),
+        (&long, "MISCONF zzz"),
+    ] {
+        let mut host = Host::new("job", Options::new().login("app", "hunter2-secret"));
+        host.connect();
+        assert!(!format!("{:?}", host.lock).contains("hunt"));
+        host.answer("AUTH app", reply);
+        assert!(host.log.contains(shown), "{}", host.log);
+    }
+}
+
+#[test]
+fn unsafe_servers_and_clusters_are_refused() {
+    for (line, cause) in [
+        ("maxmemory_policy:allkeys-lru", "allkeys-lru"),
+        ("role:slave", "replica"),
+        ("redis_mode:sentinel", "Sentinel"),
+        ("cluster_enabled:1", "cluster"),
+    ] {
+        let mut host = Host::new("job", Options::new());
+        host.connect();
+        host.answer("INFO", &bulk(&format!("{SAFE}{line}")));
+        host.expect(&[cause, "close", "permanent: true", "Closed"]);
+    }
+}
+
+#[test]
+fn a_server_that_hides_info_is_checked_in_other_ways() {
+    for (policy, mode, shown) in [
+        ("allkeys-lfu", "", "allkeys-lfu"),
+        ("noeviction", "cluster", "in a Redis cluster"),
+        ("noeviction", "standalone", "InfoHidden"),
+    ] {
+        let mut host = Host::new("job", Options::new());
+        host.connect();
+        for command in ["INFO", "CONFIG", "PUBSUB"] {
+            host.answer(command, "-NOPERM no\r\n");
+        }
+        host.answer("CONFIG", &format!("*2\r\n+maxmemory-policy\r\n{}", bulk(policy)));
+        if !mode.is_empty() {
+            let modules = "+modules\r\n*1\r\n*2\r\n+name\r\n$-1\r\n";
+            host.answer("HELLO 2", &format!("*4\r\n+mode\r\n{}{modules}", bulk(mode)));
+        }
+        assert!(host.log.contains(shown), "{}", host.log);
+        assert_eq!(host.sent.is_empty(), mode != "standalone");
+    }
+}
+
+#[test]
+fn a_late_reply_and_a_late_close_do_not_reach_the_next_socket() {
+    let mut host = Host::ready();
+    let old = host.socket;
+    host.wake();
+    host.expect(&["in time", "close"]);
+    host.wake();
+    host.lock.connected(host.now, old);
+    host.drain();
+    assert!(host.sent.is_empty());
+    host.connect();
+    host.check(SAFE);
+    host.lock.received(host.now, old, bulk("granted 7").as_bytes());
+    host.lock.closed(host.now, old);
+    host.answer("EVALSHA", &bulk("busy 100 8"));
+    host.expect(&[]);
+}
+
+#[test]
+fn garbled_and_surplus_bytes_grant_nothing_and_end_the_socket() {
+    let cut = format!("+granted {}77\r\n", "0".repeat(311));
+    for reply in [
+        "HTTP/1.1 400\r\n",
+        "+granted 7\r\n+busy 1 1\r\n",
+        "*1\r\n+granted 7\r\n",
+        "$9\r\ngranted 77\r\n",
+        "+renewed\r\n",
+        &cut,
+    ] {
+        let mut host = Host::ready();
+        host.lock.received(host.now, host.socket, reply.as_bytes());
+        host.drain();
+        host.expect(&["not a reply", "close"]);
+    }
+    let mut host = Host::holding();
+    host.lock.received(host.now, host.socket, b"+renewed\r\n");
+    host.drain();
+    host.expect(&["not a reply", "close"]);
+}
+
+#[test]
+fn a_refused_renewal_is_retried_on_a_new_socket_if_that_can_help() {
+    for (code, reconnects) in [("READONLY", true), ("NOAUTH", true), ("NOPERM", false)] {
+        let mut host = Host::holding();
+        host.wake();
+        host.answer("EVALSHA", &format!("-{code} no\r\n"));
+        assert_eq!(mem::take(&mut host.log).contains("close"), reconnects);
+        host.wake();
+        if reconnects {
+            host.connect();
+            host.check(SAFE);
+        }
+        host.answer("EVALSHA", &bulk("renewed"));
+        host.expect(&["Recovered"]);
+    }
+}
+
+#[test]
+fn a_waiter_outlasts_a_failover_and_is_warned_once() {
+    let (mut host, info) = (Host::new("job", Options::new()), format!("{SAFE}connected_slaves:1"));
+    host.connect();
+    host.check(&info);
+    host.answer("EVALSHA", "-READONLY no\r\n");
+    host.wake();
+    host.connect();
+    host.answer("INFO", &bulk("role:slave"));
+    host.wake();
+    host.connect();
+    host.check(&info);
+    host.answer("EVALSHA", &bulk("granted 7"));
+    host.expect(&["HasReplicas", "READONLY", "close", "replica", "close", "Acquired"]);
+}
+
+#[test]
+fn a_release_waits_for_the_renewal_and_reports_a_loss() {
+    let mut host = Host::holding();
+    host.wake();
+    host.lock.release(host.now);
+    host.drain();
+    host.answer(&format!("EVALSHA {}", Script::RENEW.sha1), &bulk("renewed"));
+    host.answer(&format!("EVALSHA {}", Script::RELEASE.sha1), &bulk("gone"));
+    host.expect(&["Lost { reason: Gone }", "Closed"]);
+}
+
+#[test]
+fn the_warning_comes_while_a_connect_hangs_and_agrees_with_should_stop() {
+    let mut host = Host::holding();
+    host.lock.closed(host.now, host.socket);
+    host.drain();
+    host.expect(&["close"]);
+    let unpolled = Host::holding().lock;
+    while !host.log.contains("Stopping") {
+        host.wake();
+    }
+    assert!(!unpolled.should_stop(Instant::from_micros(host.now.as_micros() - 1)));
+    assert!(unpolled.should_stop(host.now) && unpolled.held(host.now).is_some());
+    assert!(unpolled.should_stop(ms(12_000)) && unpolled.held(ms(12_000)).is_none());
+}
+
+#[test]
+fn a_connect_that_is_slower_than_a_request_succeeds_and_a_silent_handshake_ends() {
+    let mut host = Host::new("job", Options::new());
+    let mut started = (host.socket, host.now);
+    while host.now.saturating_since(started.1) < Duration::from_secs(5) {
+        assert!(host.now < ms(20_000));
+        host.wake();
+        if host.socket != started.0 {
+            started = (host.socket, host.now);
+        }
+    }
+    host.connect();
+    let connected = host.now;
+    assert!(!host.sent.is_empty());
+    while !host.sent.is_empty() {
+        host.wake();
+        assert!(host.now.saturating_since(connected) <= Duration::from_secs(2));
+    }
+}
+
+#[test]
+fn a_request_that_failed_as_not_sent_is_never_sent() {
+    let mut connection = Connection::<&str>::new(Options::new());
+    let (op, nonce) =
+        (OpId { instance: 1, generation: 1, sequence: 1 }, Nonce::from_bytes([1; 16]));
+    let mut request = |kind| connection.request(ms(0), b"job", op, kind, ms(800));
+    assert_eq!(request(RequestKind::Watch { nonce }), Err(UsageError::Unsupported));
+    assert_eq!(request(RequestKind::Release { nonce }), Ok(()));
+    assert_eq!(request(RequestKind::Release { nonce }), Err(UsageError::Busy));
+    assert_eq!(connection.poll(ms(0)), Action::Connect { connection: 1, by: ms(700) });
+    assert!(matches!(connection.poll(ms(700)), Action::Error(_)));
+    let Action::Event(outcome) = connection.poll(ms(700)) else { panic!() };
+    assert_eq!(outcome.input, Input::Failed { op, failure: Failure::NotSent });
+
+    connection.connected(ms(750), 1);
+    for reply in [&bulk(SAFE), "*2\r\n+a\r\n+always\r\n", "*2\r\n+a\r\n:0\r\n", "*0\r\n"] {
+        assert!(matches!(connection.poll(ms(750)), Action::Send(_)));
+        connection.received(ms(750), 1, reply.as_bytes());
+    }
+    assert_eq!(connection.poll(ms(750)), Action::Wait(None));
+}
