@@ -1,6 +1,7 @@
 // Tenure: distributed locks with leases and fencing tokens.
 //
-// The library does no I/O, reads no clock, starts no thread and allocates no memory. Your program
+// The library does no I/O, reads no clock, starts no thread and allocates no memory. For one lock on
+// Redis, use tenure_redis_lock, which also runs the connection. For anything else, your program
 // drives a state machine in this loop:
 //
 //     tenure_lease_handle(&lease, now, &input);    pass in a command, a reply or a timer tick
@@ -9,12 +10,14 @@
 // An output is an event for your application, a request for the store, or a time to wait until.
 // The functions for each store (its dialect) encode requests and decode replies into inputs.
 // Before each protected step, call tenure_lease_held() and pass its token to the resource that you
-// write to, where a fence rejects older holders.
+// write to, where a fence rejects older holders. Close a connection after a timeout, or its late
+// reply will answer the next request.
 //
 // Instants are readings of your clock in microseconds, from any origin. The clock must never go
 // backwards and must keep counting while the host is suspended (CLOCK_BOOTTIME on Linux,
 // CLOCK_MONOTONIC elsewhere). TENURE_NEVER is not a valid reading. Durations are in microseconds
-// too. A `term` is the TTL of a lease.
+// too. A `term` is the TTL of a lease. Read the clock for each call: an event loop's cached time
+// stands still while your work runs, and hides an expiry.
 //
 // Any thread may call any function, but only one at a time may use a given object; read the clock
 // under the same mutex. No function keeps a pointer. Results are written only with TENURE_OK,
@@ -43,6 +46,9 @@
 // Add it to `assurance` with `|` to retry a renewal or a release after a permanent refusal. New
 // programs should: a login or a permission that worked for the grant is often missing only briefly.
 #define TENURE_RETRY_REFUSALS 256
+
+// The size of the buffer that tenure_redis_lock_poll() needs.
+#define TENURE_ACTION_BUFFER 512
 
 // The reason of a loss that tenure_time_limit_poll() reports, in place of a tenure_loss_reason.
 #define TENURE_LOSS_TIME_LIMIT 6
@@ -128,6 +134,39 @@ typedef enum {
     // A session, which guarantees no minimum duration.
     TENURE_ASSURANCE_SESSION = 2,
 } tenure_assurance;
+
+// What tenure_redis_lock_poll() asks for. `value` and `until` are 0 where they are not mentioned.
+typedef enum {
+    // Poll again after any other call, and no later than `until`, which may be TENURE_NEVER.
+    // Meanwhile, pass whatever the socket receives to tenure_redis_lock_received().
+    TENURE_ACTION_WAIT = 1,
+    // Open a new socket, whose number is `value`. Then call tenure_redis_lock_connected(), or
+    // tenure_redis_lock_closed() if it fails. A connect that blocks must give up at `until`.
+    TENURE_ACTION_CONNECT = 2,
+    // Write all `value` bytes of the buffer to the socket, or call tenure_redis_lock_closed(). They
+    // may contain the password.
+    TENURE_ACTION_SEND = 3,
+    // Close the socket or abandon the connect, and discard anything unwritten. This comes once between
+    // any two connects, also after tenure_redis_lock_closed().
+    TENURE_ACTION_CLOSE = 4,
+    // Log the text in the buffer, which has `value` bytes and a NUL: a weakened guarantee.
+    TENURE_ACTION_WARNING = 5,
+    // The same for a failure, with the server's own text if it sent one. Continue to poll.
+    TENURE_ACTION_ERROR = 6,
+    // The lock is acquired. `value` is the fencing token, and `until` the first deadline.
+    TENURE_ACTION_ACQUIRED = 7,
+    // The lease could not be renewed. Stop the work before `until`, and release the lock.
+    TENURE_ACTION_STOPPING = 8,
+    // The lease was lost, or its release found it gone. `value` is a tenure_loss_reason.
+    TENURE_ACTION_LOST = 9,
+    // The lock is released. `value` is 1 if the server confirmed that; otherwise the lease expires.
+    TENURE_ACTION_RELEASED = 10,
+    // The lock was not acquired. `value` is a tenure_deny_reason.
+    TENURE_ACTION_DENIED = 11,
+    // The cleanup after LOST, RELEASED or DENIED has ended. Acquire again, or close the socket and
+    // discard the object.
+    TENURE_ACTION_FINISHED = 12,
+} tenure_action;
 
 typedef enum {
     // There are no more outputs.
@@ -415,6 +454,15 @@ typedef struct {
     // A tenure_assurance, optionally with TENURE_RETRY_REFUSALS. Default: TENURE_ASSURANCE_TERM.
     uint32_t assurance;
 } tenure_config;
+
+// An exclusive lock with its own connection to one Redis server. It logs in, selects the database,
+// checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
+// Your program supplies a socket, a clock and random bytes.
+//
+// Its functions take only numbers and byte buffers. Waiters poll. A cluster is refused.
+typedef struct {
+    uint64_t opaque[384];
+} tenure_redis_lock;
 
 // The state machine of one client for one lock. You allocate it; its contents are private. It
 // holds no pointers and needs no destructor, so it can be discarded after TENURE_EVENT_CLOSED.
@@ -735,6 +783,84 @@ const char *tenure_result_text(uint32_t result);
 
 // Fills `config` with the defaults.
 tenure_result tenure_config_init(tenure_config *config);
+
+// Returns `sizeof(tenure_redis_lock)`, for a language that cannot read this header. The memory must
+// be aligned to 8 bytes.
+size_t tenure_redis_lock_size(void);
+
+// Initialises a lock, and copies the texts into it. `ttl` and `grace` are as in tenure_config, so a
+// `grace` of TENURE_NEVER is the default. Each later argument may be 0 or NULL.
+//
+// An empty `user` is `default`. `prefix` and `clock_tokens` (0 or 1) are the address options `prefix`
+// and `tokens=clock`. They and `database` must be the same for all clients of the lock.
+//
+// Returns TENURE_ERROR_NAME if the name is empty or reserved, the prefix is invalid, or both together
+// exceed 192 bytes, and TENURE_ERROR_LENGTH if the user or the password exceeds 256.
+tenure_result tenure_redis_lock_init(tenure_redis_lock *lock,
+                                     const char *name,
+                                     size_t name_length,
+                                     uint64_t ttl,
+                                     uint64_t grace,
+                                     const char *user,
+                                     size_t user_length,
+                                     const char *password,
+                                     size_t password_length,
+                                     uint32_t database,
+                                     const char *prefix,
+                                     size_t prefix_length,
+                                     uint32_t clock_tokens);
+
+// Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
+// TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
+// TENURE_NEVER.
+tenure_result tenure_redis_lock_acquire(tenure_redis_lock *lock,
+                                        uint64_t now,
+                                        const uint8_t *entropy,
+                                        uint64_t until);
+
+// Releases the lock, or stops waiting for it. Poll until TENURE_ACTION_FINISHED to complete that. It
+// does nothing if the lease has already ended.
+tenure_result tenure_redis_lock_release(tenure_redis_lock *lock,
+                                        uint64_t now);
+
+// Reports that the socket numbered `connection` is ready for writing.
+tenure_result tenure_redis_lock_connected(tenure_redis_lock *lock,
+                                          uint64_t now,
+                                          uint32_t connection);
+
+// Takes bytes from the socket numbered `connection`, in pieces of any size. Those of an earlier
+// socket are ignored.
+tenure_result tenure_redis_lock_received(tenure_redis_lock *lock,
+                                         uint64_t now,
+                                         uint32_t connection,
+                                         const uint8_t *data,
+                                         size_t length);
+
+// Reports that the socket numbered `connection` has ended or failed, or could not be opened. An
+// earlier socket is ignored.
+tenure_result tenure_redis_lock_closed(tenure_redis_lock *lock, uint64_t now, uint32_t connection);
+
+// Writes the next tenure_action, with its `value`, its `until` and any bytes. Call it after each of
+// the functions above, until the action is TENURE_ACTION_WAIT. Returns TENURE_ERROR_LENGTH if
+// `capacity` is less than TENURE_ACTION_BUFFER.
+tenure_result tenure_redis_lock_poll(tenure_redis_lock *lock,
+                                     uint64_t now,
+                                     uint8_t *buffer,
+                                     size_t capacity,
+                                     uint32_t *action,
+                                     uint64_t *value,
+                                     uint64_t *until);
+
+// Writes the fencing token if the lease is valid at `now`, which it still is during the grace period.
+// Otherwise returns TENURE_NOT_HELD.
+tenure_result tenure_redis_lock_held(const tenure_redis_lock *lock,
+                                     uint64_t now,
+                                     uint64_t *token);
+
+// Returns 0 if the work may take another step. Returns 1 if the grace period has begun at `now`, the
+// lease is not held, or `lock` is invalid. Call it before each step, with a fresh reading of the clock.
+uint32_t tenure_redis_lock_should_stop(const tenure_redis_lock *lock,
+                                       uint64_t now);
 
 // Initialises an idle state machine. Give each of your machines a different `instance`, which
 // identifies its requests.

@@ -209,8 +209,16 @@ pub(crate) fn token(number: u64) -> Result<Token, tenure_result> {
 }
 
 /// All zeros is what a forgotten field holds. Two clients that sent it would both hold the lock.
-pub(crate) fn entropy(bytes: [u8; 16]) -> Result<[u8; 16], tenure_result> {
+fn entropy(bytes: [u8; 16]) -> Result<[u8; 16], tenure_result> {
     (bytes != [0; 16]).then_some(bytes).ok_or(TENURE_ERROR_NO_SUCH_VALUE)
+}
+
+pub(crate) const fn wait(until: u64) -> Wait {
+    match until {
+        0 => Wait::Once,
+        TENURE_NEVER => Wait::Forever,
+        until => Wait::Until(Instant::from_micros(until)),
+    }
 }
 
 pub(crate) fn known(number: u64) -> Option<u64> {
@@ -224,7 +232,7 @@ impl TryFrom<tenure_input> for Input {
         let op = input.op.into();
         Ok(match tenure_input_kind::read(input.kind)? {
             TENURE_INPUT_ACQUIRE => {
-                Self::Acquire { entropy: entropy(input.entropy)?, wait: input.wait() }
+                Self::Acquire { entropy: entropy(input.entropy)?, wait: wait(input.until) }
             }
             TENURE_INPUT_RELEASE => Self::Release,
             TENURE_INPUT_REPLY => Self::Reply {
@@ -244,14 +252,6 @@ impl TryFrom<tenure_input> for Input {
 }
 
 impl tenure_input {
-    fn wait(&self) -> Wait {
-        match self.until {
-            0 => Wait::Once,
-            TENURE_NEVER => Wait::Forever,
-            until => Wait::Until(Instant::from_micros(until)),
-        }
-    }
-
     /// How the request `op` ended.
     pub(crate) fn outcome(
         op: tenure_op,
@@ -325,7 +325,7 @@ impl TryFrom<tenure_input> for QuorumInput {
         let op = input.op.into();
         Ok(match tenure_input_kind::read(input.kind)? {
             TENURE_INPUT_ACQUIRE => {
-                Self::Acquire { entropy: entropy(input.entropy)?, wait: input.wait() }
+                Self::Acquire { entropy: entropy(input.entropy)?, wait: wait(input.until) }
             }
             TENURE_INPUT_RELEASE => Self::Release,
             TENURE_INPUT_REPLY => Self::Reply { op, reply: input.reply.try_into()? },

@@ -18,6 +18,8 @@ mod result;
 
 mod config;
 
+mod redis_lock;
+
 mod lease;
 
 mod output;
@@ -72,6 +74,7 @@ pub use postgres::*;
 pub use quorum::*;
 pub use redis::*;
 pub use redis_leader::*;
+pub use redis_lock::*;
 pub use result::*;
 pub use settings::*;
 pub use shared_fence::*;

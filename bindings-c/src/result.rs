@@ -91,7 +91,7 @@ fn text(result: u32) -> &'static CStr {
             c"a kind, a schedule or a time limit has an invalid value, or `entropy` is all zeros instead of random",
         ),
         (TENURE_ERROR_TOKEN, c"a fencing token is from 1 to INT64_MAX"),
-        (TENURE_ERROR_LENGTH, c"a length is more than an address space holds"),
+        (TENURE_ERROR_LENGTH, c"a length or a count is out of range"),
         (TENURE_ERROR_BUFFER_TOO_SMALL, c"the buffer is too small: see the length written"),
         (TENURE_ERROR_PANIC, c"a defect of tenure: please report it; use the object no more"),
         (TENURE_ERROR_TERM, c"ask for a term from 1 ms to 365 days"),
@@ -109,7 +109,7 @@ fn text(result: u32) -> &'static CStr {
             TENURE_ERROR_NO_ROOM_TO_RENEW,
             c"two renewal attempts and the grace do not fit: ask for a longer term, a shorter grace or a shorter attempt timeout",
         ),
-        (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: give it another"),
+        (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: check its length, its reserved words and any prefix"),
         (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not know this: see waiting and assurance"),
         (TENURE_ERROR_NODES, c"a quorum has 3, 5, 7 or 9 nodes"),
         (

@@ -1,0 +1,332 @@
+use core::{ffi::c_char, fmt, fmt::Write as _, time::Duration};
+
+use tenure_core::{Event, Instant, LeaseConfig};
+use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
+
+use crate::{
+    TENURE_NEVER,
+    boundary::{Place, bytes, call, read, room},
+    input::{known, wait},
+    opaque::{Opaque, init, open},
+    redis::Text,
+    tenure_event,
+    tenure_result::{self, *},
+};
+use tenure_action::*;
+
+/// The size of the buffer that tenure_redis_lock_poll() needs.
+pub const TENURE_ACTION_BUFFER: usize = 512;
+
+/// An exclusive lock with its own connection to one Redis server. It logs in, selects the database,
+/// checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
+/// Your program supplies a socket, a clock and random bytes.
+///
+/// Its functions take only numbers and byte buffers. Waiters poll. A cluster is refused.
+#[repr(C)]
+#[derive(Debug)]
+pub struct tenure_redis_lock {
+    opaque: [u64; 384],
+}
+
+impl Opaque for tenure_redis_lock {
+    type Inside = Lock<Field>;
+
+    const MARK: u64 = u64::from_be_bytes(*b"tnrRLock");
+}
+
+/// What tenure_redis_lock_poll() asks for. `value` and `until` are 0 where they are not mentioned.
+#[repr(C)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum tenure_action {
+    /// Poll again after any other call, and no later than `until`, which may be TENURE_NEVER.
+    /// Meanwhile, pass whatever the socket receives to tenure_redis_lock_received().
+    TENURE_ACTION_WAIT = 1,
+    /// Open a new socket, whose number is `value`. Then call tenure_redis_lock_connected(), or
+    /// tenure_redis_lock_closed() if it fails. A connect that blocks must give up at `until`.
+    TENURE_ACTION_CONNECT = 2,
+    /// Write all `value` bytes of the buffer to the socket, or call tenure_redis_lock_closed(). They
+    /// may contain the password.
+    TENURE_ACTION_SEND = 3,
+    /// Close the socket or abandon the connect, and discard anything unwritten. This comes once between
+    /// any two connects, also after tenure_redis_lock_closed().
+    TENURE_ACTION_CLOSE = 4,
+    /// Log the text in the buffer, which has `value` bytes and a NUL: a weakened guarantee.
+    TENURE_ACTION_WARNING = 5,
+    /// The same for a failure, with the server's own text if it sent one. Continue to poll.
+    TENURE_ACTION_ERROR = 6,
+    /// The lock is acquired. `value` is the fencing token, and `until` the first deadline.
+    TENURE_ACTION_ACQUIRED = 7,
+    /// The lease could not be renewed. Stop the work before `until`, and release the lock.
+    TENURE_ACTION_STOPPING = 8,
+    /// The lease was lost, or its release found it gone. `value` is a tenure_loss_reason.
+    TENURE_ACTION_LOST = 9,
+    /// The lock is released. `value` is 1 if the server confirmed that; otherwise the lease expires.
+    TENURE_ACTION_RELEASED = 10,
+    /// The lock was not acquired. `value` is a tenure_deny_reason.
+    TENURE_ACTION_DENIED = 11,
+    /// The cleanup after LOST, RELEASED or DENIED has ended. Acquire again, or close the socket and
+    /// discard the object.
+    TENURE_ACTION_FINISHED = 12,
+}
+
+/// Returns `sizeof(tenure_redis_lock)`, for a language that cannot read this header. The memory must
+/// be aligned to 8 bytes.
+#[unsafe(no_mangle)]
+pub const extern "C" fn tenure_redis_lock_size() -> usize {
+    size_of::<tenure_redis_lock>()
+}
+
+/// Initialises a lock, and copies the texts into it. `ttl` and `grace` are as in tenure_config, so a
+/// `grace` of TENURE_NEVER is the default. Each later argument may be 0 or NULL.
+///
+/// An empty `user` is `default`. `prefix` and `clock_tokens` (0 or 1) are the address options `prefix`
+/// and `tokens=clock`. They and `database` must be the same for all clients of the lock.
+///
+/// Returns TENURE_ERROR_NAME if the name is empty or reserved, the prefix is invalid, or both together
+/// exceed 192 bytes, and TENURE_ERROR_LENGTH if the user or the password exceeds 256.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_init(
+    lock: *mut tenure_redis_lock,
+    name: *const c_char,
+    name_length: usize,
+    ttl: u64,
+    grace: u64,
+    user: *const c_char,
+    user_length: usize,
+    password: *const c_char,
+    password_length: usize,
+    database: u32,
+    prefix: *const c_char,
+    prefix_length: usize,
+    clock_tokens: u32,
+) -> tenure_result {
+    call(|| {
+        let field = |text: *const c_char, length, if_too_long| {
+            // SAFETY: as the header says.
+            Field::new(unsafe { bytes(text.cast(), length) }?).ok_or(if_too_long)
+        };
+        let user = field(user, user_length, TENURE_ERROR_LENGTH)?;
+        let options = Options::new()
+            .login(user, field(password, password_length, TENURE_ERROR_LENGTH)?)
+            .database(database)
+            .prefix(field(prefix, prefix_length, TENURE_ERROR_NAME)?)
+            .or(Err(TENURE_ERROR_NAME))?;
+        let options = match clock_tokens {
+            0 => options,
+            1 => options.clock_tokens(),
+            _ => return Err(TENURE_ERROR_NO_SUCH_VALUE),
+        };
+        let config = LeaseConfig::builder().term(Duration::from_micros(ttl));
+        let config = known(grace).map_or(config, |it| config.grace(Duration::from_micros(it)));
+        let name = field(name, name_length, TENURE_ERROR_NAME)?;
+        // SAFETY: as the header says.
+        unsafe { init(lock, Lock::new(name, config, options).map_err(result_of)?) }
+    })
+}
+
+/// Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
+/// TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
+/// TENURE_NEVER.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_acquire(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    entropy: *const u8,
+    until: u64,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let (entropy, lock) = unsafe { (read(entropy.cast())?, open(lock)?) };
+        lock.acquire(Instant::from_micros(now), entropy, wait(until)).map_err(result_of)
+    })
+}
+
+/// Releases the lock, or stops waiting for it. Poll until TENURE_ACTION_FINISHED to complete that. It
+/// does nothing if the lease has already ended.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_release(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    call(|| unsafe { open(lock) }.map(|lock| lock.release(Instant::from_micros(now))))
+}
+
+/// Reports that the socket numbered `connection` is ready for writing.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_connected(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    connection: u32,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    call(|| unsafe { open(lock) }.map(|lock| lock.connected(Instant::from_micros(now), connection)))
+}
+
+/// Takes bytes from the socket numbered `connection`, in pieces of any size. Those of an earlier
+/// socket are ignored.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_received(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    connection: u32,
+    data: *const u8,
+    length: usize,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let (lock, data) = unsafe { (open(lock)?, bytes(data, length)?) };
+        lock.received(Instant::from_micros(now), connection, data);
+        Ok(())
+    })
+}
+
+/// Reports that the socket numbered `connection` has ended or failed, or could not be opened. An
+/// earlier socket is ignored.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_closed(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    connection: u32,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    call(|| unsafe { open(lock) }.map(|lock| lock.closed(Instant::from_micros(now), connection)))
+}
+
+/// Writes the next tenure_action, with its `value`, its `until` and any bytes. Call it after each of
+/// the functions above, until the action is TENURE_ACTION_WAIT. Returns TENURE_ERROR_LENGTH if
+/// `capacity` is less than TENURE_ACTION_BUFFER.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_poll(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    buffer: *mut u8,
+    capacity: usize,
+    action: *mut u32,
+    value: *mut u64,
+    until: *mut u64,
+) -> tenure_result {
+    call(|| {
+        if capacity < TENURE_ACTION_BUFFER {
+            return Err(TENURE_ERROR_LENGTH);
+        }
+        // SAFETY: as the header says.
+        let (action, value, until) =
+            unsafe { (Place::at(action)?, Place::at(value)?, Place::at(until)?) };
+        // SAFETY: as the header says.
+        let (lock, buffer) = unsafe { (open(lock)?, room(buffer, TENURE_ACTION_BUFFER)?) };
+        let next = loop {
+            if let Some(next) = translate(lock.poll(Instant::from_micros(now)), buffer) {
+                break next;
+            }
+        };
+        action.put(next.0 as u32);
+        value.put(next.1);
+        until.put(next.2);
+        Ok(())
+    })
+}
+
+/// Writes the fencing token if the lease is valid at `now`, which it still is during the grace period.
+/// Otherwise returns TENURE_NOT_HELD.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_held(
+    lock: *const tenure_redis_lock,
+    now: u64,
+    token: *mut u64,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says; the lock is only read.
+        let (place, lock) = unsafe { (Place::at(token)?, open(lock.cast_mut())?) };
+        place.put(lock.held(Instant::from_micros(now)).ok_or(TENURE_NOT_HELD)?.token.get());
+        Ok(())
+    })
+}
+
+/// Returns 0 if the work may take another step. Returns 1 if the grace period has begun at `now`, the
+/// lease is not held, or `lock` is invalid. Call it before each step, with a fresh reading of the clock.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_should_stop(
+    lock: *const tenure_redis_lock,
+    now: u64,
+) -> u32 {
+    let result = call(|| {
+        // SAFETY: as the header says; the lock is only read.
+        let lock = unsafe { open(lock.cast_mut()) }?;
+        if lock.should_stop(Instant::from_micros(now)) { Err(TENURE_NOT_HELD) } else { Ok(()) }
+    });
+    (result != TENURE_OK).into()
+}
+
+/// Returns the action, its `value` and its `until`. `buffer` is zeroed.
+fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_action, u64, u64)> {
+    let event = match action {
+        Action::Wait(until) => {
+            return Some((TENURE_ACTION_WAIT, 0, until.map_or(TENURE_NEVER, Instant::as_micros)));
+        }
+        Action::Connect { connection, by } => {
+            return Some((TENURE_ACTION_CONNECT, connection.into(), by.as_micros()));
+        }
+        Action::Send(bytes) => {
+            buffer.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
+            return Some((TENURE_ACTION_SEND, bytes.len() as u64, 0));
+        }
+        Action::Close => return Some((TENURE_ACTION_CLOSE, 0, 0)),
+        Action::Warning(it) => return Some((TENURE_ACTION_WARNING, print(&it.text(), buffer), 0)),
+        Action::Error(error) => return Some((TENURE_ACTION_ERROR, print(&error, buffer), 0)),
+        Action::Event(event) => event,
+    };
+    let tenure_event { token, until, reason, confirmed, .. } = event.into();
+    Some(match event {
+        Event::Acquired { .. } => (TENURE_ACTION_ACQUIRED, token, until),
+        Event::Stopping { .. } => (TENURE_ACTION_STOPPING, 0, until),
+        Event::Lost { .. } => (TENURE_ACTION_LOST, reason.into(), 0),
+        Event::Released { .. } => (TENURE_ACTION_RELEASED, confirmed.into(), 0),
+        Event::Denied { .. } => (TENURE_ACTION_DENIED, reason.into(), 0),
+        Event::Closed => (TENURE_ACTION_FINISHED, 0, 0),
+        Event::TokenWentBack { .. } => {
+            let text = "the token is not higher than an earlier one, so the server has lost data: a \
+                        fence may reject this holder";
+            (TENURE_ACTION_WARNING, print(&text, buffer), 0)
+        }
+        // A failed renewal has been reported as an error.
+        Event::AtRisk | Event::Recovered { .. } | _ => return None,
+    })
+}
+
+/// Writes as much of `text` as leaves room for a NUL, and returns that length.
+fn print(text: &dyn fmt::Display, buffer: &mut [u8]) -> u64 {
+    let capacity = buffer.len() - 1;
+    let mut rest = Text(&mut buffer[..capacity]);
+    let _may_be_cut = write!(rest, "{text}");
+    (capacity - rest.0.len()) as u64
+}
+
+fn result_of(error: UsageError) -> tenure_result {
+    match error {
+        UsageError::NameLength | UsageError::ReservedName => TENURE_ERROR_NAME,
+        UsageError::Config(error) => error.into(),
+        UsageError::ZeroEntropy => TENURE_ERROR_NO_SUCH_VALUE,
+        UsageError::Busy | UsageError::Unsupported | _ => TENURE_ERROR_UNSUPPORTED,
+    }
+}
+
+/// A copy of a text, because the object keeps no pointer to the caller's memory.
+pub(crate) struct Field {
+    bytes: [u8; 256],
+    length: usize,
+}
+
+impl Field {
+    fn new(text: &[u8]) -> Option<Self> {
+        let mut field = Self { bytes: [0; 256], length: text.len() };
+        field.bytes.get_mut(..text.len())?.copy_from_slice(text);
+        Some(field)
+    }
+}
+
+impl AsRef<[u8]> for Field {
+    fn as_ref(&self) -> &[u8] {
+        self.bytes.get(..self.length).unwrap_or_default()
+    }
+}
