@@ -16,7 +16,7 @@ use crate::{
     shell::{command, root, run, success, target},
 };
 
-const TARGETS: [&str; 19] = [
+const TARGETS: [&str; 20] = [
     "lease",
     "quorum",
     "election",
@@ -24,6 +24,7 @@ const TARGETS: [&str; 19] = [
     "config",
     "resp",
     "redis_conversation",
+    "redis_client",
     "snapshot",
     "address",
     "json",
@@ -45,7 +46,7 @@ pub(crate) const SOAK_SECONDS: u64 = 300 * TARGETS.len() as u64;
 const CORPUS: usize = 40;
 const CORPUS_BYTES: u64 = 100_000;
 
-/// `--seconds N [TARGET]`, or `--minimise`.
+/// `--seconds N [TARGET]`, or `--minimise [TARGET]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     match *args {
         ["--seconds", seconds] => {
@@ -61,7 +62,8 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
                 report.step(&format!("fuzz: the corpus of {target}"), || merge(target));
             }
         }),
-        _ => bail!("say `fuzz --seconds N [TARGET]` or `fuzz --minimise`"),
+        ["--minimise", target] if TARGETS.contains(&target) => merge(target),
+        _ => bail!("say `fuzz --seconds N [TARGET]` or `fuzz --minimise [TARGET]`"),
     }
 }
 

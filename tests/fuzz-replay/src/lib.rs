@@ -29,6 +29,7 @@ pub mod period;
 pub mod quorum;
 mod readers;
 mod record;
+mod redis_client;
 mod resp;
 mod role;
 mod script;
@@ -49,7 +50,7 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 19] = [
+pub const TARGETS: [Target; 20] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
@@ -57,6 +58,7 @@ pub const TARGETS: [Target; 19] = [
     Target { name: "config", run: config::target },
     Target { name: "resp", run: resp::target },
     Target { name: "redis_conversation", run: conversation::target },
+    Target { name: "redis_client", run: redis_client::target },
     Target { name: "snapshot", run: snapshot::target },
     Target { name: "address", run: address::target },
     Target { name: "json", run: json::target },

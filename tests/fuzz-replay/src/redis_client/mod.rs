@@ -1,0 +1,129 @@
+//! The sans-IO Redis `Connection` and `Lock`.
+
+mod network;
+
+use tenure_core::{
+    Event, Failure, Input, Instant, LeaseConfig, Nonce, OpId, Reply, RequestKind, Token, Wait,
+};
+use tenure_dialects::redis::client::{Action, Connection, Lock, Options};
+
+use self::network::{Delivery, Network, PASSWORD, TTL};
+use crate::source::Source;
+
+/// More actions than this without a wait are an endless loop.
+const MOST_ACTIONS: usize = 200;
+
+pub(crate) fn target(bytes: &[u8]) {
+    let mut source = Source::new(bytes);
+    let prefix = "p".repeat(source.below(96).into());
+    let name = "n".repeat(usize::from(source.below(97)) + 1);
+    let options = Options::new().login("", PASSWORD).database(1).prefix(&prefix).expect("a prefix");
+    if source.any() {
+        connection(Connection::new(options), &name, source);
+    } else {
+        lock(Lock::new(&*name, LeaseConfig::builder().term(TTL), options).expect("a lock"), source);
+    }
+}
+
+/// Each request has one outcome, in time. A grant is its own, and "not sent" stays true.
+fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'_>) {
+    let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
+    let (mut sequence, mut pending, mut not_sent) = (0, None, Vec::new());
+    while !source.is_empty() {
+        now = advance(now, alarm, &mut source);
+        if pending.is_none() && source.any() {
+            sequence += 1;
+            let op = OpId { instance: source.below(3).into(), generation: 1, sequence };
+            let nonce = Nonce::from_bytes(u128::from(sequence).to_be_bytes());
+            let kind = RequestKind::Acquire { nonce, term: TTL, block: false };
+            let by = Instant::from_micros(now.as_micros() + 20_000 * u64::from(source.any::<u8>()));
+            connection.request(now, name.as_bytes(), op, kind, by).expect("it is not busy");
+            pending = Some((op, nonce, by));
+        }
+        match network.deliver(&mut source) {
+            Some((socket, Delivery::Connected)) => connection.connected(now, socket),
+            Some((socket, Delivery::Bytes(bytes))) => connection.received(now, socket, &bytes),
+            Some((socket, Delivery::Closed)) => connection.closed(now, socket),
+            None => {}
+        }
+        for count in 0..polls(&mut source) {
+            assert!(count < MOST_ACTIONS);
+            let action = connection.poll(now);
+            network.perform(&action, now, &mut source);
+            if let Action::Wait(until) = action {
+                assert!(pending.is_none_or(|(.., by)| until.is_some_and(|until| until <= by)));
+                alarm = until;
+                break;
+            }
+            let Action::Event(outcome) = action else { continue };
+            let (op, nonce, _) = pending.take().expect("one outcome for each request");
+            assert_eq!(outcome.op, op);
+            match outcome.input {
+                Input::Reply { reply: Reply::Granted { token, .. }, .. } if !network.is_garbled => {
+                    assert_eq!(grant(&network, token).0, nonce, "the grant of another request");
+                }
+                Input::Failed { failure: Failure::NotSent, .. } => not_sent.push(nonce),
+                _ => {}
+            }
+        }
+    }
+    assert!(!not_sent.iter().any(|nonce| network.seen.contains(nonce)), "it was sent");
+}
+
+/// The lock is held only while the server says so, and is acquired once the faults have stopped.
+fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
+    let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
+    let (mut is_closed, mut calm_turns) = (true, 0);
+    for turn in 1.. {
+        now = advance(now, alarm, &mut source);
+        if std::mem::take(&mut is_closed) {
+            let wait = source.pick(&[Wait::Forever, Wait::Once]);
+            lock.acquire(now, source.fresh_entropy(turn), wait).expect("entropy");
+        } else if source.one_in(16) {
+            lock.release(now);
+        }
+        match network.deliver(&mut source) {
+            Some((socket, Delivery::Connected)) => lock.connected(now, socket),
+            Some((socket, Delivery::Bytes(bytes))) => lock.received(now, socket, &bytes),
+            Some((socket, Delivery::Closed)) => lock.closed(now, socket),
+            None => now = now.max(alarm.unwrap_or(now)),
+        }
+        for count in 0..polls(&mut source) {
+            assert!(count < MOST_ACTIONS);
+            let action = lock.poll(now);
+            network.perform(&action, now, &mut source);
+            match action {
+                Action::Event(Event::Closed) => is_closed = true,
+                Action::Event(Event::Stopping { .. } | Event::Lost { .. }) => {
+                    assert!(lock.should_stop(now));
+                }
+                Action::Wait(until) => {
+                    alarm = until;
+                    break;
+                }
+                _ => {}
+            }
+        }
+        if let Some(held) = lock.held(now) {
+            assert!(network.is_garbled || grant(&network, held.token).1 > now, "it has expired");
+            if source.is_empty() {
+                return;
+            }
+        }
+        calm_turns += u32::from(source.is_empty());
+        assert!(calm_turns < 200, "it does not recover");
+    }
+}
+
+fn advance(now: Instant, alarm: Option<Instant>, source: &mut Source<'_>) -> Instant {
+    if source.one_in(4) { now.max(source.instant(now, alarm)) } else { now }
+}
+
+/// Returns how often to poll at most. A host may receive something before it has reached a wait.
+fn polls(source: &mut Source<'_>) -> usize {
+    if source.one_in(8) { source.below(3).into() } else { usize::MAX }
+}
+
+fn grant(network: &Network, token: Token) -> (Nonce, Instant) {
+    network.grants[usize::try_from(token.get() - 1).expect("a token of the server")]
+}
