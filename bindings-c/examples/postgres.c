@@ -245,6 +245,7 @@ int main(int argc, char **argv)
     tenure_config_init(&config);
     config.term = 10000000;
     config.grace = 2000000; /* The time that the work needs to stop. */
+    config.assurance |= TENURE_RETRY_REFUSALS;
     tenure_lease_init(&lease, &config, 1);
     memset(&input, 0, sizeof input);
     input.kind = TENURE_INPUT_ACQUIRE;
@@ -291,7 +292,12 @@ int main(int argc, char **argv)
                                                       : "the grant could not be used; try again");
             code = 2;
         } else if (output.event.kind == TENURE_EVENT_RELEASED && code == 0) {
-            printf("released\n");
+            uint32_t gone = 0;
+            tenure_lease_release_found_gone(&lease, &gone);
+            if (gone)
+                code = stop(code, "the lease was lost: the store no longer has it");
+            else
+                printf("released\n");
         } else if (output.event.kind == TENURE_EVENT_CLOSED) {
             PQfinish(server);
             return code;

@@ -8,12 +8,14 @@
  */
 #include <arpa/inet.h>
 #include <inttypes.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -26,19 +28,24 @@ static uint64_t now(void)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
-/* Sleeps until the socket has something to read or the time has come; without a socket, until then. */
+/* Waits until the socket, if there is one, can be read. Timers stop during a suspend, so it wakes each second. */
 static int readable(int server, uint64_t until)
 {
     struct pollfd wanted = {server, POLLIN, 0};
-    uint64_t at = now();
-    return poll(&wanted, 1, until > at ? (int)((until - at) / 1000 + 1) : 0) > 0;
+    uint64_t at = now(), wait = until > at ? (until - at) / 1000 + 1 : 0;
+    return poll(&wanted, 1, wait < 1000 ? (int)wait : 1000) > 0;
 }
 
-static int dial(const char *port)
+/* Returns a socket that has connected by `until`, or -1. */
+static int dial(const char *port, uint64_t until)
 {
     static int told;
     struct sockaddr_in address;
-    int server = socket(AF_INET, SOCK_STREAM, 0);
+    uint64_t at = now(), wait = until > at ? until - at : 1;
+    struct timeval timeout = {(time_t)(wait / 1000000), (suseconds_t)(wait % 1000000)};
+    int server = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    setsockopt(server, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    setsockopt(server, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     memset(&address, 0, sizeof address);
     address.sin_family = AF_INET;
     address.sin_port = htons((uint16_t)atoi(port));
@@ -51,91 +58,6 @@ static int dial(const char *port)
     return -1;
 }
 
-/* Checks the server's settings, and exits if they are unsafe. Returns 0 if it must be repeated. */
-static int check(int server, uint64_t until)
-{
-    static uint8_t reply[65536];
-    char text[4096];
-    tenure_settings settings;
-    tenure_http_request query;
-    uint32_t refused;
-    tenure_settings_init(&settings, TENURE_STORE_REDIS, 0);
-    while (tenure_settings_next(&settings, text, sizeof text, &query) == TENURE_AGAIN) {
-        tenure_result result = TENURE_INCOMPLETE;
-        size_t received = 0, used;
-        ssize_t more = snprintf((char *)reply, sizeof reply, "%s\r\n", query.body);
-        if (send(server, reply, (size_t)more, MSG_NOSIGNAL) != more)
-            return 0;
-        while (result == TENURE_INCOMPLETE && readable(server, until)
-               && (more = recv(server, reply + received, sizeof reply - received, 0)) > 0) {
-            received += (size_t)more;
-            result = tenure_settings_read_redis(&settings, reply, received, &used);
-        }
-        if (result == TENURE_AGAIN && tenure_redis_explain(reply, received, text, sizeof text) == TENURE_OK) {
-            int password = strstr(text, "NOAUTH") != NULL;
-            fprintf(stderr, "Redis: %s\n", password ? "this example cannot send a password (NOAUTH)" : text);
-            if (password)
-                exit(2);
-        }
-        if (result != TENURE_OK)
-            return 0;
-    }
-    if (tenure_settings_verdict(&settings, &refused, text, sizeof text) != TENURE_OK)
-        return 0;
-    fputs(text, stderr);
-    if (refused)
-        exit(2);
-    return 1;
-}
-
-/* Asks Redis for what the machine requests. `input` becomes the answer, or why there is none. */
-static void ask(int *server, const char *port, const char *lock, tenure_request request,
-                tenure_input *input)
-{
-    uint8_t bytes[4096];
-    size_t length, received, used;
-    tenure_result result;
-    memset(input, 0, sizeof *input);
-    input->kind = TENURE_INPUT_FAILED;
-    input->op = request.op;
-    input->failure.kind = TENURE_FAILURE_NOT_SENT;
-    if (*server < 0 && (*server = dial(port)) >= 0 && !check(*server, request.respond_by)) {
-        close(*server);
-        *server = -1;
-    }
-    if (*server < 0)
-        return;
-    do {
-        result = tenure_redis_encode(&request, lock, strlen(lock), bytes, sizeof bytes, &length);
-        if (result != TENURE_OK) {
-            fprintf(stderr, "%s\n", tenure_result_text(result));
-            exit(2);
-        }
-        input->failure.kind = TENURE_FAILURE_UNKNOWN;
-        received = 0;
-        result = TENURE_INCOMPLETE;
-        if (send(*server, bytes, length, MSG_NOSIGNAL) != (ssize_t)length)
-            break;
-        while (result == TENURE_INCOMPLETE && readable(*server, request.respond_by)) {
-            ssize_t more = recv(*server, bytes + received, sizeof bytes - received, 0);
-            if (more <= 0)
-                break;
-            received += (size_t)more;
-            result = tenure_redis_decode(&request, bytes, received, input, &used);
-        }
-    } while (result == TENURE_AGAIN);
-    if (input->kind == TENURE_INPUT_FAILED && received > 0) {
-        char why[256];
-        tenure_redis_explain(bytes, received, why, sizeof why);
-        fprintf(stderr, "Redis: %s\n", why);
-    }
-    if (result != TENURE_OK) {
-        /* What still comes must not be taken for the answer to the next request. */
-        close(*server);
-        *server = -1;
-    }
-}
-
 /* Says why the work ended early, unless that has been said. Returns the exit code. */
 static int stop(int code, const char *why)
 {
@@ -146,67 +68,94 @@ static int stop(int code, const char *why)
 
 int main(int argc, char **argv)
 {
-    tenure_config config;
-    tenure_lease lease;
-    tenure_input input;
-    tenure_output output;
-    tenure_held held;
-    uint64_t end = 0;
+    const uint64_t ttl = 10000000;  /* If this process dies, another gets the lock after 10 s. */
+    const uint64_t grace = 2000000; /* The time that the work needs to stop. */
+    tenure_redis_lock lock;
+    tenure_result error;
+    uint8_t entropy[16], bytes[4096];
+    uint32_t action, connection = 0;
+    uint64_t value, until, token, end = 0;
+    ssize_t length;
     int server = -1, code = 0;
     if (argc != 4 || argv[1][strspn(argv[1], "0123456789")] != 0) {
         fprintf(stderr, "usage: redis PORT LOCK SECONDS\n");
         return 2;
     }
-    tenure_config_init(&config);
-    config.term = 10000000; /* If we die, another gets the lease after these 10 s. */
-    config.grace = 2000000; /* The time that the work needs to stop. */
-    tenure_lease_init(&lease, &config, 1);
-    memset(&input, 0, sizeof input);
-    input.kind = TENURE_INPUT_ACQUIRE;
-    input.until = TENURE_NEVER;
-    if (getrandom(input.entropy, sizeof input.entropy, 0) != sizeof input.entropy)
+    if (getrandom(entropy, sizeof entropy, 0) != sizeof entropy)
         return 2;
-    tenure_lease_handle(&lease, now(), &input);
-    for (;;) {
-        tenure_lease_poll(&lease, &output);
-        if (output.kind == TENURE_OUTPUT_REQUEST) {
-            ask(&server, argv[1], argv[2], output.request, &input);
-            tenure_lease_handle(&lease, now(), &input);
-        } else if (output.kind == TENURE_OUTPUT_WAIT) {
-            memset(&input, 0, sizeof input);
-            input.kind = TENURE_INPUT_TICK;
-            if (tenure_lease_held(&lease, now(), &held) == TENURE_OK) {
-                /* Here is the place for a step of your work. Pass held.token to what it writes to. */
-                if (code != 0 || now() >= end)
-                    input.kind = TENURE_INPUT_RELEASE;
-                else if (end < output.until)
-                    output.until = end;
+    /* The last arguments are the user, the password, the database, the key prefix and clock tokens. */
+    error = tenure_redis_lock_init(&lock, argv[2], strlen(argv[2]), ttl, grace, "", 0, "", 0, 0, "", 0, 0);
+    if (!error)
+        error = tenure_redis_lock_acquire(&lock, now(), entropy, TENURE_NEVER);
+    while (!error && !(error = tenure_redis_lock_poll(&lock, now(), bytes, sizeof bytes, &action, &value, &until))) {
+        switch (action) {
+        case TENURE_ACTION_CONNECT:
+            connection = (uint32_t)value;
+            if ((server = dial(argv[1], until)) >= 0)
+                tenure_redis_lock_connected(&lock, now(), connection);
+            else
+                tenure_redis_lock_closed(&lock, now(), connection);
+            break;
+        case TENURE_ACTION_SEND:
+            if (send(server, bytes, value, MSG_NOSIGNAL) != (ssize_t)value)
+                tenure_redis_lock_closed(&lock, now(), connection);
+            break;
+        case TENURE_ACTION_CLOSE:
+        case TENURE_ACTION_FINISHED:
+            if (server >= 0)
+                close(server);
+            server = -1;
+            if (action == TENURE_ACTION_FINISHED)
+                return code;
+            break;
+        case TENURE_ACTION_WARNING:
+        case TENURE_ACTION_ERROR:
+            if (strstr((char *)bytes, "NOAUTH"))
+                fprintf(stderr, "Redis: this example cannot send a password (NOAUTH)\n");
+            else if (server >= 0) /* dial() has reported a failed connect. */
+                fprintf(stderr, "%s\n", (char *)bytes);
+            break;
+        case TENURE_ACTION_WAIT:
+            if (tenure_redis_lock_held(&lock, now(), &token) == TENURE_OK) {
+                if (now() >= end) {
+                    tenure_redis_lock_release(&lock, now());
+                    break;
+                }
+                /* Take a step of your work here, unless tenure_redis_lock_should_stop(). Send `token` with its writes. */
+                until = end < until ? end : until;
             }
-            if (input.kind == TENURE_INPUT_TICK)
-                readable(-1, output.until);
-            tenure_lease_handle(&lease, now(), &input);
-        } else if (output.event.kind == TENURE_EVENT_ACQUIRED) {
-            printf("acquired with token %" PRIu64 "\n", output.event.token);
+            if (!readable(server, until))
+                break;
+            if ((length = recv(server, bytes, sizeof bytes, 0)) > 0)
+                tenure_redis_lock_received(&lock, now(), connection, bytes, (size_t)length);
+            else
+                tenure_redis_lock_closed(&lock, now(), connection);
+            break;
+        case TENURE_ACTION_ACQUIRED:
+            printf("acquired with token %" PRIu64 "\n", value);
             end = now() + (uint64_t)atoi(argv[3]) * 1000000;
-        } else if (output.event.kind == TENURE_EVENT_STOPPING) {
-            /* The grace period: end the work now, while the lease still protects it. */
+            break;
+        case TENURE_ACTION_STOPPING: /* End the work now, while the lease still protects it. */
             code = stop(code, "the lease could not be renewed, and is about to end");
-        } else if (output.event.kind == TENURE_EVENT_LOST) {
-            code = stop(code, output.event.reason == TENURE_LOSS_GONE
-                                  ? "the lease was lost: the store no longer has it"
-                                  : "the lease was lost: it was not renewed in time");
-        } else if (output.event.kind == TENURE_EVENT_DENIED) {
-            fprintf(stderr, "not acquired: %s\n", output.event.reason == TENURE_DENY_FAILED
+            tenure_redis_lock_release(&lock, now());
+            break;
+        case TENURE_ACTION_LOST:
+            code = stop(code, value == TENURE_LOSS_GONE ? "the lease was lost: the store no longer has it"
+                                                        : "the lease was lost: it was not renewed in time");
+            break;
+        case TENURE_ACTION_DENIED:
+            fprintf(stderr, "not acquired: %s\n", value == TENURE_DENY_FAILED
                                                       ? "the store refused the request"
                                                       : "the grant could not be used; try again");
             code = 2;
-        } else if (output.event.kind == TENURE_EVENT_RELEASED && code == 0) {
-            printf("released\n");
-        } else if (output.event.kind == TENURE_EVENT_CLOSED) {
-            if (server >= 0)
-                close(server);
-            return code;
+            break;
+        case TENURE_ACTION_RELEASED:
+            if (code == 0)
+                printf("released\n");
+            break;
         }
         fflush(stdout);
     }
+    fprintf(stderr, "%s\n", tenure_result_text(error));
+    return 2;
 }

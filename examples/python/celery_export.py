@@ -38,5 +38,7 @@ def export(account: int, text: str) -> int:
             store.extend(ticket, MAX_STEP)
             print(f"account {account}, page {page}, fencing token {ticket.token}")  # Your work.
     finally:
-        store.release(ticket)
+        was_held = store.release(ticket)
+    if not was_held:
+        raise RuntimeError("the lease ended during the last page, so another export may overlap")
     return ticket.token

@@ -25,7 +25,9 @@ async fn main() -> anyhow::Result<()> {
         if let Err(lost) = leadership.run(lead(&leadership, &shutdown)).await {
             eprintln!("{lost}");
         }
-        leadership.resign().await;
+        if leadership.resign().await.found_gone {
+            eprintln!("the lease was lost before it was released");
+        }
         println!("resigned");
     }
     Ok(())

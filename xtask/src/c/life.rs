@@ -46,11 +46,12 @@ impl Program {
     }
 
     /// Returns its tests, each of which starts a server of its own.
-    pub(super) fn tests(self) -> [Test; 3] {
+    pub(super) fn tests(self) -> [Test; 4] {
         let program = Arc::new(self);
         [
             ("keeps its lease", Self::keeps_its_lease as fn(&Self, &Store) -> Result<()>),
             ("reports a loss", Self::reports_a_loss),
+            ("reports a loss that only its release finds", Self::reports_a_late_loss),
             (TIMED, Self::stops_in_time),
         ]
         .map(|(name, body)| {
@@ -73,6 +74,13 @@ impl Program {
 
     fn reports_a_loss(&self, store: &Store) -> Result<()> {
         let run = self.run(store, 10 * TTL, || store.free("lock"))?;
+        ensure!(run.cause()?.contains("the store no longer has it"), "{run:?}");
+        Ok(())
+    }
+
+    /// The work ends before the first renewal.
+    fn reports_a_late_loss(&self, store: &Store) -> Result<()> {
+        let run = self.run(store, Duration::from_secs(3), || store.free("lock"))?;
         ensure!(run.cause()?.contains("the store no longer has it"), "{run:?}");
         Ok(())
     }

@@ -33,3 +33,5 @@ fn random() -> [u8; 16] {
 async fn let_water_through(_: tenure_embassy::Token) {}
 
 fn shut() {}
+
+fn raise_alarm() {}

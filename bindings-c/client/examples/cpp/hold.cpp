@@ -35,9 +35,12 @@ int main(int argc, char **argv)
         std::cout << "acquired with token " << lease.token() << std::endl;
         try {
             work(lease, std::atoi(argv[3]));
+            lease.release(); // Unlike the destructor, this reports a loss that only the store knew of.
         } catch (const tenure::Error &error) {
-            std::cerr << "stopped: " << error.what() << '\n';
-            return 1;
+            if (error.kind != TENURE_CLIENT_UNCONFIRMED) {
+                std::cerr << "stopped: " << error.what() << '\n';
+                return 1;
+            }
         }
     } catch (const tenure::Error &error) {
         std::cerr << "not acquired: " << error.what() << '\n';
