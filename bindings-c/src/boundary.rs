@@ -18,6 +18,9 @@ pub(crate) fn call(body: impl FnOnce() -> Result<(), tenure_result>) -> tenure_r
 #[cfg(all(not(feature = "std"), panic = "abort"))]
 #[panic_handler]
 fn stand_still(_: &core::panic::PanicInfo<'_>) -> ! {
+    #[cfg(target_arch = "wasm32")]
+    core::arch::wasm32::unreachable();
+    #[cfg(not(target_arch = "wasm32"))]
     loop {
         core::hint::spin_loop();
     }

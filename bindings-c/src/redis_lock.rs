@@ -45,7 +45,7 @@ pub enum tenure_action {
     /// tenure_redis_lock_closed() if it fails. A connect that blocks must give up at `until`.
     TENURE_ACTION_CONNECT = 2,
     /// Write all `value` bytes of the buffer to the socket, or call tenure_redis_lock_closed(). They
-    /// may contain the password.
+    /// may contain the password. The next poll overwrites them.
     TENURE_ACTION_SEND = 3,
     /// Close the socket or abandon the connect, and discard anything unwritten. This comes once between
     /// any two connects, also after tenure_redis_lock_closed().

@@ -38,14 +38,18 @@ impl Compiler {
     }
 
     pub(crate) fn cargo(self) -> Command {
+        self.subcommand("build")
+    }
+
+    pub(crate) fn subcommand(self, name: &str) -> Command {
         match self {
-            Self::Rustup => cargo(["build"]),
+            Self::Rustup => cargo([name]),
             Self::Distribution => {
                 let mut cargo = command("/usr/bin/cargo");
                 // What rustup and the cargo that runs us put here belongs to another compiler.
                 cargo.env_remove("LD_LIBRARY_PATH").env("RUSTC", "/usr/bin/rustc");
                 // `-Zbuild-std` is unstable; a released compiler takes it only when told so.
-                cargo.env("RUSTC_BOOTSTRAP", "1").args(["build", "-Zbuild-std=core"]);
+                cargo.env("RUSTC_BOOTSTRAP", "1").args([name, "-Zbuild-std=core"]);
                 cargo
             }
         }

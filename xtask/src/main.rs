@@ -121,6 +121,7 @@ Single steps
                           `installed [--debug]` or `sanitisers`
   c install PREFIX [--features STORES] [--debug] [--no-client]
                           install the C client and the sans-IO C library
+  c wasm                  build the sans-IO C library as a WebAssembly module
   dotnet pack [--features STORES] [--debug]
                           build the NuGet packages for this machine into target/nuget
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual

@@ -26,6 +26,9 @@ pub(crate) fn build(report: &mut Report) {
     report.step("python: ruff and mypy", || {
         for tool in [&["ruff", "check"][..], &["ruff", "format", "--check"], &["mypy"]] {
             run(module(&setup::python()?).args(tool))?;
+            let config = if tool == ["mypy"] { "--config-file" } else { "--config" };
+            let host = [config, "pyproject.toml", "../examples/embedding/driver.py"];
+            run(module(&setup::python()?).args(tool).args(host))?;
         }
         Ok(())
     });
@@ -151,7 +154,7 @@ fn prepare_pytest(python: &mut Command, tenure: &Path) -> Result<Server> {
     Ok(postgres)
 }
 
-fn debug_command() -> Result<PathBuf> {
+pub(crate) fn debug_command() -> Result<PathBuf> {
     shell::build(&["tenure"])?;
     Ok(target().join("debug/tenure"))
 }

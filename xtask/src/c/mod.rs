@@ -2,6 +2,7 @@
 
 mod behaviour;
 mod client;
+mod embedding;
 mod hostile;
 pub(crate) mod install;
 mod life;
@@ -12,6 +13,7 @@ mod replication;
 mod sanitisers;
 mod stores;
 mod toolchain;
+pub(crate) mod wasm;
 
 use std::{path::Path, process::Command};
 
@@ -27,6 +29,7 @@ use self::{
 };
 use crate::{
     jobs::{Harness, Job, Queues},
+    python,
     report::{self, Report},
     shell::{command, output, run},
 };
@@ -40,6 +43,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
         ["install", prefix, ref options @ ..] if !prefix.starts_with('-') => {
             install::with_options(Path::new(prefix), options)
         }
+        ["wasm"] => wasm::build().map(|module| println!("{}", module.display())),
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
         ["examples"] => {
             install_libraries(Profile::Debug).and_then(|()| parallel::all(consumer_tests()?))
@@ -53,6 +57,9 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
 
 pub(crate) fn build(report: &mut Report) {
     report.step("c: the libraries, installed", || install_libraries(Profile::Release));
+    report.step("c: the WebAssembly module and the command", || {
+        wasm::build().and_then(|_| python::debug_command()).map(drop)
+    });
     report.step("c: the examples and test programs", || all_tests().map(drop));
     report.step("c: without std nothing can panic", nothing_panics);
     report.step("c: the program that makes hostile calls", hostile::build);
@@ -95,7 +102,8 @@ fn install_libraries(profile: Profile) -> Result<()> {
 
 /// Compiles the programs that are missing, and returns their tests.
 fn all_tests() -> Result<Vec<Test>> {
-    Ok(behaviour::on_every_store()?.into_iter().chain(consumer_tests()?).collect())
+    let tests = behaviour::on_every_store()?.into_iter().chain(consumer_tests()?);
+    Ok(tests.chain(embedding::beside_the_command()?).collect())
 }
 
 /// Like [`all_tests`], for the examples and the client.

@@ -8,10 +8,13 @@ use super::{
     archive::{Archive, Name},
     compiler::Compiler,
     licences,
-    platform::{Platform, System},
+    platform::{Platform, System, X86_64_GLIBC},
 };
 use crate::{
-    c::install::{CLIENT, Library, SANS_IO},
+    c::{
+        install::{CLIENT, Library, SANS_IO},
+        wasm,
+    },
     shell::run,
 };
 
@@ -29,6 +32,17 @@ pub(super) fn build(platform: Platform) -> Result<()> {
         add_binaries(&mut archive, library, &compiler, platform.system)?;
     }
     licences::add(&mut archive, "share/doc/tenure-c", CLIENT.package, platform)?;
+    archive.finish()
+}
+
+/// Builds the archive of the sans-IO library as a WebAssembly module.
+pub(super) fn build_wasm() -> Result<()> {
+    let name = Name(format!("tenure-c-{}-{}", env!("CARGO_PKG_VERSION"), wasm::TARGET));
+    let (module, mut archive) = (wasm::build()?, Archive::create(name)?);
+    archive.file("lib/tenure.wasm", &module)?;
+    archive.file("include/tenure.h", &SANS_IO.header())?;
+    // The module's dependencies are among those of a native build.
+    licences::add(&mut archive, "share/doc/tenure-c", SANS_IO.package, X86_64_GLIBC)?;
     archive.finish()
 }
 

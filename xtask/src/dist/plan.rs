@@ -10,7 +10,7 @@ use super::{
     folders, packages,
     platform::{Platform, System, X86_64_GLIBC},
 };
-use crate::setup;
+use crate::{c::wasm, setup};
 
 /// One build, and the files that it makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,7 @@ enum Product {
     Command(Platform),
     Wheel(Platform),
     CLibraries(Platform),
+    CWasm,
     Sdist,
     Crates,
     Npm,
@@ -46,12 +47,16 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
 
 fn products(targets: &[&str]) -> Result<Vec<Product>> {
     if targets.is_empty() {
-        let portable = [Product::Sdist, Product::Crates, Product::Npm];
+        let portable = [Product::CWasm, Product::Sdist, Product::Crates, Product::Npm];
         return Ok(products_of(X86_64_GLIBC).into_iter().chain(portable).collect());
     }
     let mut products = Vec::new();
-    for target in targets {
-        for product in products_of(Platform::named(target)?) {
+    for &target in targets {
+        let wanted = match target {
+            wasm::TARGET => vec![Product::CWasm],
+            _ => products_of(Platform::named(target)?),
+        };
+        for product in wanted {
             if !products.contains(&product) {
                 products.push(product);
             }
@@ -72,7 +77,7 @@ impl Product {
     fn platform(&self) -> Option<Platform> {
         match *self {
             Self::Command(it) | Self::Wheel(it) | Self::CLibraries(it) => Some(it),
-            Self::Sdist | Self::Crates | Self::Npm => None,
+            Self::CWasm | Self::Sdist | Self::Crates | Self::Npm => None,
         }
     }
 
@@ -81,6 +86,7 @@ impl Product {
             Self::Command(platform) => command::build(platform),
             Self::Wheel(platform) => packages::wheel(platform),
             Self::CLibraries(platform) => c_libraries::build(platform),
+            Self::CWasm => c_libraries::build_wasm(),
             Self::Sdist => packages::sdist(),
             Self::Crates => packages::crates(),
             Self::Npm => packages::npm(),

@@ -95,7 +95,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["etcd"],
             &[System(system::CURL), System(system::OPENSSL_COMMAND), Server(conda::KUBERNETES)],
         )?,
-        "c" => all(&["redis", "postgres", "mysql", "etcd"], &[System(C_TOOLS)])?,
+        "c" => all(&["python", "mysql", "etcd"], &[System(C_TOOLS), CrossTargets])?,
         "python" => {
             all(&["redis", "postgres"], &[System(system::OPENSSL_COMMAND), System(PYTHON), Python])?
         }

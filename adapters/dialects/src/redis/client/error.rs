@@ -106,7 +106,7 @@ pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
         && let Some(found) = position(start, rest).and_then(|at| rest.get_mut(at..))
     {
         let same = found.iter().zip(password).take_while(|(a, b)| a == b).count();
-        let (secret, after) = found.split_at_mut(same);
+        let (secret, after) = found.split_at_mut_checked(same).unwrap_or_default();
         secret.fill(b'*');
         rest = after;
     }

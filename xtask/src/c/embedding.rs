@@ -1,0 +1,93 @@
+//! The example drivers beside `tenure run`, with a login, a database, a prefix and clock tokens.
+
+use std::{
+    fs,
+    io::{BufRead as _, BufReader},
+    path::PathBuf,
+    process::{Child, Command, Stdio},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use tenure_servers::redis;
+
+use super::{
+    parallel::{Test, test},
+    toolchain::{C, SANITISED, compiled, folder, pkg_config},
+    wasm,
+};
+use crate::{
+    setup,
+    shell::{self, command, root, target},
+};
+
+pub(super) fn beside_the_command() -> Result<[Test; 2]> {
+    let options = (r#""", 0, "", 0, 0, "", 0, 0"#, r#""app", 3, "secret", 6, 2, "shop:", 5, 1"#);
+    let source = edited("driver.c", &[options])?;
+    let (flags, library) = ([&C[..], &SANITISED].concat(), pkg_config(&["--libs", "tenure"])?);
+    let c = command(compiled("gcc", &flags, &source.to_string_lossy(), &library)?);
+
+    let options = r#"put(b"app", BUFFER + 100), put(b"secret", BUFFER + 200), put(b"shop:", BUFFER + 300), 2"#;
+    let edits = [("(0, 0), (0, 0), (0, 0), 0", options), ("*prefix, 0", "*prefix, 1")];
+    let mut host = command(setup::python()?);
+    host.arg(edited("driver.py", &edits)?).arg(wasm::path());
+
+    Ok([("the C driver", c), ("the WebAssembly host", host)].map(|(name, driver)| {
+        test(format!("{name} and the command exclude each other"), move || exclude(&driver))
+    }))
+}
+
+/// Returns a copy of an example with each first text replaced by the second.
+fn edited(name: &str, edits: &[(&str, &str)]) -> Result<PathBuf> {
+    let copy = folder().join(name);
+    if !copy.exists() {
+        let mut text = fs::read_to_string(root().join("examples/embedding").join(name))?;
+        for (old, new) in edits {
+            ensure!(text.contains(old), "{name} lacks {old}");
+            text = text.replace(old, new);
+        }
+        fs::write(&copy, text)?;
+    }
+    Ok(copy)
+}
+
+fn exclude(driver: &Command) -> Result<()> {
+    let server = redis::start(&[])?;
+    redis::cli(&server, &["ACL", "SETUSER", "app", "on", ">secret", "~shop:*", "&*", "+@all"])?;
+    redis::cli(&server, &["ACL", "SETUSER", "default", "-@scripting"])?;
+    let (port, state) = (server.port().to_string(), tempfile::tempdir()?);
+    let run = |script: &str| {
+        let mut run = command(target().join("debug/tenure"));
+        run.env("TENURE_STORE", format!("redis://app:secret@127.0.0.1:{port}/2?prefix=shop:"));
+        run.env("XDG_STATE_HOME", state.path())
+            .args(["run", "-q", "-n", "--ttl=1h", "job", "-c", script]);
+        run.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
+    };
+    let mut holder = run("echo held; cat")?;
+    ensure!(lines(&mut holder)?.next().is_some(), "the command got no lock");
+    redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
+    let mut driver = shell::under("timeout", &["120"], driver)
+        .args([&port, "12000", "1", "job"])
+        .stdout(Stdio::piped())
+        .spawn()?;
+
+    // The script that acquires reads the time left only if the lock is busy.
+    tenure_servers::until("the driver finds the lock busy", || {
+        Ok(redis::cli(&server, &["INFO", "commandstats"])?.contains("cmdstat_pttl"))
+    })?;
+    ensure!(redis::cli(&server, &["-n", "2", "GET", "shop:__tenure:1:token"])? == "1");
+    ensure!(holder.wait()?.success(), "the command lost its lock");
+    let mut output = lines(&mut driver)?;
+    let first = output.next().context("the driver got no lock")?;
+    let token: u64 = first.trim_start_matches("step job ").parse()?;
+    ensure!(token > 10_u64.pow(15), "{token} is not a clock token");
+    ensure!(run("true")?.wait()?.code() == Some(75), "the command ran beside the driver");
+
+    redis::cli(&server, &["FLUSHALL"])?;
+    ensure!(output.last() == Some(format!("stop job {token}")), "the driver did not stop");
+    ensure!(driver.wait()?.code() == Some(1), "the driver did not fail after its loss");
+    Ok(())
+}
+
+fn lines(child: &mut Child) -> Result<impl Iterator<Item = String> + use<>> {
+    Ok(BufReader::new(child.stdout.take().context("no output")?).lines().map_while(Result::ok))
+}
