@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+mod tap;
+
 use std::{
     fmt,
     future::pending,
@@ -20,6 +22,8 @@ use tokio::{
     },
     sync::{Notify, mpsc, watch},
 };
+
+pub use self::tap::Tap;
 
 /// Carries bytes between clients and a server, and counts how often the client spoke and then was
 /// answered. It lives as long as the runtime that it was made in.
@@ -46,6 +50,7 @@ struct Wire {
     answered: Notify,
     hung_up: Notify,
     interceptor: watch::Sender<Option<Interceptor>>,
+    taps: watch::Sender<Option<mpsc::UnboundedSender<Tap>>>,
 }
 
 type Intercept = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
@@ -139,6 +144,16 @@ impl Proxy {
         });
     }
 
+    /// Returns a [`Tap`] for each connection that is made from now on. The caller delivers their replies,
+    /// so [`hold`](Self::hold), [`intercept`](Self::intercept), [`answered`](Self::answered) and
+    /// [`round_trips`](Self::round_trips) do not work for them.
+    #[must_use]
+    pub fn tap(&self) -> mpsc::UnboundedReceiver<Tap> {
+        let (sender, taps) = mpsc::unbounded_channel();
+        self.wire.taps.send_replace(Some(sender));
+        taps
+    }
+
     /// Closes every connection.
     pub fn cut(&self) {
         self.wire.cut.send_modify(|cuts| *cuts += 1);
@@ -184,8 +199,15 @@ async fn carry(client: TcpStream, server: TcpStream, wire: &Wire) {
     let (from_server, to_server) = server.into_split();
     let mut cut = wire.cut.subscribe();
     let (reply, replies) = mpsc::unbounded_channel();
-    let mut requests = pin!(requests(from_client, to_server, wire, reply));
-    let answers = answers(from_server, to_client, wire, cut.clone(), replies);
+    let (copies, diversion) = wire.taps.borrow().as_ref().map(tap::open).unzip();
+    let mut requests = pin!(requests(from_client, to_server, wire, reply, copies));
+    let cuts = cut.clone();
+    let answers = async move {
+        match diversion {
+            Some(diversion) => diversion.carry(from_server, to_client).await,
+            None => answers(from_server, to_client, wire, cuts, replies).await,
+        }
+    };
     tokio::select! {
         _ = cut.changed() => return,
         () = &mut requests => {}
@@ -200,6 +222,7 @@ async fn requests(
     mut server: OwnedWriteHalf,
     wire: &Wire,
     replies: mpsc::UnboundedSender<Vec<u8>>,
+    copies: Option<mpsc::UnboundedSender<Vec<u8>>>,
 ) {
     let (mut buffer, mut intercepted) = ([0; 16 * 1024], false);
     while let Ok(length @ 1..) = client.read(&mut buffer).await {
@@ -207,6 +230,9 @@ async fn requests(
             wire.round_trips.fetch_add(1, Ordering::SeqCst);
         }
         wire.heard.notify_waiters();
+        if let Some(copies) = &copies {
+            let _ = copies.send(buffer[..length].to_vec());
+        }
         let reply = wire.interceptor.borrow().as_ref().and_then(|it| it.0(&buffer[..length]));
         intercepted |= reply.is_some_and(|reply| replies.send(reply).is_ok());
         let lost = intercepted || wire.swallow.load(Ordering::SeqCst);
