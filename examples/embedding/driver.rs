@@ -39,7 +39,7 @@ fn run(server: SocketAddr, ttl: u64, steps: u64, name: &str) -> Result<(), Box<d
             Action::Close => socket = None,
             Action::Warning(concern) => eprintln!("warning: {}", concern.text()),
             Action::Error(error) => eprintln!("{error}"),
-            Action::Event(Event::Acquired { token: new, .. }) => (token, left) = (new.get(), ttl / 5),
+            Action::Event(Event::Acquired { token: it, .. }) => (token, left) = (it.get(), ttl / 5),
             Action::Event(end @ (Event::Stopping { .. } | Event::Lost { .. })) => {
                 println!("stop {name} {token}");
                 (left, result) = (0, Err(format!("{name}: {end:?}").into()));
@@ -48,7 +48,6 @@ fn run(server: SocketAddr, ttl: u64, steps: u64, name: &str) -> Result<(), Box<d
             Action::Event(end @ Event::Denied { .. }) => result = Err(format!("{end:?}").into()),
             Action::Event(Event::Closed) => return result,
             Action::Event(_) => {}
-            Action::Wait(_) if left == 0 && lock.held(now()).is_some() => lock.release(now()),
             Action::Wait(until) => {
                 // The work. Each step checks the lease with a fresh reading of the clock.
                 for _ in (0..steps.min(left)).take_while(|_| !lock.should_stop(now())) {
@@ -56,8 +55,11 @@ fn run(server: SocketAddr, ttl: u64, steps: u64, name: &str) -> Result<(), Box<d
                     sleep(Duration::from_millis(10));
                     left -= 1;
                 }
+                if left == 0 && lock.held(now()).is_some() {
+                    lock.release(now());
+                }
                 let longest = Duration::from_millis(if token == 0 { 1_000 } else { 1 });
-                let wait = until.map_or(longest, |until| until.saturating_since(now()).min(longest));
+                let wait = until.map_or(longest, |at| at.saturating_since(now()).min(longest));
                 let Some(socket) = &mut socket else {
                     sleep(wait);
                     continue;

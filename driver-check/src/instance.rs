@@ -1,0 +1,90 @@
+//! One process of the program, with its own proxy.
+
+use std::{ffi::OsString, io};
+
+use tenure_proxy::{Proxy, Tap};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+use crate::{
+    event::{Event, Millis, ProcessId},
+    link::Link,
+    process::Process,
+};
+
+pub(crate) struct Instance {
+    pub(crate) id: ProcessId,
+    pub(crate) process: Process,
+    pub(crate) proxy: Proxy,
+    pub(crate) links: Vec<Link>,
+    /// Whether replies to lock requests are held back.
+    pub(crate) withhold: bool,
+    pub(crate) exited: Option<Millis>,
+    taps: UnboundedReceiver<Tap>,
+    connections: usize,
+    /// Everything that it printed before this time has been read.
+    read_until: Millis,
+}
+
+impl Instance {
+    /// Runs `program` with the proxy's port and `args`.
+    pub(crate) fn start(
+        id: ProcessId,
+        proxy: Proxy,
+        program: &[OsString],
+        args: &str,
+    ) -> io::Result<Self> {
+        let args = format!("{} {args}", proxy.port());
+        Ok(Self {
+            id,
+            taps: proxy.tap(),
+            process: Process::start(
+                program.iter().cloned().chain(args.split(' ').map(Into::into)),
+            )?,
+            proxy,
+            links: Vec::new(),
+            withhold: false,
+            exited: None,
+            connections: 0,
+            read_until: 0,
+        })
+    }
+
+    pub(crate) const fn is_starting(&self) -> bool {
+        self.connections == 0 && self.exited.is_none()
+    }
+
+    /// Closes its connections, and lets new ones work.
+    pub(crate) fn cut(&mut self) {
+        self.proxy.cut();
+        self.proxy.swallow(false);
+        self.links.clear();
+    }
+
+    /// Returns what it has done since the last call. The proxy must not have run since `now`.
+    pub(crate) fn poll(&mut self, now: Millis) -> io::Result<Vec<Event>> {
+        if self.exited.is_some() {
+            return Ok(Vec::new());
+        }
+        // The status comes first, so that no output is missed.
+        let status = self.process.status()?;
+        let (lines, is_all) = self.process.stdout.read()?;
+        let mut events: Vec<_> =
+            lines.into_iter().map(|line| Event::of_line(line, self.read_until)).collect();
+        events.extend(self.process.stderr.read()?.0.into_iter().map(Event::Output));
+        while let Ok(tap) = self.taps.try_recv() {
+            self.connections += 1;
+            self.links.push(Link::new(self.connections, tap));
+            events.push(Event::Connected(self.connections));
+        }
+        self.links.retain_mut(|link| {
+            let is_open = link.poll(now, self.withhold, &mut events);
+            events.extend((!is_open).then_some(Event::Disconnected(link.number)));
+            is_open
+        });
+        if is_all {
+            (self.read_until, self.exited) = (now, status.is_some().then_some(now));
+            events.extend(status.map(Event::Exited));
+        }
+        Ok(events)
+    }
+}

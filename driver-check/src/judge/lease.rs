@@ -1,0 +1,84 @@
+//! One grant, and the rules for the steps that are taken with its token.
+
+use crate::{
+    event::{Millis, ProcessId},
+    failure::{Mistake, Outcome},
+};
+
+/// A step blocks for 10 ms, but a coarse timer can end it early.
+const SHORTEST_STEP: Millis = 7;
+
+/// How long a wrapper may take to relay a line.
+const RELAY: Millis = 100;
+
+/// A read with this many more steps than there was time for shows a buffer.
+const BUFFERED_STEPS: u64 = 100;
+
+#[derive(Default)]
+pub(crate) struct Lease {
+    pub(crate) process: ProcessId,
+    pub(crate) name: String,
+    pub(crate) token: u64,
+    pub(super) nonce: String,
+    /// The program learned of the grant no earlier.
+    pub(crate) granted: Millis,
+    /// A correct driver's deadline is no later, given the replies that it has got.
+    pub(crate) expires: Millis,
+    pub(crate) released: Option<Millis>,
+    pub(crate) steps: u64,
+    pub(crate) is_stopped: bool,
+    pub(crate) has_exited: bool,
+    pub(super) timing: Timing,
+}
+
+#[derive(Default)]
+pub(super) struct Timing {
+    steps_after_stop: u64,
+    /// When the excused late step was read.
+    excused: Option<Millis>,
+    /// The `not_before` of the last read, and the number of steps in it.
+    last_read: (Millis, u64),
+}
+
+impl Lease {
+    pub(super) fn end(&self) -> Millis {
+        self.released.map_or(self.expires, |released| released.min(self.expires))
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        format!("process {}, with token {} of lock {},", self.process, self.token, self.name)
+    }
+
+    /// Counts a step that was printed between `not_before` and `now`.
+    pub(super) fn count_step(&mut self, not_before: Millis, now: Millis) -> Outcome {
+        let Timing { steps_after_stop, last_read, .. } = &mut self.timing;
+        self.steps += 1;
+        *steps_after_stop += u64::from(self.is_stopped);
+        *last_read = (not_before, if last_read.0 == not_before { last_read.1 + 1 } else { 1 });
+        let (mistake, text) = if self.granted > self.expires {
+            (Mistake::KeptConnection, "worked on a grant that had expired before it arrived")
+        } else if *steps_after_stop > 1 {
+            // One thread can print the stop between another's check and its step.
+            (Mistake::IgnoredStop, "kept working after it printed `stop`")
+        } else if last_read.1 > BUFFERED_STEPS + (now - not_before) / SHORTEST_STEP {
+            (Mistake::Buffering, "printed over a hundred steps at once")
+        } else if !self.steps_fit_before(now) {
+            (Mistake::Contract, "did not block for 10 ms in each step")
+        } else {
+            return Ok(());
+        };
+        mistake.found(format!("{} {text}", self.describe()))
+    }
+
+    /// Returns whether the step just counted began after the lease's end. The first late step does not
+    /// show that, because a process can be paused between its check and its output.
+    pub(super) fn is_overrun(&mut self, not_before: Millis, now: Millis) -> bool {
+        let is_late = not_before > self.end() + RELAY;
+        (is_late && not_before > *self.timing.excused.get_or_insert(now))
+            || !self.steps_fit_before(self.end())
+    }
+
+    const fn steps_fit_before(&self, time: Millis) -> bool {
+        self.granted + self.steps * SHORTEST_STEP <= time + RELAY
+    }
+}

@@ -1,0 +1,207 @@
+//! The safety rules. They depend only on the events, and hold in every scenario.
+
+mod lease;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+
+pub(crate) use self::lease::Lease;
+use crate::{
+    event::{Event, Millis, ProcessId, Request, Verb},
+    failure::{Mistake, Outcome},
+};
+
+pub(crate) struct Judge {
+    ttl: Millis,
+    /// The likely reason in this scenario for work after an expiry.
+    suspect: Mistake,
+    /// The process and the lock that first used each nonce.
+    nonces: HashMap<String, (ProcessId, String)>,
+    pub(crate) leases: Vec<Lease>,
+    /// The last request of each process.
+    pub(crate) last_requests: HashMap<ProcessId, Request>,
+}
+
+impl Judge {
+    pub(crate) fn new(ttl: Millis, suspect: Mistake) -> Self {
+        Self {
+            ttl,
+            suspect,
+            nonces: HashMap::new(),
+            leases: Vec::new(),
+            last_requests: HashMap::new(),
+        }
+    }
+
+    /// Returns how many steps the contract asks for under each lock.
+    pub(crate) const fn work(&self) -> u64 {
+        self.ttl / 5
+    }
+
+    /// Returns whether the process has taken all steps for this lock, give or take one. It may have
+    /// begun them under an earlier lease.
+    pub(crate) fn is_complete(&self, lease: &Lease) -> bool {
+        let same =
+            self.leases.iter().filter(|it| it.process == lease.process && it.name == lease.name);
+        same.map(|it| it.steps).sum::<u64>() + 1 >= self.work()
+    }
+
+    /// Returns whether work has begun under the lease, and has not been seen to end.
+    pub(crate) fn is_working(&self, lease: &Lease) -> bool {
+        lease.steps > 0 && !lease.is_stopped && !lease.has_exited && !self.is_complete(lease)
+    }
+
+    /// Judges an event that was observed no later than `now`. A reply is delivered after `now`.
+    pub(crate) fn observe(&mut self, now: Millis, process: ProcessId, event: Event) -> Outcome {
+        match event {
+            Event::Step { name, token, not_before } => match self.find(process, &name, token) {
+                Some(lease) => self.step(lease, not_before, now)?,
+                None => self.step_without_grant(process, &name, token)?,
+            },
+            Event::Stop { name, token } => {
+                if let Some(lease) = self.find(process, &name, token) {
+                    self.leases[lease].is_stopped = true;
+                }
+            }
+            Event::Sent { request, .. } => self.sent(process, request)?,
+            Event::Replied { request, reply, .. } => self.replied(now, process, request, &reply),
+            Event::Malformed(line) => Mistake::Contract.found(format!(
+                "process {process} printed `{line}` instead of `step NAME TOKEN`"
+            ))?,
+            Event::Desynchronised(number) => Mistake::KeptConnection.found(format!(
+                "process {process} treated connection #{number} as new, and took each reply on it \
+                 for that of a later command"
+            ))?,
+            Event::Exited(_) => self.exited(process)?,
+            Event::Output(_) | Event::Connected(_) | Event::Disconnected(_) => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) fn missing_stop(&self, lease: &Lease) -> Outcome {
+        let (who, steps, work) = (lease.describe(), lease.steps, self.work());
+        Mistake::IgnoredStop.found(format!(
+            "missing stop: {who} took {steps} of {work} steps and printed no `stop`"
+        ))
+    }
+
+    fn find(&self, process: ProcessId, name: &str, token: u64) -> Option<usize> {
+        self.leases
+            .iter()
+            .position(|it| (it.process, &*it.name, it.token) == (process, name, token))
+    }
+
+    fn step(&mut self, index: usize, not_before: Millis, now: Millis) -> Outcome {
+        self.leases[index].count_step(not_before, now)?;
+        let is_overrun = self.leases[index].is_overrun(not_before, now);
+        let lease = &self.leases[index];
+        if lease.steps > 2 * self.work() {
+            return Mistake::Contract.found(format!(
+                "{} did not end its work after {} steps",
+                lease.describe(),
+                self.work()
+            ));
+        }
+        if !is_overrun {
+            return Ok(());
+        }
+        // A lock also sends a release by itself, when its deadline has passed.
+        let (mistake, ending) = match lease.released {
+            Some(at) if at + self.ttl / 4 < lease.expires => {
+                (Mistake::EarlyRelease, "was released")
+            }
+            _ => (self.suspect, "ended"),
+        };
+        let next = self.leases.iter().find(|it| it.name == lease.name && it.token > lease.token);
+        let next = next.map_or_else(
+            || "any other process could have had the lock".into(),
+            |next| format!("process {} got the lock at {} ms", next.process, next.granted),
+        );
+        let (who, end) = (lease.describe(), lease.end());
+        mistake.found(format!(
+            "overlap: {who} kept working after its lease {ending} at {end} ms;\n{next}"
+        ))
+    }
+
+    fn step_without_grant(&self, process: ProcessId, name: &str, token: u64) -> Outcome {
+        let step = format!("process {process} printed `step {name} {token}`");
+        let Some(owner) = self.leases.iter().find(|it| it.token == token) else {
+            return Mistake::NoGrant.found(format!("{step}, but got no such grant from Redis"));
+        };
+        let is_mixed_up = owner.process == process && self.suspect == Mistake::KeptConnection;
+        let mistake = if is_mixed_up { self.suspect } else { Mistake::NoGrant };
+        mistake.found(format!(
+            "repeated token: {step}, but that token was granted to process {} for lock {}",
+            owner.process, owner.name
+        ))
+    }
+
+    fn sent(&mut self, process: ProcessId, request: Request) -> Outcome {
+        let Request { verb, name, nonce, ttl, seen } = &request;
+        if let Some(ttl) = ttl.filter(|ttl| *ttl != self.ttl) {
+            let is_scaled = ttl <= self.ttl / 1_000 || ttl >= self.ttl * 1_000;
+            let mistake = if is_scaled { Mistake::Units } else { Mistake::Contract };
+            return mistake.found(format!(
+                "process {process} asked Redis for a TTL of {ttl} ms instead of {} ms",
+                self.ttl
+            ));
+        }
+        let (first, lock) =
+            self.nonces.entry(nonce.clone()).or_insert_with(|| (process, name.clone()));
+        if *verb == Verb::Acquire && (*first, &*lock) != (process, name) {
+            return Mistake::FixedEntropy.found(format!(
+                "repeated nonce: process {first} (lock {lock}) and process {process} (lock {name}) \
+                 both sent {nonce}"
+            ));
+        }
+        if (*verb, self.suspect) == (Verb::Renew, Mistake::KeptConnection)
+            && self.lease_of(&request).is_none()
+        {
+            return self.suspect.found(format!(
+                "process {process} renewed lock {name}, but its acquire had not been granted"
+            ));
+        }
+        if let (Verb::Release, Some(lease)) = (verb, self.lease_of(&request)) {
+            lease.released.get_or_insert(*seen);
+        }
+        self.last_requests.insert(process, request);
+        Ok(())
+    }
+
+    fn replied(&mut self, now: Millis, process: ProcessId, request: Request, reply: &str) {
+        let expires = request.seen + self.ttl;
+        if let ("renewed", Some(lease)) = (reply, self.lease_of(&request)) {
+            lease.expires = lease.expires.max(expires);
+        } else if let Some(Ok(token)) = reply.strip_prefix("granted ").map(str::parse)
+            && self.find(process, &request.name, token).is_none()
+        {
+            let (Request { name, nonce, .. }, granted) = (request, now);
+            self.leases.push(Lease {
+                process,
+                name,
+                token,
+                nonce,
+                granted,
+                expires,
+                ..Lease::default()
+            });
+        }
+    }
+
+    fn lease_of(&mut self, request: &Request) -> Option<&mut Lease> {
+        self.leases.iter_mut().rfind(|it| it.nonce == request.nonce && it.name == request.name)
+    }
+
+    /// A stop or a denial of one lock lets a process exit while it works under another.
+    fn exited(&mut self, process: ProcessId) -> Outcome {
+        let own = || self.leases.iter().filter(|it| it.process == process);
+        if let Some(lease) = own().find(|it| self.is_working(it))
+            && self.nonces.values().all(|(user, name)| *user != process || *name == lease.name)
+        {
+            return self.missing_stop(lease);
+        }
+        self.leases.iter_mut().for_each(|it| it.has_exited |= it.process == process);
+        Ok(())
+    }
+}

@@ -1,0 +1,133 @@
+//! Recognises Tenure's commands and their replies in Redis traffic.
+
+use tenure_dialects::redis::{
+    is_reserved,
+    resp::{self, Value},
+    settings::QUERIES,
+};
+
+use crate::event::{Millis, Request, Verb, escaped};
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    /// One request for a lock, or a batch of renewals.
+    Script(Vec<Request>),
+    /// The query of the self-check with this index.
+    SelfCheck(usize),
+    Subscription,
+    Other,
+}
+
+impl Command {
+    /// Removes the first command from `input`, if it is complete.
+    pub(crate) fn take(input: &mut Vec<u8>, now: Millis) -> Option<Self> {
+        // Redis does not reply to an empty line.
+        input.drain(..input.len() - input.trim_ascii_start().len());
+        let (words, length): (Vec<_>, _) = if input.starts_with(b"*") {
+            let (Value::Array(items), length) = resp::decode(input).ok()?? else { return None };
+            (items.iter().filter_map(|word| word.as_text()).collect(), length)
+        } else {
+            let length = input.iter().position(|byte| *byte == b'\n')?;
+            (input[..length].trim_ascii().split(|byte| *byte == b' ').collect(), length)
+        };
+        let command = Self::parse(&words, now).unwrap_or(Self::Other);
+        input.drain(..length);
+        Some(command)
+    }
+
+    fn parse(words: &[&[u8]], seen: Millis) -> Option<Self> {
+        if words.first()?.to_ascii_lowercase().ends_with(b"subscribe") {
+            return Some(Self::Subscription);
+        }
+        let is_sent = |args: &[&str]| args.iter().map(|it| it.as_bytes()).eq(words.iter().copied());
+        if let Some(index) = QUERIES.iter().position(|query| is_sent(query.args())) {
+            return Some(Self::SelfCheck(index));
+        }
+        let [_, _, count, rest @ ..] = words else { return None };
+        let (keys, args) = rest.split_at_checked(escaped(count).parse().ok()?)?;
+        let ttl = |args: &[&[u8]]| escaped(args.get(1)?).parse().ok();
+        let request = |verb, key: &[u8], args: &[&[u8]]| {
+            let nonce = escaped(args.first().filter(|nonce| nonce.len() == 32)?);
+            Some(Request { verb, name: escaped(key), nonce, ttl: ttl(args), seen })
+        };
+        // A script is recognised by its arguments, because its text differs between versions and targets.
+        let requests = match (keys, ttl(args)) {
+            ([key, counter], Some(_)) if is_reserved(counter) => {
+                vec![request(Verb::Acquire, key, args)?]
+            }
+            ([key], None) => vec![request(Verb::Release, key, args)?],
+            (_, Some(_)) if args.len() == 2 * keys.len() => {
+                let pairs = keys.iter().zip(args.chunks(2));
+                pairs.map(|(key, args)| request(Verb::Renew, key, args)).collect::<Option<_>>()?
+            }
+            _ => return None,
+        };
+        Some(Self::Script(requests))
+    }
+
+    pub(crate) fn requests(&self) -> &[Request] {
+        match self {
+            Self::Script(requests) => requests,
+            Self::SelfCheck(_) | Self::Subscription | Self::Other => &[],
+        }
+    }
+
+    /// Returns whether `value` is its reply, and not a message of a subscription.
+    pub(crate) fn is_answered_by(&self, value: Value<'_>) -> bool {
+        let (Value::Array(items) | Value::Push(items)) = value else { return true };
+        let kind = items.iter().next().and_then(|it| it.as_text()).unwrap_or_default();
+        if kind.ends_with(b"subscribe") {
+            return *self == Self::Subscription;
+        }
+        matches!(value, Value::Array(_)) && !kind.ends_with(b"message")
+    }
+}
+
+/// Returns what a script's reply says to its request number `index`.
+pub(crate) fn reply(value: Value<'_>, index: usize) -> String {
+    if let Value::Error(text) = value {
+        return escaped(text.split(|byte| *byte == b' ').next().unwrap_or(text));
+    }
+    let text = value.as_text().unwrap_or(b"an unknown reply");
+    // A batch of renewals gets a letter for each: kept, gone or failed.
+    match text.get(index).filter(|_| text.iter().all(|letter| b"kgf".contains(letter))) {
+        Some(b'k') => "renewed".into(),
+        Some(_) => "not renewed".into(),
+        None => escaped(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn inline_and_batched_commands_are_read_from_single_bytes() {
+        let [one, two] = ["1", "2"].map(|digit| digit.repeat(32));
+        let words = ["EVALSHA", "hash", "2", "a", "b", &one, "10", &two, "20"];
+        let bytes = [b"INFO\r\n\r\n", resp::encode(words.iter(), &mut [0; 200]).unwrap()].concat();
+        let (mut input, mut commands) = (Vec::new(), Vec::new());
+        for byte in bytes {
+            input.push(byte);
+            commands.extend(Command::take(&mut input, 0));
+        }
+        let [Command::SelfCheck(0), batch] = &*commands else { panic!("{commands:?}") };
+        let second = &batch.requests()[1];
+        assert_eq!((&*second.name, &*second.nonce, second.ttl), ("b", &*two, Some(20)));
+        assert_eq!([0, 1].map(|at| reply(Value::Text(b"gk"), at)), ["not renewed", "renewed"]);
+    }
+
+    #[test]
+    fn published_messages_answer_no_command() {
+        for (bytes, expected) in [
+            (">1\r\n+message\r\n", [false, false]),
+            ("*1\r\n+message\r\n", [false, false]),
+            (">1\r\n+subscribe\r\n", [true, false]),
+            ("-NOAUTH\r\n", [true, true]),
+        ] {
+            let (value, _) = resp::decode(bytes.as_bytes()).unwrap().unwrap();
+            let commands = [Command::Subscription, Command::Other];
+            assert_eq!(commands.map(|it| it.is_answered_by(value)), expected, "{bytes}");
+        }
+    }
+}

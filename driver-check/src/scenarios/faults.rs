@@ -1,0 +1,96 @@
+//! The scenarios in which the server, the network or the holder fails.
+
+use super::phases::{HOLDER, WAITER, end_of_work, new_work, recovery, start_holder};
+use crate::{event::Millis, failure::Outcome, world::World};
+
+/// There is no waiter, because the holder cannot know of the loss before its next renewal.
+pub(super) fn deleted_key(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 1, 1)?;
+    world.redis("DEL a")?;
+    end_of_work(world, lease)?;
+    recovery(world, HOLDER, lease)
+}
+
+pub(super) fn silence(world: &mut World<'_>, steps: u64) -> Outcome {
+    let lease = start_holder(world, 2, steps)?;
+    drop_requests(world, HOLDER);
+    end_of_work(world, lease)?;
+    cut(world, HOLDER);
+    recovery(world, HOLDER, lease)
+}
+
+pub(super) fn paused_holder(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 2, world.judge.work())?;
+    let time = world.ttl + world.random.u64(world.ttl / 4..world.ttl / 2);
+    pause(world, HOLDER, time)?;
+    end_of_work(world, lease)?;
+    recovery(world, HOLDER, lease)
+}
+
+pub(super) fn cut_connections(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 2, 2)?;
+    cut(world, HOLDER);
+    cut(world, WAITER);
+    end_of_work(world, lease)?;
+    recovery(world, WAITER, lease)
+}
+
+pub(super) fn flushed_scripts(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 2, 2)?;
+    world.run_for(world.ttl / 2)?;
+    world.redis("SCRIPT FLUSH")?;
+    end_of_work(world, lease)?;
+    recovery(world, WAITER, lease)
+}
+
+pub(super) fn refused_login(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 2, 2)?;
+    world.redis("CONFIG SET requirepass unknown-to-the-program")?;
+    cut(world, HOLDER);
+    cut(world, WAITER);
+    end_of_work(world, lease)?;
+    world.redis("CONFIG SET requirepass ''")?;
+    recovery(world, WAITER, lease)
+}
+
+pub(super) fn random(world: &mut World<'_>) -> Outcome {
+    let steps = world.random.u64(1..=10);
+    world.start(2, steps, "a b")?;
+    let lease = new_work(world)?;
+    for _ in 0..4 {
+        let (copy, time) = (world.random.usize(..2), world.random.u64(..world.ttl * 5 / 4));
+        match world.random.u8(..5) {
+            0 => cut(world, copy),
+            1 => world.redis("SCRIPT FLUSH")?,
+            2 => pause(world, copy, time)?,
+            3 => {
+                drop_requests(world, copy);
+                world.run_for(time)?;
+                cut(world, copy);
+            }
+            _ => {
+                world.act("delays the replies to", copy).withhold = true;
+                world.run_for(time)?;
+                world.act("delivers all replies to", copy).withhold = false;
+            }
+        }
+        world.run_for(world.ttl / 8)?;
+    }
+    end_of_work(world, lease)?;
+    recovery(world, 0, lease)
+}
+
+/// Only [`cut`] may end this, because TCP does not lose a part of a stream.
+fn drop_requests(world: &mut World<'_>, copy: usize) {
+    world.act("drops the requests of", copy).proxy.swallow(true);
+}
+
+fn cut(world: &mut World<'_>, copy: usize) {
+    world.act("cuts the connections of", copy).cut();
+}
+
+fn pause(world: &mut World<'_>, copy: usize, time: Millis) -> Outcome {
+    world.act("pauses", copy).process.pause(true)?;
+    world.run_for(time)?;
+    Ok(world.act("resumes", copy).process.pause(false)?)
+}

@@ -1,0 +1,57 @@
+//! The scenarios without faults.
+
+use super::phases::{end_of_work, new_work};
+use crate::{
+    failure::{Mistake, Outcome},
+    world::World,
+};
+
+/// How often the program may exit without a step.
+const STARTS: usize = 3;
+
+pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
+    world.start(1, 1, "a")?;
+    let first = |world: &World<'_>| world.judge.leases.iter().position(|lease| lease.steps > 0);
+    world.reaches(|world| first(world).is_some() || keeps_exiting(world))?;
+    let Some(lease) = first(world) else {
+        return if !world.judge.leases.is_empty() {
+            Mistake::NoWork.found("the program was granted the lock, but printed no step")
+        } else {
+            Mistake::NoWork.found("the program did not acquire the lock, which was free")
+        };
+    };
+    end_of_work(world, lease)?;
+    if !world.judge.is_complete(&world.judge.leases[lease]) {
+        let who = world.judge.leases[lease].describe();
+        return Mistake::NoRenewal.found(format!("{who} stopped although there was no fault"));
+    }
+    let is_over = |world: &World<'_>| {
+        let lease = &world.judge.leases[lease];
+        lease.released.is_some() || lease.is_stopped || lease.has_exited
+    };
+    world.wait_for("the release", is_over)
+}
+
+pub(super) fn one_request(world: &mut World<'_>) -> Outcome {
+    world.start(1, 1, "a")?;
+    let is_over = |world: &World<'_>| keeps_exiting(world) || world.now() > 10_000;
+    world.reaches(|world| !world.judge.last_requests.is_empty() || is_over(world)).map(drop)
+}
+
+/// The copies start together, so generators that are seeded with the time repeat each other.
+pub(super) fn contention(world: &mut World<'_>) -> Outcome {
+    let steps = world.random.u64(2..=5);
+    world.start(3, steps, "a b")?;
+    let lease = new_work(world)?;
+    world.wait_for("each copy to ask for a lock", |it| it.judge.last_requests.len() >= 3)?;
+    end_of_work(world, lease)?;
+    world.wait_for("a lock to pass to its next holder", |world| {
+        let leases = &world.judge.leases;
+        leases[lease + 1..].iter().any(|next| next.name == leases[lease].name && next.steps > 0)
+    })?;
+    world.run_for(world.ttl / 10)
+}
+
+fn keeps_exiting(world: &World<'_>) -> bool {
+    world.started >= STARTS && world.copies.iter().all(|copy| copy.exited.is_some())
+}

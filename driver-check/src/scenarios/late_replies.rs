@@ -1,0 +1,69 @@
+//! The scenarios that deliver an old reply just after a new request.
+//!
+//! A driver that has closed the connection never gets that reply, and one that counts replies discards
+//! it. Any other takes it for the new request's, and works without a lease.
+
+use super::phases::{HOLDER, end_of_work, new_work, recovery, start_holder};
+use crate::{
+    event::{Request, Verb},
+    failure::Outcome,
+    world::World,
+};
+
+pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
+    let ttl = world.ttl;
+    world.start(1, 5, names)?;
+    world.act("delays the replies to", HOLDER).withhold = true;
+    world.wait_for("a request", |world| !world.judge.last_requests.is_empty())?;
+    let start = world.now();
+    // A program that leaves a connection open gets more attempts.
+    while world.now() < start + if has_old_reply(world) { 3 * ttl } else { ttl } {
+        tick_and_mislead(world, |old, new| {
+            let age = if old.name == new.name { ttl } else { ttl / 8 };
+            new.verb == Verb::Acquire && new.seen > old.seen + age
+        })?;
+    }
+    world.act("delivers all replies to", HOLDER).withhold = false;
+    if world.judge.leases.iter().all(|lease| lease.steps == 0) {
+        new_work(world)?;
+    }
+    world.run_for(ttl / 10)
+}
+
+pub(super) fn renewal(world: &mut World<'_>) -> Outcome {
+    let (lease, ttl) = (start_holder(world, 1, 5)?, world.ttl);
+    world.act("delays the replies to", HOLDER).withhold = true;
+    // One late reply moves a faulty driver's deadline by more than its grace period.
+    let is_misleading =
+        |old: &Request, new: &Request| new.verb == Verb::Renew && new.seen > old.seen + ttl / 4;
+    while world.now() < world.judge.leases[lease].expires
+        && world.judge.is_working(&world.judge.leases[lease])
+        && !tick_and_mislead(world, is_misleading)?
+    {}
+    end_of_work(world, lease)?;
+    world.act("delivers all replies to", HOLDER).withhold = false;
+    recovery(world, HOLDER, lease)
+}
+
+fn has_old_reply(world: &World<'_>) -> bool {
+    let mut withheld = world.copies[HOLDER].links.iter().filter_map(|link| link.withheld());
+    withheld.any(|request| request.seen + world.ttl / 2 < world.now())
+}
+
+/// Runs a tick. If that brings a new request, it delivers the reply to an old one for which
+/// `is_misleading(old, new)` holds. Returns whether it did.
+fn tick_and_mislead(
+    world: &mut World<'_>,
+    is_misleading: impl Fn(&Request, &Request) -> bool,
+) -> Outcome<bool> {
+    let before = world.now();
+    world.tick()?;
+    let copy = &world.copies[HOLDER];
+    let new = world.judge.last_requests.get(&copy.id).filter(|new| new.seen > before);
+    let mut pairs = copy.links.iter().map(|link| link.withheld().zip(new));
+    let link = pairs.position(|pair| pair.is_some_and(|(old, new)| is_misleading(old, new)));
+    if let Some(link) = link {
+        world.act("delivers one late reply to", HOLDER).links[link].deliver_one();
+    }
+    Ok(link.is_some())
+}

@@ -1,0 +1,116 @@
+//! Runs the scenarios, and reports the first in their list that fails.
+
+use std::{
+    ffi::OsString,
+    io::{self, Write as _},
+    sync::{
+        atomic::{AtomicUsize, Ordering::SeqCst},
+        mpsc,
+    },
+    thread,
+};
+
+use crate::{
+    event::Millis,
+    failure::{Failure, Mistake},
+    history::History,
+    scenarios::{FIRST, OTHERS, Scenario, TTL_PROBE},
+    world::{Settings, World},
+};
+
+const SHORTEST_TTL: Millis = 2_000;
+const LONGEST_TTL: Millis = 8_000;
+
+/// How many scenarios run at once.
+const LANES: usize = 4;
+
+struct Finding {
+    scenario: &'static str,
+    mistake: Mistake,
+    observation: String,
+    history: History,
+}
+
+pub(crate) fn passes(program: &[OsString], seed: u64) -> io::Result<bool> {
+    let (mut out, count) = (io::stdout(), OTHERS.len() + 1);
+    writeln!(out, "Running {count} scenarios with --seed {seed}")?;
+    let mut settings = Settings { program, seed, ttl: SHORTEST_TTL };
+    let finding = match first(&mut settings)? {
+        None => others(settings)?,
+        finding => finding,
+    };
+    let Some(Finding { scenario, mistake, observation, history }) = finding else {
+        return writeln!(out, "\nPassed all {count} scenarios.").map(|()| true);
+    };
+    writeln!(out, "FAILED  {scenario}\n\n{history}")?;
+    writeln!(out, "The scenario `{scenario}` failed with --seed {seed}:\n{observation}.")?;
+    writeln!(out, "\nLikely mistake: {}", mistake.advice()).map(|()| false)
+}
+
+/// Runs the first scenario, and raises the TTL until the program can keep a lease on this machine.
+fn first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
+    while let Some(finding) = run(&FIRST, *settings, &|| false)? {
+        if finding.mistake == Mistake::NoWork {
+            // A TTL in the wrong unit is too short to be accepted, so only a long one shows it.
+            let long = Settings { ttl: settings.ttl * 1_000, ..*settings };
+            let probe = run(&TTL_PROBE, long, &|| false)?;
+            return Ok(probe.filter(|it| it.mistake == Mistake::Units).or(Some(finding)));
+        }
+        if finding.mistake != Mistake::NoRenewal || settings.ttl >= LONGEST_TTL {
+            return Ok(Some(finding));
+        }
+        settings.ttl *= 2;
+        writeln!(io::stdout(), "The program lost its lease. Trying a TTL of {} ms.", settings.ttl)?;
+    }
+    writeln!(io::stdout(), "ok      {}", FIRST.name).map(|()| None)
+}
+
+fn others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
+    let (next, first_failed) = (&AtomicUsize::new(0), &AtomicUsize::new(OTHERS.len()));
+    let mut random = fastrand::Rng::with_seed(settings.seed);
+    let seeds = OTHERS.map(|_| random.u64(..));
+    thread::scope(|scope| {
+        let (senders, results): (Vec<_>, Vec<_>) = OTHERS.iter().map(|_| mpsc::channel()).unzip();
+        for senders in vec![senders; LANES] {
+            scope.spawn(move || {
+                while let index = next.fetch_add(1, SeqCst)
+                    && index < first_failed.load(SeqCst)
+                {
+                    let settings = Settings { seed: seeds[index], ..settings };
+                    let result =
+                        run(&OTHERS[index], settings, &|| first_failed.load(SeqCst) < index);
+                    if !matches!(result, Ok(None)) {
+                        first_failed.fetch_min(index, SeqCst);
+                    }
+                    let _already_reported = senders[index].send(result);
+                }
+            });
+        }
+        for (scenario, result) in OTHERS.iter().zip(results) {
+            match result.recv().map_err(io::Error::other)?? {
+                None => writeln!(io::stdout(), "ok      {}", scenario.name)?,
+                finding => return Ok(finding),
+            }
+        }
+        Ok(None)
+    })
+}
+
+fn run(
+    scenario: &Scenario,
+    settings: Settings<'_>,
+    is_cancelled: &dyn Fn() -> bool,
+) -> io::Result<Option<Finding>> {
+    let mut world = World::new(settings, scenario.suspect, is_cancelled)?;
+    match (scenario.run)(&mut world) {
+        Ok(()) => Ok(None),
+        Err(Failure::Cancelled) => Err(io::ErrorKind::Interrupted.into()),
+        Err(Failure::Check(error)) => Err(error),
+        Err(Failure::Program(mistake, observation)) => Ok(Some(Finding {
+            scenario: scenario.name,
+            mistake,
+            observation,
+            history: world.history,
+        })),
+    }
+}
