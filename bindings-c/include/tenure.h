@@ -812,7 +812,7 @@ tenure_result tenure_redis_lock_init(tenure_redis_lock *lock,
 
 // Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
 // TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
-// TENURE_NEVER.
+// TENURE_NEVER. Returns TENURE_ERROR_UNSUPPORTED until TENURE_ACTION_FINISHED has ended the last acquire.
 tenure_result tenure_redis_lock_acquire(tenure_redis_lock *lock,
                                         uint64_t now,
                                         const uint8_t *entropy,

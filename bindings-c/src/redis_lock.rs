@@ -126,7 +126,7 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
 
 /// Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
 /// TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
-/// TENURE_NEVER.
+/// TENURE_NEVER. Returns TENURE_ERROR_UNSUPPORTED until TENURE_ACTION_FINISHED has ended the last acquire.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_lock_acquire(
     lock: *mut tenure_redis_lock,
@@ -296,8 +296,8 @@ fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_act
 
 /// Writes as much of `text` as leaves room for a NUL, and returns that length.
 fn print(text: &dyn fmt::Display, buffer: &mut [u8]) -> u64 {
-    let capacity = buffer.len() - 1;
-    let mut rest = Text(&mut buffer[..capacity]);
+    let [space @ .., _] = buffer else { return 0 };
+    let (capacity, mut rest) = (space.len(), Text(space));
     let _may_be_cut = write!(rest, "{text}");
     (capacity - rest.0.len()) as u64
 }

@@ -110,7 +110,7 @@ fn text(result: u32) -> &'static CStr {
             c"two renewal attempts and the grace do not fit: ask for a longer term, a shorter grace or a shorter attempt timeout",
         ),
         (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: check its length, its reserved words and any prefix"),
-        (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not know this: see waiting and assurance"),
+        (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not support this: check waiting and assurance, and that the last acquire has finished"),
         (TENURE_ERROR_NODES, c"a quorum has 3, 5, 7 or 9 nodes"),
         (
             TENURE_ERROR_MALFORMED,

@@ -338,6 +338,71 @@ fn a_connect_that_is_slower_than_a_request_succeeds_and_a_silent_handshake_ends(
 }
 
 #[test]
+fn every_round_trip_that_fits_a_request_gets_the_lock() {
+    for round_trip in (10..1_990).step_by(10) {
+        let mut host = Host::new("job", Options::new());
+        host.connect();
+        while !host.log.contains("Acquired") {
+            while host.sent.is_empty() {
+                host.wake();
+            }
+            let arrival = host.now.checked_add(Duration::from_millis(round_trip)).unwrap();
+            while host.alarm.unwrap() < arrival {
+                host.wake();
+            }
+            host.now = arrival;
+            host.drain();
+            assert!(!host.log.contains("close"), "{round_trip} ms: {}", host.log);
+            host.answer("", &bulk(if host.sent.len() > 100 { "granted 7" } else { SAFE }));
+        }
+    }
+}
+
+#[test]
+fn a_loss_that_a_renewal_reveals_after_the_release_is_reported() {
+    let mut host = Host::holding();
+    host.wake();
+    host.lock.release(host.now);
+    host.answer("EVALSHA", &bulk("gone"));
+    while !host.log.contains("Closed") {
+        host.wake();
+    }
+    assert!(host.log.contains("Lost { reason: Gone }"), "{}", host.log);
+}
+
+#[test]
+fn a_cancelled_acquire_is_not_sent_and_the_next_must_wait_for_its_end() {
+    let mut host = Host::new("job", Options::new());
+    host.lock.release(host.now);
+    assert_eq!(host.lock.acquire(host.now, [2; 16], Wait::Once), Err(UsageError::Busy));
+    host.connect();
+    host.expect(&["Cancelled", "Closed"]);
+    host.check(SAFE);
+    assert!(host.sent.is_empty());
+    assert_eq!(host.lock.acquire(host.now, [2; 16], Wait::Once), Ok(()));
+}
+
+#[test]
+fn a_refusal_that_comes_unasked_keeps_its_text() {
+    for text in ["DENIED protected mode", "ERR anything"] {
+        let mut host = Host::new("job", Options::new());
+        host.lock.connected(host.now, host.socket);
+        host.lock.received(host.now, host.socket, format!("-{text}\r\n").as_bytes());
+        host.drain();
+        assert!(host.log.contains(&format!("{text}\nclose")), "{}", host.log);
+    }
+}
+
+#[test]
+fn the_mask_does_not_reveal_a_password_that_is_in_a_fixed_text() {
+    let text = "WRONGPASS invalid username-password pair or user is disabled.";
+    let mut host = Host::new("job", Options::new().login("", "password"));
+    host.connect();
+    host.answer("AUTH", &format!("-{text}\r\n"));
+    assert!(host.log.contains(text), "{}", host.log);
+}
+
+#[test]
 fn a_request_that_failed_as_not_sent_is_never_sent() {
     let mut connection = Connection::<&str>::new(Options::new());
     let (op, nonce) =

@@ -29,7 +29,7 @@ const LONGEST_CONNECT: Duration = Duration::from_secs(30);
 ///
 /// It connects when it has a request. The connect and the handshake continue after that request has
 /// failed. Each of their steps gets as long as a request, and a connect that timed out gets twice as
-/// long the next time, up to 30 s.
+/// long the next time, up to 30 s. A host that blocks while it connects gets only the request's time.
 pub struct Connection<T> {
     options: Options<T>,
     buffer: [u8; BUFFER],
@@ -40,6 +40,7 @@ pub struct Connection<T> {
     handshake: Handshake,
     /// When the connect or the handshake's command times out.
     step_deadline: Instant,
+    step_start: Instant,
     /// The longest timeout of any request so far. That of one request can be cut short by a deadline.
     step_timeout: Duration,
     connect_timeout: Duration,
@@ -73,6 +74,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             number: 0,
             socket: Socket::Closed,
             step_deadline: Instant::NEVER,
+            step_start: Instant::ZERO,
             step_timeout: Duration::ZERO,
             connect_timeout: Duration::ZERO,
             request: None,
@@ -118,7 +120,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
     pub fn connected(&mut self, now: Instant, connection: u32) {
         self.advance(now);
         if connection == self.number && matches!(self.socket, Socket::Connecting) {
-            self.connect_timeout = Duration::ZERO;
+            self.connect_timeout = self.twice_the_step().min(LONGEST_CONNECT);
             self.socket = Socket::Writing(0);
             self.step_deadline = Instant::NEVER;
         }
@@ -130,6 +132,15 @@ impl<T: AsRef<[u8]>> Connection<T> {
         self.advance(now);
         while let ([byte, rest @ ..], true) = (bytes, self.is_current(connection)) {
             bytes = rest;
+            // A server in protected mode, or with too many clients, refuses a new socket unasked.
+            if *byte == b'-'
+                && matches!(self.socket, Socket::Writing(_))
+                && !self.handshake.is_done()
+            {
+                self.handshake.expect_refusal();
+                self.socket = Socket::Reading(self.handshake.reader());
+                self.start_step(self.step_timeout);
+            }
             let Socket::Reading(reader) = &mut self.socket else {
                 return self.fail(Error::Garbled, 0);
             };
@@ -191,8 +202,20 @@ impl<T: AsRef<[u8]>> Connection<T> {
         }
         // A request that still has time waits for the next socket.
         if has_passed(self.step_deadline) {
-            self.connect_timeout = self.connect_timeout.saturating_mul(2).min(LONGEST_CONNECT);
+            if is_connecting {
+                self.connect_timeout = self.connect_timeout.saturating_mul(2).min(LONGEST_CONNECT);
+            }
             self.abandon();
+        }
+    }
+
+    /// Fails an acquire or a renewal that has not been sent.
+    pub(super) fn withdraw(&mut self) {
+        if self
+            .request
+            .is_some_and(|it| !it.is_sent && !matches!(it.kind, RequestKind::Release { .. }))
+        {
+            self.finish(Err(Failure::NotSent));
         }
     }
 
@@ -228,7 +251,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
                 (self.socket, self.number) = (Socket::Connecting, self.number.wrapping_add(1));
                 self.handshake = Handshake::new(&self.options);
                 self.connect_timeout = self.connect_timeout.max(self.step_timeout);
-                self.step_deadline = self.after(self.connect_timeout);
+                self.start_step(self.connect_timeout);
                 return Action::Connect { connection: self.number, by: request.deadline() };
             }
             (Socket::Writing(from), _) => {
@@ -249,7 +272,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             request.is_sent = true;
             request.encode(self.options.namespace(), from, &mut self.buffer)?
         } else {
-            self.step_deadline = self.after(self.step_timeout);
+            self.start_step(self.step_timeout);
             self.handshake.encode(&self.options, from, self.buffer.split_at_mut(REPLY_SPACE).0)
         };
         let sent = from.saturating_add(length);
@@ -271,6 +294,10 @@ impl<T: AsRef<[u8]>> Connection<T> {
             let settings = self.handshake.settings;
             if self.handshake.is_done() && self.accepted.is_none_or(|(old, _)| old != settings) {
                 self.accepted = Some((settings, 0));
+            }
+            let two_round_trips = self.twice_the_step();
+            if let Some(request) = self.request.as_mut().filter(|_| self.handshake.is_done()) {
+                request.reserve(two_round_trips);
             }
         } else if let Some(reply) =
             self.request.as_mut().ok_or(Error::Garbled)?.read(piece, text)?
@@ -335,8 +362,13 @@ impl<T: AsRef<[u8]>> Connection<T> {
         self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
     }
 
-    fn after(&self, timeout: Duration) -> Instant {
-        self.now.checked_add(timeout).unwrap_or(Instant::NEVER)
+    fn start_step(&mut self, timeout: Duration) {
+        self.step_start = self.now;
+        self.step_deadline = self.now.checked_add(timeout).unwrap_or(Instant::NEVER);
+    }
+
+    const fn twice_the_step(&self) -> Duration {
+        self.now.saturating_since(self.step_start).saturating_mul(2)
     }
 }
 

@@ -71,7 +71,7 @@ pub enum UsageError {
     Config(ConfigError),
     /// The entropy is all zeros, so it was probably never filled.
     ZeroEntropy,
-    /// The outcome of the previous request has not been polled yet.
+    /// The outcome of a connection's request, or the end of a lock's acquire, has not been polled yet.
     Busy,
     /// The request is not an acquire, a renewal or a release, or its TTL is under 1 ms.
     Unsupported,
@@ -86,7 +86,7 @@ impl fmt::Display for UsageError {
             Self::ReservedName => return Trouble::ReservedName.fmt(f),
             Self::Config(error) => return error.fmt(f),
             Self::ZeroEntropy => "the entropy is all zeros: fill it with random bytes",
-            Self::Busy => "the connection already has a request: wait for its outcome",
+            Self::Busy => "the previous request or acquire has not ended: poll until it has",
             Self::Unsupported => "the connection serves only leases that have a TTL and poll",
         })
     }
@@ -101,7 +101,9 @@ pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
     let text = text.get_mut(..end).unwrap_or_default();
     // A repeated password may be cut short, so its start is enough.
     let start = password.get(..8).unwrap_or(password);
-    let mut rest = &mut *text;
+    // In a text that everybody knows, a mask would reveal the password.
+    let known = b"WRONGPASS invalid username-password pair or user is disabled.";
+    let mut rest = if known.starts_with(text) { &mut [] } else { &mut *text };
     while !start.is_empty()
         && let Some(found) = position(start, rest).and_then(|at| rest.get_mut(at..))
     {

@@ -41,6 +41,11 @@ impl Handshake {
         self.step == Step::Done
     }
 
+    /// Makes the next error end the handshake, whatever it says, as one in reply to a login does.
+    pub(super) const fn expect_refusal(&mut self) {
+        self.step = Step::Login;
+    }
+
     /// Writes the current command from the offset `from`. Returns the length of that part, and of
     /// the whole command.
     pub(super) fn encode(

@@ -2,7 +2,7 @@ use core::fmt;
 
 use tenure_core::{
     Assurance, Basis, Event, Failure, Held, Input, Instant, Lease, LeaseConfigBuilder, LossReason,
-    Output, Wait, Waiting,
+    Output, Reply, RequestKind, Wait, Waiting,
 };
 
 use super::{
@@ -21,6 +21,11 @@ pub struct Lock<T> {
     name: T,
     lease: Lease,
     connection: Connection<T>,
+    /// Whether an acquire has begun whose `Closed` has not been polled.
+    is_active: bool,
+    is_renewing: bool,
+    /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
+    is_gone: bool,
 }
 
 impl<T: AsRef<[u8]>> Lock<T> {
@@ -38,14 +43,16 @@ impl<T: AsRef<[u8]>> Lock<T> {
         check_name(name.as_ref(), options.namespace())?;
         let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
         let lease = Lease::new(config.build().map_err(UsageError::Config)?, 1);
-        Ok(Self { name, lease, connection: Connection::new(options) })
+        let connection = Connection::new(options);
+        Ok(Self { name, lease, connection, is_active: false, is_renewing: false, is_gone: false })
     }
 
     /// Starts to acquire the lock. `entropy` must be random bytes that no other call on any host gets.
     ///
     /// # Errors
     ///
-    /// [`UsageError::ZeroEntropy`]. Every other failure is an [`Event::Denied`].
+    /// [`UsageError::ZeroEntropy`], and [`UsageError::Busy`] until the [`Event::Closed`] of the previous
+    /// acquire. Every other failure is an [`Event::Denied`].
     pub fn acquire(
         &mut self,
         now: Instant,
@@ -55,6 +62,10 @@ impl<T: AsRef<[u8]>> Lock<T> {
         if entropy == [0; 16] {
             return Err(UsageError::ZeroEntropy);
         }
+        if self.is_active {
+            return Err(UsageError::Busy);
+        }
+        (self.is_active, self.is_renewing, self.is_gone) = (true, false, false);
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -62,6 +73,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// Releases the lock, or stops waiting for it. Poll until [`Event::Closed`] to complete that. It
     /// does nothing if the lease has already ended.
     pub fn release(&mut self, now: Instant) {
+        self.connection.withdraw();
+        self.advance(now);
         self.lease.handle(now, Input::Release);
     }
 
@@ -105,12 +118,16 @@ impl<T: AsRef<[u8]>> Lock<T> {
             }
             match self.poll_lease() {
                 Output::Event { event: Event::Released { .. }, .. }
-                    if self.lease.release_found_gone() =>
+                    if self.is_gone || self.lease.release_found_gone() =>
                 {
                     return Action::Event(Event::Lost { reason: LossReason::Gone });
                 }
-                Output::Event { event, .. } => return Action::Event(event),
+                Output::Event { event, .. } => {
+                    self.is_active &= event != Event::Closed;
+                    return Action::Event(event);
+                }
                 Output::Request { op, kind, respond_by } => {
+                    self.is_renewing = matches!(kind, RequestKind::Renew { .. });
                     let name = self.name.as_ref();
                     if self.connection.request(now, name, op, kind, respond_by).is_err() {
                         self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
@@ -125,6 +142,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
     fn advance(&mut self, now: Instant) {
         self.connection.advance(now);
         let input = self.connection.take_outcome().map_or(Input::Tick, |outcome| outcome.input);
+        self.is_gone |=
+            self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. });
         self.lease.handle(now, input);
     }
 

@@ -1,5 +1,7 @@
 //! A lease's request on a connection.
 
+use core::time::Duration;
+
 use tenure_core::{Failure, Instant, OpId, Reply, RequestKind};
 
 use super::{
@@ -20,7 +22,7 @@ pub(super) const LONGEST_NAME: usize = 192;
 #[derive(Clone, Copy)]
 pub(super) struct Request {
     pub(super) op: OpId,
-    kind: RequestKind,
+    pub(super) kind: RequestKind,
     /// Where the name starts in the buffer.
     name_start: usize,
     send_by: Instant,
@@ -61,6 +63,13 @@ impl Request {
     /// Returns when the request is abandoned.
     pub(super) const fn deadline(&self) -> Instant {
         if self.is_sent { self.respond_by } else { self.send_by }
+    }
+
+    /// Gives up sending it unless `time` remains for the reply. A timeout would cost the socket.
+    pub(super) fn reserve(&mut self, time: Duration) {
+        let time = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        let latest = self.respond_by.as_micros().saturating_sub(time);
+        self.send_by = self.send_by.min(Instant::from_micros(latest));
     }
 
     /// Returns what it means for the lease if the request is abandoned.
