@@ -33,7 +33,7 @@ fn a_missing_server_is_an_error() -> Result<()> {
 
 #[test]
 fn a_program_that_takes_no_lock_fails() -> Result<()> {
-    assert_ends(&mut check(&["--seed=1", "--", "true"]), 1, "did not acquire the lock")?;
+    assert_ends(&mut check(&["--seed=1", "--", "true"]), 1, "did not connect")?;
     assert_ends(&mut check(&["--", "sh", "-c", "echo step $3 1"]), 1, "no such grant")
 }
 

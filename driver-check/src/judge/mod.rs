@@ -18,6 +18,8 @@ pub(crate) struct Judge {
     suspect: Mistake,
     /// The process and the lock that first used each nonce.
     nonces: HashMap<String, (ProcessId, String)>,
+    /// Whether any process has connected to Redis.
+    pub(crate) has_connected: bool,
     pub(crate) leases: Vec<Lease>,
     /// The last request of each process.
     pub(crate) last_requests: HashMap<ProcessId, Request>,
@@ -29,6 +31,7 @@ impl Judge {
             ttl,
             suspect,
             nonces: HashMap::new(),
+            has_connected: false,
             leases: Vec::new(),
             last_requests: HashMap::new(),
         }
@@ -74,7 +77,8 @@ impl Judge {
                  for that of a later command"
             ))?,
             Event::Exited(_) => self.exited(process)?,
-            Event::Output(_) | Event::Connected(_) | Event::Disconnected(_) => {}
+            Event::Connected(_) => self.has_connected = true,
+            Event::Output(_) | Event::Disconnected(_) => {}
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use crate::{
     world::World,
 };
 
-/// How often the program may exit without a step.
+/// How often the program may exit without connecting.
 const STARTS: usize = 3;
 
 pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
@@ -16,6 +16,8 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
     let Some(lease) = first(world) else {
         return if !world.judge.leases.is_empty() {
             Mistake::NoWork.found("the program was granted the lock, but printed no step")
+        } else if !world.judge.has_connected {
+            Mistake::NoWork.found("the program did not connect to Redis")
         } else {
             Mistake::NoWork.found("the program did not acquire the lock, which was free")
         };
@@ -53,5 +55,7 @@ pub(super) fn contention(world: &mut World<'_>) -> Outcome {
 }
 
 fn keeps_exiting(world: &World<'_>) -> bool {
-    world.started >= STARTS && world.copies.iter().all(|copy| copy.exited.is_some())
+    !world.judge.has_connected
+        && world.started >= STARTS
+        && world.copies.iter().all(|copy| copy.exited.is_some())
 }

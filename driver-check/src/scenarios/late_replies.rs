@@ -33,13 +33,16 @@ pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
 pub(super) fn renewal(world: &mut World<'_>) -> Outcome {
     let (lease, ttl) = (start_holder(world, 1, 5)?, world.ttl);
     world.act("delays the replies to", HOLDER).withhold = true;
-    // One late reply moves a faulty driver's deadline by more than its grace period.
+    // Three late replies put a faulty driver's deadline two thirds of a TTL after the true one.
+    let mut delivered = 0;
     let is_misleading =
         |old: &Request, new: &Request| new.verb == Verb::Renew && new.seen > old.seen + ttl / 4;
     while world.now() < world.judge.leases[lease].expires
         && world.judge.is_working(&world.judge.leases[lease])
-        && !tick_and_mislead(world, is_misleading)?
-    {}
+        && delivered < 3
+    {
+        delivered += u32::from(tick_and_mislead(world, is_misleading)?);
+    }
     end_of_work(world, lease)?;
     world.act("delivers all replies to", HOLDER).withhold = false;
     recovery(world, HOLDER, lease)

@@ -23,5 +23,6 @@ async function work(name, lease) {
   }
 }
 
-await Promise.all(process.argv.slice(5).map((name) => locks.request(name, (lease) => work(name, lease))));
+const run = (name) => locks.request(name, (lease) => work(name, lease)).catch(console.error);
+await Promise.all(process.argv.slice(5).map(run));
 await locks.close();
