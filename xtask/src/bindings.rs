@@ -1,9 +1,9 @@
-//! The suites that need a build of their own: the bindings, and the command as macOS gets it.
+//! The suites that need a build of their own: the bindings, the drivers, and the command as on macOS.
 
 use anyhow::{Context as _, Result};
 
 use crate::{
-    c,
+    c, drivers,
     jobs::Queues,
     languages::{dotnet, go},
     portable_command, python,
@@ -28,6 +28,7 @@ pub(crate) const ALL: &[Binding] = &[
     Binding { name: "portable", build: portable_command::build, tests: portable_command::tests },
     Binding { name: "dotnet", build: dotnet::build, tests: dotnet::tests },
     Binding { name: "go", build: go::build, tests: go::tests },
+    Binding { name: "drivers", build: drivers::build, tests: drivers::tests },
 ];
 
 pub(crate) fn find(name: &str) -> Result<&'static Binding> {

@@ -15,6 +15,7 @@ mod crowd;
 mod determinism;
 mod dist;
 mod docs;
+mod drivers;
 mod elections;
 mod examples;
 mod failover;
@@ -70,7 +71,8 @@ Test tiers
                           run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, command,
-                          compat, package, wheel, forks, examples, c, dotnet, go, dist, portability
+                          compat, package, wheel, forks, examples, c, dotnet, go, drivers, dist,
+                          portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
@@ -80,9 +82,10 @@ Test tiers
 Single steps
   check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
                           sets, and --quick compiles nothing
-  build BINDING           compile and lint c, dotnet, go, portable, python or wasm
+  build BINDING           compile and lint c, dotnet, drivers, go, portable, python or wasm
   programs BINDING [--exact NAME]
                           test the programs that `build` has made for c, dotnet or go
+  programs drivers        run tenure-driver-check on the example drivers and five planted mistakes
   api                     compare the public Rust API with that of each release
   behaviour [--store NAME]
                           the behaviour suite on every store, on one, or on a current server
@@ -153,6 +156,7 @@ fn main() -> ExitCode {
         ["build", name] => bindings::find(name).and_then(|binding| report::of(binding.build)),
         ["programs", "c", args @ ..] => c::test_programs(args),
         ["programs", "dotnet", args @ ..] => languages::dotnet::test_example(args),
+        ["programs", "drivers"] => drivers::test_programs(),
         ["programs", "go", args @ ..] => languages::go::test_example(args),
         ["long", parts @ ..] => suites::long(parts),
         ["soak"] => suites::soak(),

@@ -76,7 +76,7 @@ fn from_packages() -> Result<()> {
     for package in all()? {
         let (name, folder) = (&package.name, unpack(&package, outside)?);
         patches += &format!("{name} = {{ path = '{}' }}\n", folder.display());
-        if name != "tenure-cli" {
+        if !matches!(&**name, "tenure-cli" | "tenure-driver-check") {
             everything += &format!("{name} = '={}'\n", package.version);
         }
     }
@@ -85,6 +85,8 @@ fn from_packages() -> Result<()> {
     fs::write(outside.join(".cargo/config.toml"), patches)?;
     let version = env!("CARGO_PKG_VERSION");
     installed_command_runs(outside, &["--path", &format!("tenure-cli-{version}")])?;
+    let check = format!("--path=tenure-driver-check-{version}");
+    run(cargo_in(outside).args(["install", "--quiet", "--debug", "--root=installed", &check]))?;
     library_takes_a_lock(outside, &format!("tenure = '={version}'"))?;
     // Compiling each crate shows that its package has every file that it includes.
     run(cargo_in(&new_crate(outside, "everything", &everything)?).args(["check", "--quiet"]))?;

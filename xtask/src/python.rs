@@ -66,10 +66,16 @@ pub(crate) fn install_steps(report: &mut Report) {
     });
 }
 
+/// Builds the package, and returns the command that runs `script` with it.
+pub(crate) fn program(script: &Path) -> Result<Command> {
+    let mut python = command(setup::python()?);
+    python.arg(script).env("PYTHONPATH", debug_package()?);
+    Ok(python)
+}
+
 /// Writes the package's public names and signatures into the file `listing`.
 pub(crate) fn record(listing: &Path) -> Result<()> {
-    let mut python = command(setup::python()?);
-    python.arg(source().join("tests/test_released.py")).env("PYTHONPATH", debug_package()?);
+    let mut python = program(&source().join("tests/test_released.py"))?;
     Ok(fs::write(listing, shell::output(&mut python)?)?)
 }
 

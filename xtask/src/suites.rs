@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, bindings, c, chaos, check, ci, compat,
     cross::{self, Compiler},
-    crowd, determinism, dist, elections, examples, failover, firmware, fuzz, interop,
+    crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz, interop,
     languages::{dotnet, go},
     model, ordinary_user, package, portability, python, readme,
     report::{self, Report},
@@ -152,7 +152,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 24] = [
+const LONG: [(&str, Steps); 25] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -184,6 +184,7 @@ const LONG: [(&str, Steps); 24] = [
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| dotnet::install_step(report)),
     ("go", |report, _| go::install_step(report)),
+    ("drivers", |report, _| drivers::long_steps(report)),
     ("dist", |report, _| dist::steps(report)),
     ("portability", |report, _| {
         portability::steps(report);

@@ -89,6 +89,16 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     Ok(())
 }
 
+/// Builds the package, and returns the command that runs `script` where it is installed.
+pub(crate) fn program(script: &Path) -> Result<Command> {
+    package()?;
+    // Node resolves imports from the script's folder.
+    let (mut node, copy) = (command("node"), folder().join("tests/node_modules/.program.mjs"));
+    fs::copy(script, &copy)?;
+    node.arg(copy);
+    Ok(node)
+}
+
 /// Writes the package's exports and types into `listings`.
 pub(crate) fn record(listings: &Path) -> Result<()> {
     package()?;

@@ -58,8 +58,9 @@ fn document() -> Result<Crates> {
 /// Reads the rustdoc JSON of every published library.
 fn read(folder: &Path) -> Result<Crates> {
     let mut crates = Crates::new();
-    // The command has no library, and the C client's interface is its pinned header.
-    let has_rust_api = |name: &str| !matches!(name, "tenure-cli" | "tenure-c-client");
+    // The commands have no library, and the C client's interface is its pinned header.
+    let has_rust_api =
+        |name: &str| !matches!(name, "tenure-cli" | "tenure-driver-check" | "tenure-c-client");
     for package in package::published()?.iter().filter(|package| has_rust_api(&package.name)) {
         let name = package.name.replace('-', "_");
         let file = folder.join(&name).with_extension("json");

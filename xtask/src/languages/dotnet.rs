@@ -42,6 +42,13 @@ pub(crate) fn test_example(args: &[&str]) -> Result<()> {
     c::test_example(".NET", built("Hold")?, args)
 }
 
+/// Builds the project `name` in `folder`, and returns the command that runs it.
+pub(crate) fn program(folder: &Path, name: &str) -> Result<Command> {
+    PLACE.prepare()?;
+    run(&mut of_project("build", folder)?)?;
+    built(name)
+}
+
 /// Writes both packages to `target/nuget`. The `options` are those of `cargo xtask c install`.
 pub(crate) fn pack(options: &[&str]) -> Result<()> {
     pack_into(&target().join("nuget"), options)
@@ -112,8 +119,12 @@ fn runtimes(options: &[&str]) -> Result<PathBuf> {
 }
 
 fn of_the_solution(subcommand: &str) -> Result<Command> {
+    of_project(subcommand, Path::new(SOURCE))
+}
+
+fn of_project(subcommand: &str, folder: &Path) -> Result<Command> {
     let mut dotnet = dotnet()?;
-    dotnet.args([subcommand, SOURCE, "--disable-build-servers", "--artifacts-path"]);
+    dotnet.arg(subcommand).arg(folder).args(["--disable-build-servers", "--artifacts-path"]);
     dotnet.arg(PLACE.path("artifacts"));
     Ok(dotnet)
 }

@@ -58,6 +58,14 @@ pub(crate) fn test_example(args: &[&str]) -> Result<()> {
     c::test_example("Go", PLACE.command(PLACE.path("hold")), args)
 }
 
+/// Vets and builds a file that imports the module, and returns the command that runs it.
+pub(crate) fn program(source: &Path) -> Result<Command> {
+    PLACE.prepare()?;
+    run(tool("go")?.args(["vet", "-race"]).arg(source))?;
+    run(tool("go")?.args(["build", "-race", "-o"]).arg(PLACE.path("program")).arg(source))?;
+    Ok(PLACE.command(PLACE.path("program")))
+}
+
 /// Follows the README in a new module outside the checkout.
 pub(crate) fn install_step(report: &mut Report) {
     report.step("go: the README's example in a new module", || {

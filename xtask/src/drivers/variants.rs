@@ -1,0 +1,128 @@
+//! The drivers in C, and the text substitutions that plant mistakes in them.
+
+use std::{fs, path::PathBuf};
+
+use anyhow::{Result, ensure};
+
+use crate::shell::{command, root, run, target};
+
+const EXAMPLE: &str = "examples/embedding/driver.c";
+const ON_LEASES: &str = "tests/drivers/lease_driver.c";
+
+/// Text of the source, and its replacement.
+type Edit = (&'static str, &'static str);
+
+pub(super) struct Variant {
+    pub(super) name: &'static str,
+    source: &'static str,
+    edits: &'static [Edit],
+    /// The mistake that the check must name, or `None` if it must pass.
+    pub(super) mistake: Option<&'static str>,
+}
+
+const CLOCK: Option<&str> = Some("a cached clock");
+const UNITS: Option<&str> = Some("milliseconds for microseconds");
+const ENTROPY: Option<&str> = Some("fixed entropy");
+const KEPT: Option<&str> = Some("a kept connection after a timeout");
+const STOP: Option<&str> = Some("an ignored stop");
+const HANG: Option<&str> = Some("the program hangs or does not recover");
+
+const GET_ENTROPY: &str = "if (getentropy(entropy, sizeof entropy) != 0)";
+const MILLISECONDS: Edit =
+    ("1000000 + (uint64_t)time.tv_nsec / 1000", "1000 + time.tv_nsec / 1000000");
+const NO_CHECK: Edit = (" && !tenure_redis_lock_should_stop(&lock, now())", "");
+const NO_STOP: Edit = ("action == TENURE_ACTION_STOPPING || action == TENURE_ACTION_LOST", "0");
+const NO_CLOSE: Edit = ("if (timed_out) return disconnect(),", "if (timed_out) return");
+const IN_TURN: Edit =
+    ("run(argv + 4, argc - 4)", "for (int i = 4; i < argc; i++) run(argv + i, 1)");
+
+#[rustfmt::skip]
+pub(super) const IN_CI: &[Variant] = &[
+    variant("the C example", EXAMPLE, None, &[]),
+    variant("no close after a timeout", ON_LEASES, KEPT, &[NO_CLOSE]),
+    variant("one clock reading for all steps", EXAMPLE, CLOCK, &[
+        ("if (left > 0) until = 0;", "if (left > 0) until = 0; uint64_t cached = now();"),
+        ("should_stop(&lock, now())", "should_stop(&lock, cached)"),
+    ]),
+    variant("no stop and no check", EXAMPLE, STOP, &[NO_STOP, NO_CHECK]),
+    variant("constant entropy", EXAMPLE, ENTROPY, &[(GET_ENTROPY, "if (!memset(entropy, 7, 16))")]),
+    variant("a clock in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS]),
+];
+
+#[rustfmt::skip]
+pub(super) const OTHERS: &[Variant] = &[
+    variant("a shared connection", ON_LEASES, None, &[]),
+    variant("a slow start", ON_LEASES, None, &[IN_TURN, ("port = atoi", "sleep(3), port = atoi")]),
+    variant("no close, with the names in turn", ON_LEASES, KEPT, &[NO_CLOSE, IN_TURN]),
+    variant("no close after a renewal", ON_LEASES, KEPT, &[
+        ("if (timed_out)", "if (timed_out && request.kind == TENURE_REQUEST_RENEW) return input; if (timed_out)"),
+    ]),
+    variant("CLOSE ignored", EXAMPLE, KEPT, &[
+        ("action == TENURE_ACTION_CLOSE || ", ""),
+        ("if (action == TENURE_ACTION_CONNECT) {",
+         "if (action == TENURE_ACTION_CONNECT && sock.fd >= 0) {
+              tenure_redis_lock_connected(&lock, now(), number = value);
+          } else if (action == TENURE_ACTION_CONNECT) {"),
+        ("<= 0) tenure_redis_lock_closed(", "<= 0) close(sock.fd), sock.fd = -1, tenure_redis_lock_closed("),
+    ]),
+    variant("no check between steps", EXAMPLE, CLOCK, &[NO_CHECK]),
+    variant("no stop", EXAMPLE, STOP, &[NO_STOP]),
+    variant("work after the stop", ON_LEASES, STOP, &[("it->left = 0, input.kind = TENURE_INPUT_RELEASE;", "")]),
+    variant("Lost ignored", EXAMPLE, STOP, &[(" || action == TENURE_ACTION_LOST", "")]),
+    variant("an unseeded generator", EXAMPLE, ENTROPY, &[
+        (GET_ENTROPY, "for (int i = 0; i < 16; i++) entropy[i] = rand(); if (0)"),
+    ]),
+    variant("a generator seeded with the time", EXAMPLE, ENTROPY, &[
+        (GET_ENTROPY, "srand(time(0)); for (int i = 0; i < 16; i++) entropy[i] = rand(); if (0)"),
+    ]),
+    variant("a clock and a TTL in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS, ("ttl * 1000", "ttl")]),
+    variant("no second connection", EXAMPLE, HANG, &[("== TENURE_ACTION_CONNECT", "== TENURE_ACTION_CONNECT && !number")]),
+    variant("no flush", EXAMPLE, Some("buffered output"), &[("dprintf(1, \"step", "printf(\"step")]),
+];
+
+const fn variant(
+    name: &'static str,
+    source: &'static str,
+    mistake: Option<&'static str>,
+    edits: &'static [Edit],
+) -> Variant {
+    Variant { name, source, edits, mistake }
+}
+
+/// Where the programs are compiled, and the prefix of the C library that they use.
+pub(super) fn folder() -> PathBuf {
+    target().join("drivers")
+}
+
+impl Variant {
+    pub(super) fn program(&self) -> PathBuf {
+        folder().join(self.name.replace(' ', "-"))
+    }
+
+    pub(super) fn compile(&self) -> Result<()> {
+        let (source, lib) = (self.program().with_extension("c"), folder().join("lib"));
+        fs::write(&source, self.text()?)?;
+        let mut gcc = command("gcc");
+        if self.edits.is_empty() {
+            gcc.args(["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]);
+        }
+        gcc.arg(source).arg("-o").arg(self.program()).arg("-I").arg(folder().join("include"));
+        run(gcc.arg(format!("-Wl,-rpath,{}", lib.display())).arg("-L").arg(lib).arg("-ltenure"))
+    }
+
+    fn text(&self) -> Result<String> {
+        let Self { name, source, edits, .. } = self;
+        edits.iter().try_fold(fs::read_to_string(root().join(source))?, |text, (old, new)| {
+            ensure!(text.matches(old).count() == 1, "{name}: `{old}` must occur once in {source}");
+            Ok(text.replace(old, new))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_edits_of_the_long_suite_match_their_sources() -> anyhow::Result<()> {
+        super::OTHERS.iter().try_for_each(|variant| variant.text().map(drop))
+    }
+}
