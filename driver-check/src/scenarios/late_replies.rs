@@ -31,7 +31,17 @@ pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
 }
 
 pub(super) fn renewal(world: &mut World<'_>) -> Outcome {
-    let (lease, ttl) = (start_holder(world, 1, 5)?, world.ttl);
+    let mut lease = start_holder(world, 1, 5)?;
+    // On a busy machine, a lease can be lost before a reply is late enough.
+    for _ in 0..3 {
+        delay_renewals(world, lease)?;
+        lease = world.judge.leases.iter().rposition(|it| it.steps > 0).unwrap_or(lease);
+    }
+    Ok(())
+}
+
+fn delay_renewals(world: &mut World<'_>, lease: usize) -> Outcome {
+    let ttl = world.ttl;
     world.act("delays the replies to", HOLDER).withhold = true;
     // Three late replies put a faulty driver's deadline two thirds of a TTL after the true one.
     let mut delivered = 0;
