@@ -95,6 +95,9 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
     for path in PAGES.iter().filter(|path| path.starts_with("docs/guide/")) {
         for block in markdown::blocks(&page(path)?) {
             let program = match block.language.as_str() {
+                "rust" if path.contains("embedding") => page("examples/embedding/driver.rs")?,
+                "c" if path.contains("embedding") => page("examples/embedding/driver.c")?,
+                "python" if path.contains("embedding") => page("examples/embedding/driver.py")?,
                 "python" => first_example("bindings-python/README.md", "python")?,
                 "js" => first_example("bindings-wasm/README.md", "js")?,
                 "go" => first_example("bindings-go/README.md", "go")?,
