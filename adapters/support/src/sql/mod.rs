@@ -27,5 +27,7 @@ pub use session::{Client, Session};
 pub use session_lock::{SessionLockBackend, SessionLockStore};
 pub use session_pool::{SessionConnector, SessionPool};
 pub use shared::{ReaderStore, SharedView};
-pub use silence::PING_INTERVAL;
 pub use tables::{PrunedBatch, TableService, Tables};
+
+/// The idle time after which a connection is pinged, unless its server needs a shorter one.
+pub const PING_INTERVAL: std::time::Duration = silence::PING_INTERVAL;

@@ -32,7 +32,7 @@ pub const MAX_DETECTION: Duration =
 
 /// The idle time after which a connection is pinged. The client libraries notice a closed
 /// connection only when they use it, and a server may close an idle one.
-pub const PING_INTERVAL: Duration = Duration::from_secs(2);
+pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns the limit, in whole seconds, for a session whose longest grace period is `grace`.
 #[must_use]
