@@ -63,7 +63,8 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Waiting closes the watchdog's input.
+        // Waiting closes the watchdog's input, but a launcher that was paused still has a copy.
+        let _ = self.pause(false);
         let _ = self.watchdog.wait();
         let _ = self.child.kill();
         let _ = self.child.wait();

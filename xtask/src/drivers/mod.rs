@@ -45,7 +45,8 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    queues.waiting.push(Job::xtask("programs drivers"));
+    // Its leases last only seconds.
+    queues.alone.push(Job::xtask("programs drivers"));
     Ok(())
 }
 
