@@ -202,7 +202,7 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
     let has_own_setup =
-        |name| ["ci", "failover", "dist", "portability", "dotnet", "go"].contains(name);
+        |name| ["ci", "failover", "dist", "portability", "dotnet", "go", "drivers"].contains(name);
     let needing_setup = names.iter().filter(|name| **name != "quick");
     if needing_setup.clone().all(has_own_setup) {
         needing_setup.clone().try_for_each(|name| setup::require(name))?;

@@ -32,7 +32,7 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
         Compiler::find(platform)?;
     }
     setup::require(if targets.is_empty() { "dist-build" } else { "dist-tools" })?;
-    fs::create_dir_all(folders::release())?;
+    [folders::build(), folders::release()].iter().try_for_each(fs::create_dir_all)?;
     let built = products.into_iter().try_for_each(Product::build);
     // Also after a failure, because the files before it have changed.
     checksums::write(&folders::release())?;

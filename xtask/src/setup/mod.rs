@@ -106,6 +106,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
         "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
         "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
+        "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
         "mdbook" => vec![Need::Sdk(MDBOOK)],
         "docs" => all(
             &["mdbook"],
