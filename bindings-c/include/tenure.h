@@ -20,9 +20,9 @@
 // stands still while your work runs, and hides an expiry.
 //
 // Any thread may call any function, but only one at a time may use a given object; read the clock
-// under the same mutex. No function keeps a pointer. Results are written only with TENURE_OK,
-// unless stated otherwise. A NULL or misaligned pointer, or an uninitialised object, gives an error
-// code instead of a crash.
+// under the same mutex. No function keeps a pointer to your data. Results are written only with
+// TENURE_OK, unless stated otherwise. A NULL or misaligned pointer, or an uninitialised object, gives
+// an error code instead of a crash.
 
 #ifndef TENURE_H
 #define TENURE_H
@@ -1301,6 +1301,13 @@ tenure_result tenure_settings_verdict(const tenure_settings *settings,
                                       uint32_t *refused,
                                       char *text,
                                       size_t capacity);
+
+// Sets the function that a firmware build calls after a panic, which means a bug in the library or
+// corrupted memory. NULL removes it. The hook should stop the protected work and reset the device,
+// and must not call the library. Without a hook, or if it returns, the failed call spins for ever.
+//
+// Other builds never call the hook: they return TENURE_ERROR_PANIC, or trap in WebAssembly.
+void tenure_set_panic_hook(void (*hook)(void));
 
 #ifdef __cplusplus
 }  // extern "C"

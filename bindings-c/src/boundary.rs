@@ -14,18 +14,6 @@ pub(crate) fn call(body: impl FnOnce() -> Result<(), tenure_result>) -> tenure_r
     outcome.err().unwrap_or(TENURE_OK)
 }
 
-/// Without `std` there is nobody to tell. Where a panic could unwind, somebody else is to catch it.
-#[cfg(all(not(feature = "std"), panic = "abort"))]
-#[panic_handler]
-fn stand_still(_: &core::panic::PanicInfo<'_>) -> ! {
-    #[cfg(target_arch = "wasm32")]
-    core::arch::wasm32::unreachable();
-    #[cfg(not(target_arch = "wasm32"))]
-    loop {
-        core::hint::spin_loop();
-    }
-}
-
 pub(crate) fn check<T>(pointer: *const T) -> Result<(), tenure_result> {
     if pointer.is_null() {
         Err(TENURE_ERROR_NULL)

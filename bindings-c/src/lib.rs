@@ -58,6 +58,8 @@ mod azure_blob;
 
 mod settings;
 
+mod panic;
+
 pub use azure_blob::*;
 pub use config::*;
 pub use election::*;
@@ -69,6 +71,7 @@ pub use input::*;
 pub use lease::*;
 pub use mysql::*;
 pub use output::*;
+pub use panic::*;
 pub use period::*;
 pub use postgres::*;
 pub use quorum::*;

@@ -124,6 +124,7 @@ Single steps
                           `installed [--debug]` or `sanitisers`
   c install PREFIX [--features STORES] [--debug] [--no-client]
                           install the C client and the sans-IO C library
+  c firmware              build the C firmware with CMake, measure it, and run it in QEMU
   c wasm                  build the sans-IO C library as a WebAssembly module
   dotnet pack [--features STORES] [--debug]
                           build the NuGet packages for this machine into target/nuget

@@ -245,4 +245,5 @@ fn embedded(report: &mut Report) {
     cross::steps(report, compiler);
     determinism::step(report, compiler);
     firmware::steps(report, compiler);
+    c::firmware::steps(report, compiler);
 }

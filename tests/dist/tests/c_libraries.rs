@@ -52,6 +52,24 @@ fn both_libraries_take_a_lock_shared_and_static() {
 
 #[test]
 #[ignore = "needs the release files"]
+fn cmake_finds_both_libraries_shared_and_static() {
+    let (unpacked, server) = (Unpacked::c_libraries(), redis::start(&[]).unwrap());
+    let (build, mut cmake) = (unpacked.path("build"), Command::new("cmake"));
+    cmake.arg("-S").arg(release::source("bindings-c/tests/find-package")).arg("-B").arg(&build);
+    cmake.arg(format!("-DCMAKE_PREFIX_PATH={}", unpacked.path("").display()));
+    output(cmake.arg(format!("-DVERSION={}", release::VERSION))).unwrap();
+    output(Command::new("cmake").arg("--build").arg(&build)).unwrap();
+
+    let (port, url) = (server.port().to_string(), url("redis", &[server.port()]));
+    for name in ["tenure", "tenure_static", "tenure_client", "tenure_client_static"] {
+        let store = if name.contains("client") { &url } else { &port };
+        let said = output(Command::new(build.join(name)).args([store, name, "0"])).unwrap();
+        assert!(said.starts_with("acquired with token"), "{name}: {said}");
+    }
+}
+
+#[test]
+#[ignore = "needs the release files"]
 fn the_shared_libraries_need_no_more_than_glibc_2_28() {
     let unpacked = Unpacked::c_libraries();
     for name in ["libtenure.so", "libtenure_client.so"] {

@@ -1,4 +1,4 @@
-//! Builds the C libraries, and installs them with their headers and pkg-config files.
+//! Builds the C libraries, and installs them with their headers, pkg-config and CMake files.
 
 #[cfg(unix)]
 use std::os::unix::fs::symlink;
@@ -12,6 +12,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 
+use super::cmake;
 use crate::shell::{cargo, root, run, run_build, selection, target};
 
 /// What a program must link besides a static library: the output of `--print native-static-libs`.
@@ -126,17 +127,20 @@ impl Library {
         build
     }
 
-    /// Installs the header, the pkg-config file, and the shared library in the folder `built`.
+    /// Installs the header, the pkg-config and CMake files, and the shared library in the folder `built`.
     fn copy_shared(&self, prefix: &Path, built: &Path, private: &str) -> Result<()> {
         let Self { name, artifact, .. } = self;
         let (include, lib, soname) = (prefix.join("include"), prefix.join("lib"), self.soname()?);
-        for folder in [&include, &lib.join("pkgconfig")] {
+        for folder in [&include, &lib.join("pkgconfig"), &lib.join("cmake").join(name)] {
             fs::create_dir_all(folder).with_context(|| format!("cannot create {folder:?}"))?;
         }
         fs::copy(self.header(), include.join(format!("{name}.h")))?;
         let shared = built.join(format!("{artifact}.so"));
         replace(&lib.join(&soname), |place| fs::copy(shared, place).map(drop))?;
         replace(&lib.join(format!("lib{name}.so")), |place| symlink(&soname, place))?;
+        for (path, text) in cmake::files(self, &format!("lib/{soname}"), private)? {
+            fs::write(prefix.join(path), text)?;
+        }
         let pkg_config = lib.join(format!("pkgconfig/{}.pc", self.module()));
         Ok(fs::write(pkg_config, self.pkg_config(private)?)?)
     }
@@ -149,9 +153,7 @@ impl Library {
     /// Returns the pkg-config file. `private` has the linker options that the static library needs.
     pub(crate) fn pkg_config(&self, private: &str) -> Result<String> {
         let (Self { name, description, .. }, module) = (self, self.module());
-        let version =
-            ["MAJOR", "MINOR", "PATCH"].map(|part| self.number(&format!("VERSION_{part}")));
-        let version = version.into_iter().collect::<Result<Vec<_>>>()?.join(".");
+        let version = self.version()?;
         Ok(format!(
             "prefix=${{pcfiledir}}/../..\n\
              includedir=${{prefix}}/include\n\
@@ -163,6 +165,11 @@ impl Library {
              Libs: -L${{libdir}} -l{name}\n\
              Libs.private: {private}\n"
         ))
+    }
+
+    pub(super) fn version(&self) -> Result<String> {
+        let parts = ["MAJOR", "MINOR", "PATCH"].map(|part| self.number(&format!("VERSION_{part}")));
+        Ok(parts.into_iter().collect::<Result<Vec<_>>>()?.join("."))
     }
 
     /// A program asks the loader for the library by this name, and so for the ABI it was built for.

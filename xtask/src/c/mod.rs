@@ -1,8 +1,11 @@
-//! The C libraries: installed, found by pkg-config alone, and used from C and C++.
+//! The C libraries: installed, found by pkg-config or CMake, and used from C and C++.
 
 mod behaviour;
 mod client;
+pub(crate) mod cmake;
 mod embedding;
+mod find_package;
+pub(crate) mod firmware;
 mod hostile;
 pub(crate) mod install;
 mod life;
@@ -28,9 +31,11 @@ use self::{
     toolchain::{clean, folder, prefix},
 };
 use crate::{
+    cross::Compiler,
     jobs::{Harness, Job, Queues},
     python,
     report::{self, Report},
+    setup,
     shell::{command, output, run},
 };
 
@@ -44,6 +49,10 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
             install::with_options(Path::new(prefix), options)
         }
         ["wasm"] => wasm::build().map(|module| println!("{}", module.display())),
+        ["firmware"] => {
+            setup::require("embedded")?;
+            report::of(|report| firmware::steps(report, Compiler::find()))
+        }
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
         ["examples"] => {
             install_libraries(Profile::Debug).and_then(|()| parallel::all(consumer_tests()?))
@@ -115,6 +124,7 @@ fn consumer_tests() -> Result<Vec<Test>> {
         replication::of_the_example()?,
         refusals::of_the_examples()?,
         behaviour::without_a_store()?,
+        parallel::test("find_package", || find_package::takes_a_lock(&find_package::TARGETS[..3])),
     ]);
     Ok(tests)
 }
@@ -126,6 +136,7 @@ fn installed_steps(report: &mut Report, profile: Profile) {
         [SANS_IO, CLIENT].iter().try_for_each(|library| library.install(&prefix(), profile, &[]))
     });
     report.step("c: both static libraries in one program", client::linked_statically);
+    report.step("c: find_package", || find_package::takes_a_lock(&find_package::TARGETS));
     report.step("c: the client's core cases on more stores", client::on_more_stores);
 }
 
@@ -139,7 +150,7 @@ fn sanitiser_steps(report: &mut Report) {
     report.step("c: the client, built with TSan", || Sanitiser::Thread.test());
 }
 
-/// Firmware has nobody to tell of a panic. What the compiler cannot prove away calls the panic handler, which
+/// Firmware cannot recover from a panic. What the compiler cannot prove away calls the panic handler, which
 /// is then in the library.
 fn nothing_panics() -> Result<()> {
     let mut build = SANS_IO.build(Profile::Release, "cdylib");
@@ -148,7 +159,10 @@ fn nothing_panics() -> Result<()> {
     run(build.env("RUSTFLAGS", "-Cpanic=abort").env("CARGO_TARGET_DIR", &folder))?;
     let symbols = output(command("nm").arg(folder.join("release/libtenure_c.so")))?;
     ensure!(symbols.contains("tenure_lease_poll"), "nm tells no symbols");
-    let panics: Vec<&str> = symbols.lines().filter(|symbol| symbol.contains("panic")).collect();
+    let is_hook =
+        |symbol: &str| symbol.ends_with("tenure_set_panic_hook") || symbol.contains("HOOK");
+    let panics: Vec<_> =
+        symbols.lines().filter(|it| it.contains("panic") && !is_hook(it)).collect();
     let handler = symbols.lines().find(|symbol| symbol.contains("rust_begin_unwind"));
     ensure!(panics.is_empty() && handler.is_none(), "something can panic: {panics:?}");
     Ok(())

@@ -1,4 +1,4 @@
-//! The archive of both C libraries, shared and static, with their headers and pkg-config files.
+//! The archive of both C libraries, shared and static, with headers, pkg-config and CMake files.
 
 use std::fs;
 
@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     c::{
+        cmake,
         install::{CLIENT, Library, SANS_IO},
         wasm,
     },
@@ -29,7 +30,10 @@ pub(super) fn build(platform: Platform) -> Result<()> {
         archive.file(&format!("include/{}.h", library.name), &library.header())?;
         let pkg_config = format!("lib/pkgconfig/{}.pc", library.module());
         archive.text(&pkg_config, &library.pkg_config(needed.trim())?)?;
-        add_binaries(&mut archive, library, &compiler, platform.system)?;
+        let shared = add_binaries(&mut archive, library, &compiler, platform.system)?;
+        for (path, text) in cmake::files(library, &shared, &needed)? {
+            archive.text(&path, &text)?;
+        }
     }
     licences::add(&mut archive, "share/doc/tenure-c", CLIENT.package, platform)?;
     archive.finish()
@@ -65,12 +69,13 @@ fn compile(library: &Library, compiler: &Compiler, system: System) -> Result<Str
     Ok(fs::read_to_string(needed)?)
 }
 
+/// Returns the shared library's path in the archive.
 fn add_binaries(
     archive: &mut Archive,
     library: &Library,
     compiler: &Compiler,
     system: System,
-) -> Result<()> {
+) -> Result<String> {
     let (Library { name, artifact, .. }, built) = (library, compiler.output("release"));
     let (versioned, extension) = match system {
         System::Musl | System::Glibc => (library.soname()?, "so"),
@@ -81,13 +86,15 @@ fn add_binaries(
             let file = |extension| built.join(format!("{stem}.{extension}"));
             archive.executable(&format!("bin/{stem}.dll"), &file("dll"))?;
             archive.file(&format!("lib/{name}.lib"), &file("dll.lib"))?;
-            return archive.file(&format!("lib/{name}_static.lib"), &file("lib"));
+            archive.file(&format!("lib/{name}_static.lib"), &file("lib"))?;
+            return Ok(format!("bin/{stem}.dll"));
         }
     };
     let file = |extension| built.join(format!("{artifact}.{extension}"));
     archive.executable(&format!("lib/{versioned}"), &file(extension))?;
     archive.symlink(&format!("lib/lib{name}.{extension}"), &versioned)?;
-    archive.file(&format!("lib/lib{name}.a"), &file("a"))
+    archive.file(&format!("lib/lib{name}.a"), &file("a"))?;
+    Ok(format!("lib/{versioned}"))
 }
 
 fn dylib(library: &Library) -> Result<String> {

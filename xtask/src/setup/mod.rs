@@ -69,8 +69,8 @@ const CI: [&str; 17] = [
 fn needs(part: &str) -> Result<Vec<Need>> {
     use Need::{Cargo, CrossTargets, Npm, Python, Server, System};
     use system::{
-        BROWSER, C_TOOLS, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES, PYTHON, QEMU, REDIS,
-        ZOOKEEPER,
+        BROWSER, C_FIRMWARE, C_TOOLS, CMAKE, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES,
+        PYTHON, QEMU, REDIS, ZOOKEEPER,
     };
     let all = |parts: &[&str], more: &[Need]| {
         let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?;
@@ -95,7 +95,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["etcd"],
             &[System(system::CURL), System(system::OPENSSL_COMMAND), Server(conda::KUBERNETES)],
         )?,
-        "c" => all(&["python", "mysql", "etcd"], &[System(C_TOOLS), CrossTargets])?,
+        "c" => all(&["python", "mysql", "etcd"], &[System(C_TOOLS), System(CMAKE), CrossTargets])?,
         "python" => {
             all(&["redis", "postgres"], &[System(system::OPENSSL_COMMAND), System(PYTHON), Python])?
         }
@@ -103,7 +103,14 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
-        "embedded" => vec![System(REDIS), System(QEMU), System(NODE), CrossTargets],
+        "embedded" => vec![
+            System(REDIS),
+            System(QEMU),
+            System(CMAKE),
+            System(C_FIRMWARE),
+            System(NODE),
+            CrossTargets,
+        ],
         "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
         "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
@@ -130,7 +137,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],
-            &[System(system::RELEASE_CHECKS), Need::PortableRust, Need::Actionlint],
+            &[System(system::RELEASE_CHECKS), System(CMAKE), Need::PortableRust, Need::Actionlint],
         )?,
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(

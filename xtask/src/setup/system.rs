@@ -51,6 +51,16 @@ pub(super) const NODE: &[Package] =
 pub(super) const BROWSER: &[Package] =
     &[("chromium", Runs("chromium", VERSION)), ("binaryen", Runs("wasm-opt", VERSION))];
 pub(super) const QEMU: &[Package] = &[("qemu-system-arm", Runs("qemu-system-arm", VERSION))];
+pub(super) const CMAKE: &[Package] =
+    &[("cmake", Runs("cmake", VERSION)), ("make", Runs("make", VERSION))];
+pub(super) const C_FIRMWARE: &[Package] = &[
+    ("ninja-build", Runs("ninja", VERSION)),
+    ("gcc-arm-none-eabi", Runs("arm-none-eabi-gcc", VERSION)),
+    (
+        "libnewlib-arm-none-eabi",
+        Runs("arm-none-eabi-gcc", &["--specs=nano.specs", "-E", "-xc", "-"]),
+    ),
+];
 pub(super) const WINE: &[Package] = &[
     ("wine", File("/usr/bin/wine")),
     ("wine64", File("/usr/lib/wine/wine64")),

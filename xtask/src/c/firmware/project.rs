@@ -1,0 +1,92 @@
+//! Builds the firmware's CMake project.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Result, ensure};
+
+use crate::{
+    cross::Compiler,
+    shell::{command, output, root, run, target},
+};
+
+pub(super) fn folder() -> PathBuf {
+    target().join("c-firmware")
+}
+
+/// A configured build folder.
+pub(super) struct Project {
+    build: PathBuf,
+    compiler: Compiler,
+}
+
+impl Project {
+    /// Configures the project of `repository` in `name` below [`folder`].
+    pub(super) fn configure(
+        repository: &Path,
+        name: &str,
+        generator: &str,
+        compiler: Compiler,
+    ) -> Result<Self> {
+        let project = Self { build: folder().join(name), compiler };
+        run(project.configuration(repository).args(["-G", generator]))?;
+        Ok(project)
+    }
+
+    /// Builds a program, and returns its path.
+    pub(super) fn build(&self, program: &str) -> Result<PathBuf> {
+        run(self.cmake().arg("--build").arg(&self.build).args(["--target", program]))?;
+        Ok(self.build.join(program))
+    }
+
+    /// Any other symbol, such as `memset`, could replace the C library's.
+    pub(super) fn exports_only_its_api(&self) -> Result<()> {
+        let mut nm = command("arm-none-eabi-nm");
+        // Without a format, nm skips the objects that also contain LLVM bitcode.
+        nm.args(["--target=elf32-littlearm", "--extern-only", "--defined-only", "-j"]);
+        let symbols = output(nm.arg(self.build.join("libtenure_firmware.a")))?;
+        let others: Vec<_> = symbols.lines().filter(|it| !it.starts_with("tenure_")).collect();
+        ensure!(others.is_empty() && !symbols.is_empty(), "the library defines {others:?}");
+        Ok(())
+    }
+
+    fn configuration(&self, repository: &Path) -> Command {
+        let mut cmake = self.cmake();
+        cmake.arg("-S").arg(repository.join("tests/firmware-c")).arg("-B").arg(&self.build);
+        cmake.arg(match self.compiler {
+            Compiler::Rustup => "-UTENURE_CARGO",
+            Compiler::Distribution => "-DTENURE_CARGO=/usr/bin/cargo",
+        });
+        cmake
+    }
+
+    fn cmake(&self) -> Command {
+        let mut cmake = command("cmake");
+        cmake.current_dir(std::env::temp_dir());
+        if self.compiler == Compiler::Distribution {
+            cmake.env_remove("LD_LIBRARY_PATH").env("RUSTC", "/usr/bin/rustc");
+            cmake.env("RUSTC_BOOTSTRAP", "1").env("CARGO_UNSTABLE_BUILD_STD", "core");
+        }
+        cmake
+    }
+}
+
+pub(super) fn explains_errors(compiler: Compiler) -> Result<()> {
+    for (option, advice) in [
+        ("-DTENURE_RUST_TARGET=", "set TENURE_RUST_TARGET"),
+        ("-DTENURE_RUST_TARGET=cortex-m3", "cannot build for cortex-m3"),
+        // rustup has no build of this target, so it cannot be installed.
+        ("-DTENURE_RUST_TARGET=msp430-none-elf", "rustup target add msp430-none-elf"),
+        ("-DTENURE_CARGO=/missing/cargo", "cargo was not found"),
+    ] {
+        let build = tempfile::tempdir()?;
+        let mut cmake = Project { build: build.path().into(), compiler }.configuration(root());
+        let ended = cmake.arg(option).env_remove("CARGO_UNSTABLE_BUILD_STD").output()?;
+        let error = String::from_utf8_lossy(&ended.stderr);
+        let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
+        ensure!(!ended.status.success() && error.contains(advice), "with {option}: {error}");
+    }
+    Ok(())
+}

@@ -1,0 +1,70 @@
+//! Plants a panic in a copy of the source. CMake must rebuild the firmware, whose hook must then run.
+
+use std::{fs, path::Path, time::Duration};
+
+use anyhow::{Result, ensure};
+
+use super::{
+    modem::{ACQUIRE, Device},
+    project::{Project, folder},
+};
+use crate::{
+    cross::Compiler,
+    shell::{root, source_files},
+};
+
+const FILE: &str = "bindings-c/src/version.rs";
+const FUNCTION: &str = "fn tenure_version() -> u32 {";
+
+/// The modes of `panic.c`.
+const NO_HOOK: u32 = 0;
+const HOOK: u32 = 1;
+const REMOVED_HOOK: u32 = 2;
+
+pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
+    let (copy, source) = (folder().join("source copy"), fs::read_to_string(root().join(FILE))?);
+    ensure!(source.contains(FUNCTION), "{FILE} lacks `{FUNCTION}`");
+    let planted = format!("{FUNCTION} assert!(core::hint::black_box(false));");
+    for generator in ["Unix Makefiles", "Ninja"] {
+        update(&copy)?;
+        let project = Project::configure(&copy, &format!("with {generator}"), generator, compiler)?;
+        let firmware = project.build("panic")?;
+        call(&firmware, HOOK)?.reports("exited")?;
+        let linked = firmware.metadata()?.modified()?;
+        ensure!(project.build("panic")?.metadata()?.modified()? == linked, "linked needlessly");
+
+        fs::write(copy.join(FILE), source.replace(FUNCTION, &planted))?;
+        project.build("panic")?;
+        for mode in [HOOK, NO_HOOK, REMOVED_HOOK] {
+            let device = call(&firmware, mode)?;
+            if mode == HOOK {
+                device.reports("panicked")?;
+            }
+            device.stays_silent(Duration::from_millis(500))?;
+        }
+    }
+    Ok(())
+}
+
+fn call(firmware: &Path, mode: u32) -> Result<Device> {
+    let device = Device::start(firmware, None)?;
+    device.send(ACQUIRE, mode, &[])?;
+    device.reports("calling")?;
+    Ok(device)
+}
+
+/// Copies the repository afresh. Only [`FILE`] gets a new time, so that cargo rebuilds little.
+fn update(copy: &Path) -> Result<()> {
+    if copy.exists() {
+        fs::remove_dir_all(copy)?;
+    }
+    for file in source_files()?.iter().filter(|file| root().join(file).is_file()) {
+        let (from, to) = (root().join(file), copy.join(file));
+        fs::create_dir_all(to.parent().unwrap_or(copy))?;
+        fs::copy(&from, &to)?;
+        if file != FILE {
+            fs::File::open(to)?.set_modified(from.metadata()?.modified()?)?;
+        }
+    }
+    Ok(())
+}
