@@ -1,9 +1,6 @@
 //! The firmware shares a lock with `tenure run`.
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, time::Duration};
 
 use anyhow::{Result, ensure};
 use tenure_servers::redis;
@@ -28,10 +25,11 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     let device = Device::start(firmware, Some(server.port()))?;
     let init_stack = device.reports("stack")?;
     device.send(ACQUIRE, 0, &[1; 16])?;
-    let (first, start) = (device.reports("acquired")?, Instant::now());
+    let first = device.reports("acquired")?;
     // The first renewal must connect and log in again.
     admin(&["CLIENT", "KILL", "TYPE", "normal"])?;
-    while start.elapsed() < TTL + TTL / 10 {
+    // Six fifths of the TTL, so the lease must be renewed.
+    for _ in 0..6 {
         device.stays_silent(TTL / 5)?;
         let ended = rival.output()?;
         ensure!(ended.status.code() == Some(EXIT_BUSY), "the rival was not refused: {ended:?}");
