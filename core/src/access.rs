@@ -7,6 +7,7 @@ const FEW_SLOTS: u32 = 8;
 
 /// The mode in which a name is acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Access {
@@ -63,6 +64,7 @@ impl Access {
 
 /// The leases of an [`Access`], in the order in which they are acquired (S38, L10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct AccessPlan {
@@ -74,6 +76,7 @@ pub struct AccessPlan {
 
 /// How the name itself is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a store grants a lease in one of these two modes")]
 pub enum Hold {
@@ -93,6 +96,7 @@ pub enum Hold {
 
 /// When a waiting writer takes the turnstile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Turnstile {
@@ -107,6 +111,7 @@ pub enum Turnstile {
 /// One that finds none on arrival waits for the [`Role::Queue`](crate::Role::Queue). Only the holder
 /// of that lock waits for all slots, so the load on the store does not grow with the waiters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct SlotPlan {
@@ -144,6 +149,7 @@ impl SlotPlan {
 
 /// What a caller does at a semaphore before it joins the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Arrival {

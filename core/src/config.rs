@@ -15,6 +15,7 @@ use crate::{Drift, Failure, micros::Micros};
 /// # Ok::<(), tenure_core::ConfigError>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "LeaseConfigBuilder", into = "LeaseConfigBuilder"))]
 pub struct LeaseConfig {
@@ -33,6 +34,7 @@ pub struct LeaseConfig {
 
 /// How a waiter waits for a lease that another client holds. This depends on the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Waiting {
@@ -50,6 +52,7 @@ pub enum Waiting {
 
 /// The kind of lock that a store grants: one with a TTL, or one tied to a session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Assurance {
@@ -64,6 +67,7 @@ pub enum Assurance {
 /// The builder's `assurance` and `retry_refusals` in one value. Formats such as postcard have no
 /// optional fields, so another field would make every recorded trace unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename = "Assurance"))]
 enum Mode {
@@ -257,6 +261,7 @@ impl Default for LeaseConfig {
 
 /// A builder for [`LeaseConfig`]. Each setter documents its default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use = "does nothing until `build`"]
 pub struct LeaseConfigBuilder {
@@ -465,6 +470,7 @@ impl From<LeaseConfig> for LeaseConfigBuilder {
 /// The worst-case failure timings of a [`LeaseConfig`]. [`Display`](fmt::Display) formats them as a
 /// sentence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct WorstCase {
     /// The time from the last acknowledged renewal to `Stopping`.
@@ -489,6 +495,7 @@ impl fmt::Display for WorstCase {
 
 /// The error for an invalid [`LeaseConfig`]. Its message says what to change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum ConfigError {
     /// The TTL is less than 1 ms.

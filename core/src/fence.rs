@@ -27,6 +27,7 @@ use crate::Token;
 /// # Ok::<(), tenure_core::StaleToken>(())
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fence {
     highest: Option<Token>,
@@ -113,6 +114,7 @@ impl Fence {
 
 /// The error for a token that is lower than the highest that the fence has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct StaleToken {
@@ -132,6 +134,7 @@ impl error::Error for StaleToken {}
 
 /// The error for a write number that is not higher than the holder's previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct OutOfOrder {
@@ -151,6 +154,7 @@ impl error::Error for OutOfOrder {}
 
 /// The error returned by [`Fence::admit_in_order`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum WriteRefused {

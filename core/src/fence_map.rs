@@ -94,6 +94,7 @@ impl<K: Eq + Hash, const N: usize> Default for FenceMap<K, N> {
 
 /// The error returned by [`FenceMap`] operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum FenceMapError {
     /// The fence has seen a newer holder's token.

@@ -5,6 +5,7 @@ use crate::{Instant, Nonce, OpId, Token};
 /// An input to a [`Lease`](crate::Lease): a command from the application, or something that
 /// happened. `handle` accepts any input in any state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum Input {
@@ -55,6 +56,7 @@ pub enum Input {
 
 /// How long an [`Input::Acquire`] keeps trying while another client holds the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Wait {
@@ -69,6 +71,7 @@ pub enum Wait {
 
 /// A reply from the store, as decoded by its dialect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Reply {
@@ -123,6 +126,7 @@ pub enum Reply {
 
 /// The validity that a store promises for a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Promise {
@@ -145,6 +149,7 @@ pub enum Promise {
 
 /// A request failure, classified by whether the store may have executed the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Failure {

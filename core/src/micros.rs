@@ -3,6 +3,7 @@ use core::{fmt, time::Duration};
 /// A span in whole microseconds: what the machines reckon in. A `Duration` is twice the size and
 /// many times the work.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub(crate) struct Micros(pub(crate) u64);
 
 impl Micros {

@@ -59,3 +59,10 @@ impl fmt::Debug for Nonce {
         write!(f, "Nonce({self})")
     }
 }
+
+#[cfg(feature = "defmt")]
+impl defmt::Format for Nonce {
+    fn format(&self, f: defmt::Formatter<'_>) {
+        defmt::write!(f, "Nonce({=u128:032x})", u128::from_be_bytes(self.0));
+    }
+}

@@ -5,6 +5,7 @@ use core::fmt;
 /// A reply whose `OpId` matches no outstanding request is ignored, except that the machine releases
 /// any grant in it (S6, S7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "bindings build it from its three numbers")]
 #[doc(alias("request_id"))]

@@ -4,6 +4,7 @@ use crate::{Failure, Instant, Nonce, OpId, Token};
 
 /// An output of a [`Lease`](crate::Lease). Call `poll` until it returns [`Wait`](Self::Wait).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]
@@ -33,6 +34,7 @@ pub enum Output {
 
 /// A change in the state of a lease, reported to the application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Event {
@@ -90,6 +92,7 @@ pub enum Event {
 
 /// The current validity of a held lease: a deadline or a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Basis {
@@ -109,6 +112,7 @@ pub enum Basis {
 
 /// The reason why a lease was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum LossReason {
@@ -133,6 +137,7 @@ pub enum LossReason {
 
 /// The reason why a lease was not acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum DenyReason {
@@ -154,6 +159,7 @@ pub enum DenyReason {
 
 /// An operation to perform on the store. The store's dialect encodes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum RequestKind {

@@ -45,6 +45,7 @@ pub struct PermitLease {
 /// | `Acquire` | Uses the slot that the lease already has, or else the first free one. It is `Busy` if the shared grant is, while the [`Role::Turnstile`](crate::Role::Turnstile) is held, or if it would take the last free slot while another client holds the [`Role::Queue`](crate::Role::Queue) (L13) |
 /// | `Renew`, `Release` | Applies it to each part that the lease has. It is `Gone` unless the lease has both |
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct PermitRequest {
     /// The lease's own request.
@@ -61,6 +62,7 @@ pub struct PermitRequest {
 
 /// A store's reply to a [`PermitRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[expect(clippy::exhaustive_structs, reason = "stores build it")]
 pub struct PermitReply {
     /// The reply for the lease. A grant has the token of the shared grant.
@@ -71,6 +73,7 @@ pub struct PermitReply {
 
 /// The slot of a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[expect(clippy::exhaustive_structs, reason = "stores build it")]
 pub struct SlotGrant {
     /// Its number, counted from 0.

@@ -19,6 +19,7 @@ const DONE: &str = "~done";
 /// assert_eq!(Role::split(b"exports~slot~3"), (&b"exports"[..], Role::Slot(3)));
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Role {

@@ -7,6 +7,7 @@ use crate::{StaleToken, Token};
 /// Each reader draws its own token from the counter that writers use (S36). It has a type of its
 /// own because a fence would accept the same number for a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ReadToken(Token);
 
@@ -50,6 +51,7 @@ impl fmt::Display for ReadToken {
 /// The note applies only while `at` is the highest token. A writer therefore invalidates it without
 /// changing it, and so does fence code that knows nothing of readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "resources store and restore its fields")]
 pub struct ReadNote {
@@ -83,6 +85,7 @@ pub struct ReadNote {
 /// # Ok::<(), tenure_core::StaleToken>(())
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SharedFence {
     highest: Option<Token>,

@@ -17,6 +17,7 @@ use crate::micros::Micros;
 ///
 /// All arithmetic saturates towards an earlier instant (S24).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(transparent))]
 pub struct Instant {
@@ -83,6 +84,7 @@ impl Instant {
 /// difference stays within this bound. A quartz clock is accurate to 100 ppm, and NTP slews a clock
 /// by up to 500 ppm. The default allows for two slewed clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(transparent))]
 pub struct Drift {

@@ -164,6 +164,7 @@ impl TimeLimit {
 
 /// The error for a time limit that is not longer than its grace period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct LimitTooShort {

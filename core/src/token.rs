@@ -6,6 +6,7 @@ use core::{error, fmt, num::NonZeroU64};
 /// Tokens range from 1 to [`i64::MAX`], so they fit SQL columns and languages that have only signed
 /// integers. Tokens are not comparable across locks, or across a store's loss of data (S20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "u64", into = "u64"))]
 #[doc(alias("fencing_token"))]
@@ -60,6 +61,7 @@ impl TryFrom<u64> for Token {
 
 /// The error for a number that is not a valid fencing token: 0, or above [`i64::MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct TokenOutOfRange {
     /// The rejected number.

@@ -17,6 +17,8 @@ mod deadlines;
 mod detach;
 mod election;
 mod fences;
+#[cfg(feature = "defmt")]
+mod logging;
 mod outcomes;
 mod period;
 mod permit;

@@ -1,15 +1,20 @@
 //! Running other programs, and saying which.
 
 use std::{
+    collections::BTreeMap,
     env,
     ffi::OsStr,
     io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
     process::{Command, ExitStatus, Stdio},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use anyhow::{Context as _, Result, bail};
+use serde::{Deserialize, de::IgnoredAny};
 
 /// The root of the workspace.
 pub(crate) fn root() -> &'static Path {
@@ -84,8 +89,32 @@ pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
     test
 }
 
-/// Every crate, with every feature.
-pub(crate) const WORKSPACE: [&str; 2] = ["--workspace", "--all-features"];
+/// Every crate, with every feature except `defmt`, whose symbol names a shared library cannot export.
+/// The lints and the cross builds cover that feature.
+pub(crate) static WORKSPACE: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let mut features = workspace_features().expect("cannot list the workspace's features");
+    features.retain(|feature| !feature.ends_with("/defmt"));
+    vec!["--workspace".into(), format!("--features={}", features.join(","))]
+});
+
+/// Lists the features of all members, as `PACKAGE/FEATURE`.
+fn workspace_features() -> Result<Vec<String>> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        packages: Vec<Package>,
+    }
+    #[derive(Deserialize)]
+    struct Package {
+        name: String,
+        features: BTreeMap<String, IgnoredAny>,
+    }
+    let metadata = output(&mut cargo(["metadata", "--no-deps", "--format-version=1"]))?;
+    let packages = serde_json::from_str::<Metadata>(&metadata)?.packages;
+    let features = packages.into_iter().flat_map(|Package { name, features }| {
+        features.into_keys().map(move |feature| format!("{name}/{feature}"))
+    });
+    Ok(features.collect())
+}
 
 /// The environment variable that does what [`share_one_build`] does.
 pub(crate) const SHARED_BUILD: &str = "TENURE_SHARED_BUILD";
@@ -116,7 +145,7 @@ pub(crate) fn run_build(build: &mut Command) -> Result<()> {
 
 /// Returns the cargo arguments that select packages: `own`, unless the build is shared.
 pub(crate) fn selection(own: &[String]) -> Vec<String> {
-    if is_build_shared() { WORKSPACE.map(String::from).into() } else { own.into() }
+    if is_build_shared() { WORKSPACE.clone() } else { own.into() }
 }
 
 /// Builds these programs of ours into `target/debug`.

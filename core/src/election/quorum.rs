@@ -21,6 +21,7 @@ pub struct QuorumElection<const N: usize> {
 
 /// An input to a [`QuorumElection`]. It mirrors [`ElectionInput`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum QuorumElectionInput {
@@ -48,6 +49,7 @@ pub enum QuorumElectionInput {
 
 /// An output of a [`QuorumElection`]. It mirrors [`ElectionOutput`](crate::ElectionOutput).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "a dropped output is a lost event or an unsent request"]

@@ -4,6 +4,7 @@ use crate::{Input, Instant, Nonce, OpId, Output, Token};
 
 /// A leader, as published by the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it from what the store keeps")]
 pub struct Leader {
@@ -19,6 +20,7 @@ pub struct Leader {
 
 /// An input to [`Election::handle`](crate::Election::handle).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum ElectionInput {
@@ -55,6 +57,7 @@ impl From<Input> for ElectionInput {
 
 /// An output of an [`Election`](crate::Election).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]

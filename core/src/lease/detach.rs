@@ -24,6 +24,7 @@ pub struct Detached {
 
 /// Why [`Lease::detach`] failed. The lease is unchanged: if it was held, it is still held and renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum DetachError {
     /// The lease is not held.
@@ -89,6 +90,13 @@ impl Lease {
 impl fmt::Debug for Detached {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Detached").field("token", &self.token).finish_non_exhaustive()
+    }
+}
+
+#[cfg(feature = "defmt")]
+impl defmt::Format for Detached {
+    fn format(&self, f: defmt::Formatter<'_>) {
+        defmt::write!(f, "Detached {{ token: {}, .. }}", self.token);
     }
 }
 

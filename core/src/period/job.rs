@@ -32,6 +32,7 @@ pub struct JobProgress {
 
 /// An input of a [`JobProgress`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum JobInput {
     /// An event of one of the job's leases or time limits. A warning and a loss are stop signals.

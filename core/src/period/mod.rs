@@ -70,6 +70,7 @@ enum State {
 
 /// What the driver of a [`PeriodCheck`] does next. Times are in Unix seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum PeriodStep {
@@ -104,6 +105,7 @@ pub enum PeriodStep {
 
 /// How a request for the record failed, for [`PeriodCheck::retry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum RecordFailure {

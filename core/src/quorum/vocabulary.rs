@@ -5,6 +5,7 @@ use crate::{Event, Failure, Instant, Nonce, OpId, Token, Wait};
 /// An input to a [`Quorum`](crate::Quorum). It mirrors [`Input`](crate::Input), except that each
 /// reply comes from one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new input must break drivers at compile time")]
 pub enum QuorumInput {
@@ -42,6 +43,7 @@ pub enum QuorumInput {
 /// An output of a [`Quorum`](crate::Quorum). It mirrors [`Output`](crate::Output), except that each
 /// request goes to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
 #[must_use = "an output that is dropped is an event not told, or a request never sent"]
@@ -74,6 +76,7 @@ pub enum QuorumOutput {
 /// For each lock, a node stores an owner with a TTL, and a counter. The counter is the highest
 /// token that the node has seen. It never decreases, and it persists after the owner is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum NodeRequest {
@@ -117,6 +120,7 @@ pub enum NodeRequest {
 /// A node that has lost its data must not vote until it is seeded again. It refuses requests with
 /// [`Failure::Refused`] instead of replying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum NodeReply {

@@ -60,7 +60,7 @@ struct Profile {
 /// has a test that is in none of the binaries.
 pub(super) fn build() -> Result<Vec<Binary>> {
     let mut build = cargo(["build", "--locked", "--message-format=json-render-diagnostics"]);
-    build.args(WORKSPACE).args(["--tests", "--lib", "--examples"]);
+    build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
     build.args(["--bin=tenure", "--bin=tenure-sim", "--bin=tenure-sim-sharing"]);
     build.args(["--bin=tenure-driver-check", "--bin=embedding-driver"]);
     let messages = output(&mut build)?;
