@@ -1,5 +1,5 @@
 //! Makes every page of the manual a doctest, and extracts the fencing recipes for the tests that
-//! run them on real servers.
+//! run them.
 
 use std::{env, error::Error, fmt::Write as _, fs, path::Path};
 
@@ -35,9 +35,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     fs::write(out.join("pages.rs"), source)?;
 
-    for block in markdown::blocks(&fs::read_to_string(root.join("docs/guide/fencing.md"))?) {
-        if block.language == "rust" {
-            fs::write(out.join(identifier(&block.heading) + ".rs"), block.code)?;
+    for page in ["docs/guide/fencing.md", "docs/guide/fence-in-flash.md"] {
+        for block in markdown::blocks(&fs::read_to_string(root.join(page))?) {
+            if block.language == "rust" {
+                fs::write(out.join(identifier(&block.heading) + ".rs"), block.code)?;
+            }
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
-//! Runs the shell blocks of the guide.
+//! Runs the shell blocks and the recipes of the guide.
 
+mod flash;
 mod local;
 mod process;
 mod servers;

@@ -1,0 +1,92 @@
+//! Runs the recipe of `docs/guide/fence-in-flash.md` on a simulated flash.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod chip;
+
+use embedded_storage_async::nor_flash::NorFlashErrorKind;
+use futures_lite::future::block_on;
+
+use self::chip::Chip;
+
+include!(concat!(env!("OUT_DIR"), "/storing_the_fence.rs"));
+
+/// The tokens are large, so that their records have the greatest length.
+fn token(holder: u64) -> Token {
+    Token::new(Token::MAX.get() - 10_000 + holder).unwrap()
+}
+
+fn offer(chip: &mut Chip, holder: u64) -> Result<(), Refused<NorFlashErrorKind>> {
+    block_on(admit(chip, token(holder)))
+}
+
+fn is_stale(chip: &Chip, holder: u64) -> bool {
+    matches!(offer(&mut chip.clone(), holder), Err(Refused::Stale(_)))
+}
+
+fn after(holders: u64) -> Chip {
+    let mut chip = Chip::erased();
+    (1..=holders).for_each(|holder| offer(&mut chip, holder).unwrap());
+    chip
+}
+
+#[test]
+fn a_power_cut_at_any_byte_never_lowers_the_fence() {
+    let mut before = Chip::erased();
+    for holder in 1..=98 {
+        for power in 0.. {
+            let mut chip = Chip { power, ..before.clone() };
+            let is_admitted = offer(&mut chip, holder).is_ok();
+            chip.power = usize::MAX;
+            if !is_admitted {
+                assert!(holder == 1 || is_stale(&chip, holder - 2), "{holder}, byte {power}");
+                assert_eq!(offer(&mut chip, holder), Ok(()), "{holder}, byte {power}");
+            }
+            assert!(is_stale(&chip, holder - 1), "{holder}, byte {power}");
+            if is_admitted {
+                before = chip;
+                break;
+            }
+        }
+    }
+    assert!(before.erases.iter().sum::<usize>() >= 4, "the records never wrapped around");
+}
+
+#[test]
+fn a_damaged_byte_never_admits_a_former_holder() {
+    let intact = after(100);
+    for at in 0..intact.bytes.len() {
+        let mut chip = intact.clone();
+        chip.bytes[at] ^= 1 << (at % 8);
+        assert!(offer(&mut chip, 99).is_err(), "byte {at}");
+    }
+}
+
+#[test]
+fn any_failed_read_refuses_the_command() {
+    for good_reads in 0.. {
+        let mut chip = Chip { good_reads: Some(good_reads), ..after(3) };
+        let outcome = offer(&mut chip, 4);
+        if chip.good_reads.is_some() {
+            return assert_eq!(outcome, Ok(()));
+        }
+        assert!(matches!(outcome, Err(Refused::Flash(_))), "read {good_reads}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_record_that_cannot_be_decoded_refuses_the_command() {
+    for range in COPIES {
+        let mut chip = after(3);
+        let mut map = MapStorage::new(&mut chip, MapConfig::new(range), Cache::new_uncached());
+        block_on(map.store_item(&mut [0; 32], &KEY, &7_u8)).unwrap();
+        assert!(matches!(offer(&mut chip, 4), Err(Refused::Encoding(_))));
+    }
+}
+
+#[test]
+fn only_a_new_token_wears_the_flash() {
+    let mut chip = Chip { power: 0, ..after(1_000) };
+    assert!(chip.erases.iter().all(|&erases| erases <= 1_000 / 90), "{:?}", chip.erases);
+    assert_eq!(offer(&mut chip, 1_000), Ok(()));
+    assert!(is_stale(&chip, 999));
+}
