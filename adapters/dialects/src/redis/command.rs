@@ -33,6 +33,9 @@ enum Verb {
 }
 
 impl<'a> Command<'a> {
+    /// The greatest length of [`args`](Self::args).
+    pub(super) const MOST_ARGS: usize = MOST + 3;
+
     /// Returns the command's name, followed by its arguments.
     pub fn args(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
         let count = |keys| match keys {
@@ -107,6 +110,13 @@ impl<'a> Command<'a> {
         match self.verb {
             Verb::Run { keys, .. } | Verb::LoadAndRun { keys, .. } => keys.into(),
             Verb::Subscribe => 0,
+        }
+    }
+
+    /// Makes it send the script's text instead of its hash.
+    pub(super) const fn include_script(&mut self) {
+        if let Verb::Run { script, keys } = self.verb {
+            self.verb = Verb::LoadAndRun { script, keys };
         }
     }
 

@@ -203,7 +203,8 @@ impl Ask for Look {
     }
 }
 
-pub(super) fn command(
+/// Returns the command for `request`, or `None` if it needs none.
+pub fn command(
     layout: Layout,
     lock: &[u8],
     request: RequestKind,

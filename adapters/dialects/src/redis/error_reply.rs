@@ -49,6 +49,12 @@ impl ErrorReply {
         RULES.iter().find(|(sign, _)| sign == self.0).map(|&(_, advice)| advice)
     }
 
+    /// Returns whether the user lacks a permission for a command, a key or a channel.
+    #[must_use]
+    pub fn is_permission_denied(self) -> bool {
+        self.0.code == "NOPERM" || [ACL_FAILURE, OLD_ACL_FAILURE].contains(&self.0.text)
+    }
+
     pub(super) fn is_no_script(self) -> bool {
         self.0.code == "NOSCRIPT"
     }
@@ -117,6 +123,8 @@ const fn rule(
 /// For a refusal that reads differently in a script, and there by the server's version.
 const RIGHTS: &str =
     "this user lacks a permission: see ACL LOG, and grant the command, key or channel";
+const ACL_FAILURE: &str = "ACL failure in script";
+const OLD_ACL_FAILURE: &str = "The user executing the script";
 
 /// The first that fits counts. That a reply means "not executed" rests on two facts: the server
 /// checks these before it runs a command, and our scripts pass an error on before the write that
@@ -143,8 +151,8 @@ const RULES: &[Rule] = &[
     rule("WRONGPASS", "", Meaning::Never, "the server does not accept this user and password: check both, and that the user is enabled"),
     rule("ERR", "without any password configured", Meaning::Never, "the server has no password set: leave it out of the address"),
     rule("NOPERM", "", Meaning::Never, RIGHTS),
-    rule("ERR", "ACL failure in script", Meaning::Never, RIGHTS),
-    rule("ERR", "The user executing the script", Meaning::Never, RIGHTS),
+    rule("ERR", ACL_FAILURE, Meaning::Never, RIGHTS),
+    rule("ERR", OLD_ACL_FAILURE, Meaning::Never, RIGHTS),
     rule("DENIED", "", Meaning::Never, "the server is in protected mode and refuses other hosts: set a password, or see protected-mode"),
     rule("WRONGTYPE", "", Meaning::Never, "the key holds a value of another type: give the lock another name"),
     rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),

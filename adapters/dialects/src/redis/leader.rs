@@ -41,12 +41,21 @@ pub fn proclaim<'a>(
     leader: Leader,
     value: &'a [u8],
 ) -> (Conversation<'a, Proclaim>, Step<'a, bool>) {
+    Conversation::run(proclaim_command(lock, key, leader, value), Proclaim)
+}
+
+/// The command of [`proclaim`], without the copy that a conversation keeps on the stack.
+#[doc(hidden)]
+#[must_use]
+pub fn proclaim_command<'a>(
+    lock: &'a [u8],
+    key: &'a [u8],
+    leader: Leader,
+    value: &'a [u8],
+) -> Command<'a> {
     let Leader { nonce, edition, .. } = leader;
     let args = [nonce.into(), Word::number(edition.into()), Word::given(value)];
-    Conversation::run(
-        Command::run(Script::PROCLAIM, [Word::given(lock), Word::given(key)], args),
-        Proclaim,
-    )
+    Command::run(Script::PROCLAIM, [Word::given(lock), Word::given(key)], args)
 }
 
 /// Starts reading the holder of `lock` and the value that it published in `key`. `ask` parses the
@@ -57,7 +66,14 @@ pub fn look<'a, A: Ask>(
     key: &'a [u8],
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    Conversation::run(Command::run(Script::LOOK, [Word::given(lock), Word::given(key)], []), ask)
+    Conversation::run(look_command(lock, key), ask)
+}
+
+/// The command of [`look`].
+#[doc(hidden)]
+#[must_use]
+pub fn look_command<'a>(lock: &'a [u8], key: &'a [u8]) -> Command<'a> {
+    Command::run(Script::LOOK, [Word::given(lock), Word::given(key)], [])
 }
 
 /// The request that publishes a leader's value.

@@ -42,6 +42,7 @@ pub struct Namespace<'p> {
 
 /// Why a key prefix cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum InvalidPrefix {
     /// It contains [`RESERVED`].

@@ -1,22 +1,20 @@
-use core::{fmt, mem, time::Duration};
+use core::fmt;
 
-use tenure_core::{Failure, Input, Instant, OpId, Reply, RequestKind};
+use tenure_core::{Input, Instant, OpId, Reply, RequestKind};
 
 use super::{
     action::{Action, Outcome},
-    error::{Error, UsageError, printable},
+    error::UsageError,
     handshake::Handshake,
     options::Options,
-    reader::{Piece, Reader},
-    request::{BUFFER, LONGEST_NAME, Request, check_name},
+    request::{BUFFER, LONGEST_NAME, check_name},
+    session::{Need, Session},
+    setup::Setup as _,
 };
-use crate::redis::settings::{Concern, Settings};
+use crate::redis::{Answer, Ask as _, Layout, conversation::command};
 
-/// The part of the buffer through which replies are read.
+/// The part of the buffer through which replies are read. The request's name is at the other end.
 const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
-
-/// The timeout of a connect doubles after each that timed out, up to this.
-const LONGEST_CONNECT: Duration = Duration::from_secs(30);
 
 /// A connection to one Redis server for any number of leases, with one request in flight.
 ///
@@ -31,62 +29,32 @@ const LONGEST_CONNECT: Duration = Duration::from_secs(30);
 /// failed. Each of their steps gets as long as a request, and a connect that timed out gets twice as
 /// long the next time, up to 30 s. A host that blocks while it connects gets only the request's time.
 pub struct Connection<T> {
-    options: Options<T>,
+    session: Session<Handshake<T>>,
     buffer: [u8; BUFFER],
-    now: Instant,
+    /// Where the request's name starts in the buffer.
+    name_start: usize,
     /// The number of the current or last socket.
     number: u32,
-    socket: Socket,
-    handshake: Handshake,
-    /// When the connect or the handshake's command times out.
-    step_deadline: Instant,
-    step_start: Instant,
-    /// The longest timeout of any request so far. That of one request can be cut short by a deadline.
-    step_timeout: Duration,
-    connect_timeout: Duration,
-    request: Option<Request>,
-    outcome: Option<Outcome>,
-    /// An unreported error, and the length of the server's text at the start of the buffer.
-    error: Option<(Error<'static>, usize)>,
-    /// The settings of the last server that was accepted, and how many of its warnings were reported.
-    accepted: Option<(Settings, usize)>,
-}
-
-#[derive(Clone, Copy)]
-enum Socket {
-    Closed,
-    Connecting,
-    /// No reply is expected. This many bytes of the next command have been sent.
-    Writing(usize),
-    Reading(Reader),
-    /// The host has yet to be told to close it.
-    Abandoned,
+    request: Option<(OpId, RequestKind)>,
+    reply: Option<Reply>,
 }
 
 impl<T: AsRef<[u8]>> Connection<T> {
     /// Creates a connection, which has no socket yet.
     pub fn new(options: Options<T>) -> Self {
         Self {
-            handshake: Handshake::new(&options),
-            options,
+            session: Session::new(Handshake::new(options), None),
             buffer: [0; BUFFER],
-            now: Instant::ZERO,
+            name_start: BUFFER,
             number: 0,
-            socket: Socket::Closed,
-            step_deadline: Instant::NEVER,
-            step_start: Instant::ZERO,
-            step_timeout: Duration::ZERO,
-            connect_timeout: Duration::ZERO,
             request: None,
-            outcome: None,
-            error: None,
-            accepted: None,
+            reply: None,
         }
     }
 
     /// Returns whether it has a request whose [`Outcome`] has not been polled.
     pub const fn is_busy(&self) -> bool {
-        self.request.is_some() || self.outcome.is_some()
+        self.request.is_some()
     }
 
     /// Starts a request of the lease on the lock `name`. Exactly one [`Outcome`] follows, by
@@ -103,58 +71,44 @@ impl<T: AsRef<[u8]>> Connection<T> {
         kind: RequestKind,
         respond_by: Instant,
     ) -> Result<(), UsageError> {
-        check_name(name, self.options.namespace())?;
-        if !Request::is_supported(name, kind) {
+        check_name(name, self.session.setup.options.namespace())?;
+        if !matches!(command(Layout::Standalone, name, kind), Ok(Some(it)) if !it.keys().is_empty())
+        {
             return Err(UsageError::Unsupported);
         }
         if self.is_busy() {
             return Err(UsageError::Busy);
         }
         self.advance(now);
-        self.step_timeout = self.step_timeout.max(respond_by.saturating_since(now));
-        self.request = Some(Request::new(now, name, (op, kind, respond_by), &mut self.buffer));
+        self.session.request(respond_by);
+        (self.request, self.name_start) = (Some((op, kind)), BUFFER.saturating_sub(name.len()));
+        let places = self.buffer.iter_mut().skip(self.name_start);
+        places.zip(name).for_each(|(place, byte)| *place = *byte);
         Ok(())
     }
 
     /// Reports that the socket numbered `connection` is ready for writing.
     pub fn connected(&mut self, now: Instant, connection: u32) {
         self.advance(now);
-        if connection == self.number && matches!(self.socket, Socket::Connecting) {
-            self.connect_timeout = self.twice_the_step().min(LONGEST_CONNECT);
-            self.socket = Socket::Writing(0);
-            self.step_deadline = Instant::NEVER;
+        if connection == self.number {
+            self.session.connected();
         }
     }
 
     /// Takes bytes from the socket numbered `connection`, in pieces of any size. Those of an earlier
     /// socket are ignored.
-    pub fn received(&mut self, now: Instant, connection: u32, mut bytes: &[u8]) {
+    pub fn received(&mut self, now: Instant, connection: u32, bytes: &[u8]) {
         self.advance(now);
-        while let ([byte, rest @ ..], true) = (bytes, self.is_current(connection)) {
-            bytes = rest;
-            // A server in protected mode, or with too many clients, refuses a new socket unasked.
-            if *byte == b'-'
-                && matches!(self.socket, Socket::Writing(_))
-                && !self.handshake.is_done()
-            {
-                self.handshake.expect_refusal();
-                self.socket = Socket::Reading(self.handshake.reader());
-                self.start_step(self.step_timeout);
-            }
-            let Socket::Reading(reader) = &mut self.socket else {
-                return self.fail(Error::Garbled, 0);
-            };
-            match reader.push(*byte, self.buffer.split_at_mut(REPLY_SPACE).0) {
-                Ok(None) => {}
-                // If more follows the reply, it may belong to another command.
-                Ok(Some(piece)) if piece.is_last && !rest.is_empty() => {
-                    self.fail(Error::Garbled, 0)
-                }
-                Ok(Some(piece)) => {
-                    self.read(piece).unwrap_or_else(|it| self.fail(it, piece.length))
-                }
-                Err(_) => self.fail(Error::Garbled, 0),
-            }
+        if connection == self.number {
+            self.session.received(
+                bytes,
+                self.buffer.split_at_mut(REPLY_SPACE).0,
+                |text, is_whole| {
+                    let request = self.request.filter(|_| is_whole);
+                    self.reply = request.and_then(|(_, kind)| kind.read(Answer::Text(text)));
+                    self.reply.is_some()
+                },
+            );
         }
     }
 
@@ -162,14 +116,8 @@ impl<T: AsRef<[u8]>> Connection<T> {
     /// earlier socket is ignored.
     pub fn closed(&mut self, now: Instant, connection: u32) {
         self.advance(now);
-        match self.socket {
-            _ if !self.is_current(connection) => {}
-            Socket::Connecting => self.fail(Error::Unreachable, 0),
-            // Servers close idle connections.
-            Socket::Writing(_) if self.handshake.is_done() && !self.has_sent() => self.abandon(),
-            Socket::Writing(_) | Socket::Reading(_) | Socket::Closed | Socket::Abandoned => {
-                self.fail(Error::Closed, 0);
-            }
+        if connection == self.number {
+            self.session.closed();
         }
     }
 
@@ -187,188 +135,71 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
 /// The parts of `poll`, which [`Lock`](super::Lock) combines with its lease.
 impl<T: AsRef<[u8]>> Connection<T> {
-    /// Applies the timeouts. All of them pass if the clock goes back.
     pub(super) fn advance(&mut self, now: Instant) {
-        let went_back = now < mem::replace(&mut self.now, now);
-        let has_passed = |deadline| deadline != Instant::NEVER && (went_back || now >= deadline);
-        let is_connecting = matches!(self.socket, Socket::Connecting);
-        let error = if is_connecting { Error::Unreachable } else { Error::Timeout };
-        if let Some(request) = self.request.filter(|it| has_passed(it.deadline())) {
-            self.error.get_or_insert((error, 0));
-            self.finish(Err(request.unanswered()));
-            if request.is_sent {
-                self.abandon();
-            }
-        }
-        // A request that still has time waits for the next socket.
-        if has_passed(self.step_deadline) {
-            if is_connecting {
-                self.connect_timeout = self.connect_timeout.saturating_mul(2).min(LONGEST_CONNECT);
-            }
-            self.abandon();
-        }
+        self.session.advance(now);
     }
 
     /// Fails an acquire or a renewal that has not been sent.
     pub(super) fn withdraw(&mut self) {
-        if self
-            .request
-            .is_some_and(|it| !it.is_sent && !matches!(it.kind, RequestKind::Release { .. }))
+        if !self.session.has_sent()
+            && !matches!(self.request, Some((_, RequestKind::Release { .. })))
         {
-            self.finish(Err(Failure::NotSent));
+            self.session.withdraw();
         }
     }
 
-    pub(super) const fn take_outcome(&mut self) -> Option<Outcome> {
-        self.outcome.take()
+    pub(super) fn take_outcome(&mut self) -> Option<Outcome> {
+        let (op, _) = self.request?;
+        let input = match self.reply.take() {
+            Some(reply) => Input::Reply { op, reply, as_of: None },
+            None => Input::Failed { op, failure: self.session.take_failure()? },
+        };
+        self.request = None;
+        Some(Outcome { op, input })
     }
 
     /// Returns whether an error, a close or a warning is unreported. They come before the events that
     /// they explain, because the host may stop polling at an event.
     pub(super) fn has_notice(&self) -> bool {
-        self.error.is_some() || matches!(self.socket, Socket::Abandoned) || self.warning().is_some()
+        let session = &self.session;
+        session.has_report() || session.need() == Need::Close || session.setup.warning().is_some()
     }
 
     /// Returns the next action that is not an event. A wait ends at `alarm` at the latest.
     pub(super) fn next_action<E>(&mut self, alarm: Option<Instant>) -> Action<'_, E> {
-        if let Some((mut error, length)) = self.error.take() {
-            if let Error::Server { text, .. } = &mut error {
-                let (_, password) = self.options.credentials().unwrap_or_default();
-                *text = printable(self.buffer.get_mut(..length).unwrap_or_default(), password);
-            }
-            return Action::Error(error);
+        if let Some(report) = self.session.take_report() {
+            return Action::Error(self.session.explain(report, &mut self.buffer));
         }
-        if let (Some(concern), Some((_, reported))) = (self.warning(), &mut self.accepted) {
-            *reported = reported.saturating_add(1);
+        if let Some(concern) = self.session.setup.take_warning() {
             return Action::Warning(concern);
         }
-        match (self.socket, self.request) {
-            (Socket::Abandoned, _) => {
-                self.socket = Socket::Closed;
+        match self.session.need() {
+            Need::Close => {
+                self.session.close();
                 return Action::Close;
             }
-            (Socket::Closed, Some(request)) => {
-                (self.socket, self.number) = (Socket::Connecting, self.number.wrapping_add(1));
-                self.handshake = Handshake::new(&self.options);
-                self.connect_timeout = self.connect_timeout.max(self.step_timeout);
-                self.start_step(self.connect_timeout);
-                return Action::Connect { connection: self.number, by: request.deadline() };
+            Need::Connect => {
+                self.session.connect();
+                self.number = self.number.wrapping_add(1);
+                let by = self.session.request_deadline();
+                return Action::Connect { connection: self.number, by };
             }
-            (Socket::Writing(from), _) => {
-                if let Some(length) = self.write(from) {
+            Need::Write => {
+                if let Some(length) = self.write() {
                     return Action::Send(self.buffer.get(..length).unwrap_or_default());
                 }
             }
-            (Socket::Closed | Socket::Connecting | Socket::Reading(_), _) => {}
+            Need::Nothing | Need::Read => {}
         }
-        let deadlines = [alarm, self.request.map(|it| it.deadline()), Some(self.step_deadline)];
-        Action::Wait(deadlines.into_iter().flatten().min().filter(|it| *it != Instant::NEVER))
+        let alarm = self.session.alarm().min(alarm.unwrap_or(Instant::NEVER));
+        Action::Wait((alarm != Instant::NEVER).then_some(alarm))
     }
 
-    /// Writes the next part of the current command, if there is one, and returns its length.
-    fn write(&mut self, from: usize) -> Option<usize> {
-        let (length, total) = if self.handshake.is_done() {
-            let request = self.request.as_mut()?;
-            request.is_sent = true;
-            request.encode(self.options.namespace(), from, &mut self.buffer)?
-        } else {
-            self.start_step(self.step_timeout);
-            self.handshake.encode(&self.options, from, self.buffer.split_at_mut(REPLY_SPACE).0)
-        };
-        let sent = from.saturating_add(length);
-        self.socket = if sent < total {
-            Socket::Writing(sent)
-        } else {
-            Socket::Reading(self.handshake.reader())
-        };
-        Some(length)
-    }
-
-    fn read(&mut self, piece: Piece) -> Result<(), Error<'static>> {
-        let text = self.buffer.get(..piece.length).unwrap_or_default();
-        if piece.is_last {
-            (self.socket, self.step_deadline) = (Socket::Writing(0), Instant::NEVER);
-        }
-        if !self.handshake.is_done() {
-            self.handshake.read(piece, text, self.options.database)?;
-            let settings = self.handshake.settings;
-            if self.handshake.is_done() && self.accepted.is_none_or(|(old, _)| old != settings) {
-                self.accepted = Some((settings, 0));
-            }
-            let two_round_trips = self.twice_the_step();
-            if let Some(request) = self.request.as_mut().filter(|_| self.handshake.is_done()) {
-                request.reserve(two_round_trips);
-            }
-        } else if let Some(reply) =
-            self.request.as_mut().ok_or(Error::Garbled)?.read(piece, text)?
-        {
-            self.finish(Ok(reply));
-        }
-        Ok(())
-    }
-
-    /// Fails the request, and ends the socket unless the error is one that a new socket cannot cure.
-    fn fail(&mut self, error: Error<'static>, text_length: usize) {
-        let refused = |permanent| Some(Failure::Refused { permanent, retry_after: None });
-        let (refusal, keeps_socket) = match error {
-            Error::Server { reply, .. } => {
-                let is_curable = matches!(
-                    reply.code(),
-                    "READONLY" | "MASTERDOWN" | "MOVED" | "NOAUTH" | "WRONGPASS" | "DENIED" | ""
-                );
-                let refusal = Some(reply.failure()).filter(|it| *it != Failure::Unknown);
-                (refusal, self.handshake.is_done() && !is_curable)
-            }
-            // If the address has led to a primary before, a failover is in progress.
-            Error::Unsafe(Concern::Replica) => (refused(self.accepted.is_none()), false),
-            Error::Unsafe(_) | Error::Cluster => (refused(true), false),
-            Error::Unreachable | Error::Closed | Error::Timeout | Error::Garbled => (None, false),
-        };
-        // A server's text is the most useful of two errors between two polls.
-        if !matches!(self.error, Some((Error::Server { .. }, _))) {
-            self.error = Some((error, text_length));
-        }
-        if let Some(request) = self.request {
-            self.finish(Err(refusal.unwrap_or_else(|| request.unanswered())));
-        }
-        if !keeps_socket {
-            self.abandon();
-        }
-    }
-
-    fn finish(&mut self, result: Result<Reply, Failure>) {
-        self.outcome = self.request.take().map(|Request { op, .. }| Outcome {
-            op,
-            input: match result {
-                Ok(reply) => Input::Reply { op, reply, as_of: None },
-                Err(failure) => Input::Failed { op, failure },
-            },
-        });
-    }
-
-    const fn abandon(&mut self) {
-        (self.socket, self.step_deadline) = (Socket::Abandoned, Instant::NEVER);
-    }
-
-    const fn is_current(&self, connection: u32) -> bool {
-        connection == self.number && !matches!(self.socket, Socket::Closed | Socket::Abandoned)
-    }
-
-    fn has_sent(&self) -> bool {
-        self.request.is_some_and(|request| request.is_sent)
-    }
-
-    fn warning(&self) -> Option<Concern> {
-        self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
-    }
-
-    fn start_step(&mut self, timeout: Duration) {
-        self.step_start = self.now;
-        self.step_deadline = self.now.checked_add(timeout).unwrap_or(Instant::NEVER);
-    }
-
-    const fn twice_the_step(&self) -> Duration {
-        self.now.saturating_since(self.step_start).saturating_mul(2)
+    fn write(&mut self) -> Option<usize> {
+        let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
+        let mut command =
+            self.request.and_then(|(_, kind)| command(Layout::Standalone, name, kind).ok()?);
+        self.session.write(command.as_mut(), space)
     }
 }
 
@@ -376,7 +207,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
 impl<T: AsRef<[u8]>> fmt::Debug for Connection<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connection")
-            .field("options", &self.options)
+            .field("options", &self.session.setup.options)
             .field("number", &self.number)
             .field("is_busy", &self.is_busy())
             .finish_non_exhaustive()

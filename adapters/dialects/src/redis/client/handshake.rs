@@ -4,16 +4,21 @@ use super::{
     error::Error,
     options::Options,
     reader::{Kind, Piece, Reader},
+    request::encode,
+    setup::Setup,
 };
 use crate::redis::{
-    Layout, Word, resp,
+    Layout, Namespace, Word,
     settings::{Concern, QUERIES, Query, Settings},
 };
 
-#[derive(Clone, Copy)]
-pub(super) struct Handshake {
+/// The [`Setup`] that applies [`Options`].
+pub struct Handshake<T> {
+    pub(super) options: Options<T>,
     step: Step,
-    pub(super) settings: Settings,
+    settings: Settings,
+    /// The settings of the last server that was accepted, and how many of its warnings were reported.
+    accepted: Option<(Settings, usize)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,34 +33,59 @@ enum Step {
     Done,
 }
 
-impl Handshake {
-    pub(super) fn new(options: &Options<impl AsRef<[u8]>>) -> Self {
-        let mut handshake = Self { step: Step::Login, settings: Settings::default() };
-        if options.credentials().is_none() {
-            handshake.step = handshake.next_step(options.database);
-        }
-        handshake
+impl<T: AsRef<[u8]>> Handshake<T> {
+    /// Creates a handshake that has not seen a server.
+    pub fn new(options: Options<T>) -> Self {
+        Self { options, step: Step::Login, settings: Settings::default(), accepted: None }
     }
 
-    pub(super) fn is_done(&self) -> bool {
+    pub(super) fn warning(&self) -> Option<Concern> {
+        self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
+    }
+
+    fn next_step(&self) -> Step {
+        let query = match self.step {
+            Step::Login if self.options.database != 0 => return Step::Select,
+            Step::Login | Step::Select => QUERIES.first(),
+            Step::Check(last) => QUERIES.iter().skip_while(|query| **query != last).nth(1),
+            Step::Hello { .. } | Step::Done => return Step::Done,
+        };
+        match query {
+            Some(query) => Step::Check(*query),
+            None if self.settings.concerns().any(|it| it == Concern::InfoHidden) => {
+                Step::Hello { field: b"" }
+            }
+            None => Step::Done,
+        }
+    }
+}
+
+impl<T: AsRef<[u8]>> Setup for Handshake<T> {
+    /// The second loads the script.
+    const ROUND_TRIPS: u64 = 2;
+
+    fn restart(&mut self) {
+        (self.step, self.settings) = (Step::Login, Settings::default());
+        if self.options.credentials().is_none() {
+            self.step = self.next_step();
+        }
+    }
+
+    fn is_done(&self) -> bool {
         self.step == Step::Done
     }
 
-    /// Makes the next error end the handshake, whatever it says, as one in reply to a login does.
-    pub(super) const fn expect_refusal(&mut self) {
-        self.step = Step::Login;
+    /// Any error in reply to a login ends the handshake.
+    fn expect_refusal(&mut self) -> bool {
+        if !self.is_done() {
+            self.step = Step::Login;
+        }
+        !self.is_done()
     }
 
-    /// Writes the current command from the offset `from`. Returns the length of that part, and of
-    /// the whole command.
-    pub(super) fn encode(
-        &self,
-        options: &Options<impl AsRef<[u8]>>,
-        from: usize,
-        buffer: &mut [u8],
-    ) -> (usize, usize) {
-        let (user, password) = options.credentials().unwrap_or_default();
-        let database = Word::number(options.database.into());
+    fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        let (user, password) = self.options.credentials().unwrap_or_default();
+        let database = Word::number(self.options.database.into());
         let mut words = [&b""[..]; 3];
         let args: &[&[u8]] = match self.step {
             Step::Login => &[b"AUTH", user, password],
@@ -66,21 +96,14 @@ impl Handshake {
             }
             Step::Hello { .. } | Step::Done => &[b"HELLO", b"2"],
         };
-        (resp::encode_part(args.iter(), from, buffer).len(), resp::encoded_len(args.iter()))
+        encode(args, from, buffer)
     }
 
-    /// Returns a reader for the reply to the current command, or to a request.
-    pub(super) fn reader(&self) -> Reader {
+    fn reader(&self) -> Reader {
         Reader::new(self.step == Step::Check(Query::Info))
     }
 
-    /// Takes a piece of the reply, and goes to the next command after the last piece.
-    pub(super) fn read(
-        &mut self,
-        piece: Piece,
-        text: &[u8],
-        database: u32,
-    ) -> Result<(), Error<'static>> {
+    fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
         match (self.step, piece.kind, piece.index) {
             (Step::Login | Step::Select, Kind::Text, 0) if text == b"OK" => {}
             (Step::Login | Step::Select, Kind::Error, 0) => return Err(Error::server(text)),
@@ -98,7 +121,7 @@ impl Handshake {
             _ => {}
         }
         if !piece.is_last {
-            return Ok(());
+            return Ok(false);
         }
         if self.settings.layout() != Layout::Standalone {
             return Err(Error::Cluster);
@@ -106,23 +129,28 @@ impl Handshake {
         if let Some(concern) = self.settings.concerns().find(|concern| concern.is_unsafe()) {
             return Err(Error::Unsafe(concern));
         }
-        self.step = self.next_step(database);
-        Ok(())
+        self.step = self.next_step();
+        if self.is_done() && self.accepted.is_none_or(|(old, _)| old != self.settings) {
+            self.accepted = Some((self.settings, 0));
+        }
+        Ok(true)
     }
 
-    fn next_step(&self, database: u32) -> Step {
-        let query = match self.step {
-            Step::Login if database != 0 => return Step::Select,
-            Step::Login | Step::Select => QUERIES.first(),
-            Step::Check(last) => QUERIES.iter().skip_while(|query| **query != last).nth(1),
-            Step::Hello { .. } | Step::Done => return Step::Done,
-        };
-        match query {
-            Some(query) => Step::Check(*query),
-            None if self.settings.concerns().any(|it| it == Concern::InfoHidden) => {
-                Step::Hello { field: b"" }
-            }
-            None => Step::Done,
-        }
+    fn password(&self) -> Option<&[u8]> {
+        self.options.credentials().map(|(_, password)| password)
+    }
+
+    fn namespace(&self) -> Option<Namespace<'_>> {
+        Some(self.options.namespace())
+    }
+
+    fn has_accepted(&self) -> bool {
+        self.accepted.is_some()
+    }
+
+    fn take_warning(&mut self) -> Option<Concern> {
+        let (concern, (_, reported)) = (self.warning()?, self.accepted.as_mut()?);
+        *reported = reported.saturating_add(1);
+        Some(concern)
     }
 }

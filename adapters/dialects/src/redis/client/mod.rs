@@ -28,15 +28,19 @@
 //! assert!(matches!(lock.poll(now), Action::Close));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+#![expect(missing_debug_implementations, reason = "the types in `internal` are not printed")]
 
 mod action;
 mod connection;
 mod error;
 mod handshake;
 mod lock;
+mod marker;
 mod options;
 mod reader;
 mod request;
+mod session;
+mod setup;
 
 pub use self::{
     action::{Action, Outcome},
@@ -45,3 +49,21 @@ pub use self::{
     lock::Lock,
     options::Options,
 };
+
+/// The parts of a [`Connection`], for `tenure-embassy` of the same version. Not a stable API.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::{
+        handshake::Handshake,
+        marker::Marked,
+        reader::{Piece, Reader},
+        request::{BUFFER, LONGEST_NAME, check_name},
+        session::{Need, Report, Session},
+        setup::{Bare, Setup},
+    };
+    pub use crate::redis::conversation::command;
+    use crate::redis::leader::Proclaim;
+
+    /// The parser for the reply to a leader's value.
+    pub const PROCLAIM: Proclaim = Proclaim;
+}

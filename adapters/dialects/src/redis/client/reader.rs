@@ -6,7 +6,7 @@ use crate::redis::resp::{Malformed, number};
 
 /// Splits a reply into [`Piece`]s.
 #[derive(Clone, Copy)]
-pub(super) struct Reader {
+pub struct Reader {
     state: State,
     /// The length of the current piece so far, including what did not fit.
     length: usize,
@@ -27,11 +27,13 @@ enum State {
     LineEnd(u8),
     /// In a bulk string, with this many bytes left.
     Bulk(u64),
+    /// At an unknown place in the replies, in a line of this kind if one has begun.
+    Raw(Option<Kind>),
 }
 
 /// A value, or a line of one. Its text is at the start of the buffer.
 #[derive(Clone, Copy)]
-pub(super) struct Piece {
+pub struct Piece {
     pub(super) kind: Kind,
     pub(super) length: usize,
     /// 0 for the reply itself, and from 1 for the values inside an array.
@@ -45,7 +47,9 @@ pub(super) enum Kind {
     Text,
     /// An error, or as much of it as fits.
     Error,
-    /// A null, the header of an array, or a text that does not fit.
+    /// The start of a text that does not fit.
+    Truncated,
+    /// A null, or the header of an array.
     Other,
 }
 
@@ -54,9 +58,28 @@ impl Reader {
         Self { state: State::Start, length: 0, missing: 1, complete: 0, by_line }
     }
 
+    /// Returns a reader that accepts any bytes. Each line is a piece, without a leading `+` or `-`.
+    pub(super) const fn raw_lines() -> Self {
+        Self { state: State::Raw(None), ..Self::new(false) }
+    }
+
+    pub(super) const fn is_raw(&self) -> bool {
+        matches!(self.state, State::Raw(_))
+    }
+
     /// Takes the next byte, and returns the piece that it completes, if any.
     pub(super) fn push(&mut self, byte: u8, buffer: &mut [u8]) -> Result<Option<Piece>, Malformed> {
         match (self.state, byte) {
+            (State::Raw(kind), b'\n') => {
+                self.state = State::Raw(None);
+                return Ok(kind.map(|kind| self.take_piece(kind, buffer)));
+            }
+            (State::Raw(_), b'\r') | (State::Raw(None), b'+') => {}
+            (State::Raw(None), b'-') => self.state = State::Raw(Some(Kind::Error)),
+            (State::Raw(kind), _) => {
+                self.state = State::Raw(kind.or(Some(Kind::Text)));
+                self.keep(byte, buffer);
+            }
             (State::Start, b'+' | b'-' | b':' | b'$' | b'*') => self.state = State::Line(byte),
             (State::Line(kind), b'\r') => self.state = State::LineEnd(kind),
             (State::LineEnd(kind), b'\n') => return self.end_line(kind, buffer),
@@ -105,7 +128,7 @@ impl Reader {
     fn take_piece(&mut self, kind: Kind, buffer: &[u8]) -> Piece {
         let length = mem::take(&mut self.length);
         Piece {
-            kind: if kind == Kind::Text && length > buffer.len() { Kind::Other } else { kind },
+            kind: if kind == Kind::Text && length > buffer.len() { Kind::Truncated } else { kind },
             length: length.min(buffer.len()),
             index: self.complete,
             is_last: self.missing == 0,

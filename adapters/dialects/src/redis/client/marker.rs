@@ -1,0 +1,120 @@
+//! Skips the replies that a serial line still holds from an earlier connection.
+
+use tenure_core::{Failure, Nonce};
+
+use super::{
+    error::Error,
+    reader::{Kind, Piece, Reader},
+    request::encode,
+    setup::Setup,
+};
+use crate::redis::{ErrorReply, Namespace, Word, layout::position, settings::Concern};
+
+/// Sends a unique marker and discards everything up to its echo, and then continues with `S`.
+pub struct Marked<S> {
+    inner: S,
+    step: Step,
+    seed: u128,
+    sockets: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    /// The server echoes nothing before the login. The next line may be an old reply, so the login is
+    /// repeated after the marker unless that line is `OK`.
+    Login,
+    Marker,
+    Inner,
+}
+
+impl<S: Setup> Marked<S> {
+    /// Puts the marker before `inner`.
+    pub const fn new(inner: S) -> Self {
+        Self { inner, step: Step::Marker, seed: 0, sockets: 0 }
+    }
+
+    /// Derives the next socket's marker from the request that needs the socket.
+    pub fn seed(&mut self, nonce: Nonce, sequence: u32) {
+        self.sockets = self.sockets.wrapping_add(1);
+        // A nonce may be a counter. The multiplication keeps its steps from cancelling theirs.
+        let counters = u64::from(sequence) << 32 | u64::from(self.sockets);
+        let spread = counters.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.seed = u128::from_le_bytes(nonce.to_bytes()).wrapping_add(spread.into());
+    }
+
+    /// It is hexadecimal, because a serial line may interpret other bytes, such as XOFF.
+    fn marker(&self) -> Word<'static> {
+        Word::hex(self.seed.to_le_bytes())
+    }
+
+    /// Returns whether `line` refuses the login or the marker. Any other error is an old reply.
+    fn is_refusal(&self, line: &[u8]) -> bool {
+        let error = ErrorReply::read(line);
+        match error.code() {
+            "NOAUTH" | "NOPERM" | "DENIED" | "LOADING" | "BUSY" | "MASTERDOWN" => true,
+            // If the host's own login fails, the default user may still be allowed to lock.
+            "WRONGPASS" => self.inner.password().is_some(),
+            "ERR" => matches!(error.failure(), Failure::Refused { permanent: false, .. }),
+            _ => false,
+        }
+    }
+}
+
+impl<S: Setup> Setup for Marked<S> {
+    const ROUND_TRIPS: u64 = S::ROUND_TRIPS;
+
+    fn restart(&mut self) {
+        self.inner.restart();
+        self.step = if self.inner.password().is_some() { Step::Login } else { Step::Marker };
+    }
+
+    fn is_done(&self) -> bool {
+        self.step == Step::Inner && self.inner.is_done()
+    }
+
+    fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        if self.step != Step::Marker {
+            return self.inner.encode(from, buffer);
+        }
+        // Any user who may lock may run this, whereas `ECHO` needs its own permission.
+        encode(&[b"EVAL", b"return ARGV[1]", b"0", self.marker().as_bytes()], from, buffer)
+    }
+
+    fn reader(&self) -> Reader {
+        if self.step == Step::Inner { self.inner.reader() } else { Reader::raw_lines() }
+    }
+
+    fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
+        self.step = match self.step {
+            Step::Inner => return self.inner.read(piece, text),
+            _ if piece.kind == Kind::Error && self.is_refusal(text) => {
+                return Err(Error::server(text));
+            }
+            Step::Login => {
+                // After a failure, its current command is still the login.
+                let _ = self.inner.read(Piece { is_last: true, ..piece }, text);
+                Step::Marker
+            }
+            // A server without `EVAL`, such as a Sentinel, repeats the marker in its error.
+            Step::Marker if position(self.marker().as_bytes(), text).is_some() => Step::Inner,
+            Step::Marker => return Ok(false),
+        };
+        Ok(true)
+    }
+
+    fn password(&self) -> Option<&[u8]> {
+        self.inner.password()
+    }
+
+    fn namespace(&self) -> Option<Namespace<'_>> {
+        self.inner.namespace()
+    }
+
+    fn has_accepted(&self) -> bool {
+        self.inner.has_accepted()
+    }
+
+    fn take_warning(&mut self) -> Option<Concern> {
+        self.inner.take_warning()
+    }
+}

@@ -1,0 +1,377 @@
+//! The rules of a connection: timeouts, script loading, and when to reconnect.
+
+use core::{mem, time::Duration};
+
+use tenure_core::{Failure, Instant};
+
+use super::{
+    error::{Error, printable},
+    reader::{Kind, Piece, Reader},
+    request::{Request, encode_in, encode_script},
+    setup::Setup,
+};
+use crate::redis::{Command, ErrorReply, settings::Concern};
+
+/// The limit of a timeout that grows, in microseconds.
+const LONGEST_STEP: u64 = 30_000_000;
+
+/// A [`Connection`](super::Connection) whose owner keeps the buffer and the request's content.
+///
+/// Call [`advance`](Self::advance) before anything else that happens at a new time.
+pub struct Session<S> {
+    /// What it sends on each new socket.
+    pub setup: S,
+    now: Instant,
+    socket: Socket,
+    /// When the connect or the setup's command times out.
+    step_deadline: Instant,
+    step_start: Instant,
+    /// The longest timeout of any request so far, in microseconds. That of one request can be cut
+    /// short by a deadline.
+    step_timeout: u64,
+    connect_timeout: ConnectTimeout,
+    request: Option<Request>,
+    failure: Option<Failure>,
+    report: Option<Report>,
+}
+
+#[derive(Clone, Copy)]
+enum Socket {
+    Closed,
+    Connecting,
+    /// No reply is expected. This many bytes of the next command have been sent.
+    Writing(usize),
+    Reading(Reader),
+    /// The host has yet to close it.
+    Abandoned,
+}
+
+/// In microseconds.
+#[derive(Clone, Copy)]
+enum ConnectTimeout {
+    Fixed(u64),
+    /// Twice the duration of the last connect, whether that succeeded or timed out.
+    Adaptive(u64),
+}
+
+/// What a session needs from its socket.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "a driver must handle every need")]
+pub enum Need {
+    /// It has no request, or a connect is in progress.
+    Nothing,
+    /// Call [`Session::connect`], and open a socket.
+    Connect,
+    /// Send what [`Session::write`] gives.
+    Write,
+    /// Pass the next bytes to [`Session::received`].
+    Read,
+    /// Close the socket, and call [`Session::close`].
+    Close,
+}
+
+/// An error whose text, if the server sent one, is at the start of the buffer.
+#[derive(Clone, Copy)]
+pub struct Report {
+    /// The error, without the text.
+    pub error: Error<'static>,
+    text_length: usize,
+}
+
+impl<S: Setup> Session<S> {
+    /// Without a `connect_timeout`, the timeout adapts to how long connects take.
+    pub fn new(setup: S, connect_timeout: Option<Duration>) -> Self {
+        let fixed =
+            |it: Duration| ConnectTimeout::Fixed(it.as_micros().try_into().unwrap_or(u64::MAX));
+        Self {
+            setup,
+            now: Instant::ZERO,
+            socket: Socket::Closed,
+            step_deadline: Instant::NEVER,
+            step_start: Instant::ZERO,
+            step_timeout: 0,
+            connect_timeout: connect_timeout.map_or(ConnectTimeout::Adaptive(0), fixed),
+            request: None,
+            failure: None,
+            report: None,
+        }
+    }
+
+    /// Applies the timeouts. All of them pass if the clock goes back.
+    pub fn advance(&mut self, now: Instant) {
+        let went_back = now < mem::replace(&mut self.now, now);
+        let has_passed = |deadline| deadline != Instant::NEVER && (went_back || now >= deadline);
+        let is_connecting = matches!(self.socket, Socket::Connecting);
+        let error = if is_connecting { Error::Unreachable } else { Error::Timeout };
+        if self.request.is_some_and(|it| has_passed(it.deadline())) {
+            self.report(error, 0);
+            self.withdraw();
+        }
+        if has_passed(self.step_deadline) {
+            match (&mut self.connect_timeout, is_connecting) {
+                (ConnectTimeout::Fixed(_), true) => self.fail(error, 0),
+                // In the other cases, a request that still has time waits for the next socket.
+                (ConnectTimeout::Fixed(_), false) => self.report(error, 0),
+                (ConnectTimeout::Adaptive(timeout), true) => *timeout = timeout.saturating_mul(2),
+                (ConnectTimeout::Adaptive(_), false) => {}
+            }
+            self.abandon();
+        }
+    }
+
+    /// Returns when to call [`advance`](Self::advance) at the latest.
+    pub fn alarm(&self) -> Instant {
+        self.request_deadline().min(self.step_deadline)
+    }
+
+    pub(super) fn request_deadline(&self) -> Instant {
+        self.request.map_or(Instant::NEVER, |it| it.deadline())
+    }
+
+    /// Returns what the host does next.
+    pub fn need(&self) -> Need {
+        match self.socket {
+            Socket::Closed if self.request.is_some() => Need::Connect,
+            Socket::Writing(_) if self.request.is_some() || !self.setup.is_done() => Need::Write,
+            Socket::Closed | Socket::Connecting | Socket::Writing(_) => Need::Nothing,
+            Socket::Reading(_) => Need::Read,
+            Socket::Abandoned => Need::Close,
+        }
+    }
+
+    /// Starts a request. It ends with a reply in [`received`](Self::received), or with a failure.
+    pub fn request(&mut self, respond_by: Instant) {
+        let timeout = respond_by.as_micros().saturating_sub(self.now.as_micros());
+        self.step_timeout = self.step_timeout.max(timeout);
+        self.request = Some(Request::new(self.now, respond_by));
+    }
+
+    /// Fails the request. If any of it was sent, that ends the socket.
+    pub fn withdraw(&mut self) {
+        if self.has_sent() {
+            self.abandon();
+        }
+        self.finish(None);
+    }
+
+    /// Returns the request's failure, once.
+    pub const fn take_failure(&mut self) -> Option<Failure> {
+        self.failure.take()
+    }
+
+    /// Returns the last error, once. It may have come while there was no request.
+    pub const fn take_report(&mut self) -> Option<Report> {
+        self.report.take()
+    }
+
+    pub(super) const fn has_report(&self) -> bool {
+        self.report.is_some()
+    }
+
+    /// Returns the error with the server's text, which is safe to print.
+    pub fn explain<'b>(&self, report: Report, buffer: &'b mut [u8]) -> Error<'b> {
+        let mut error = report.error;
+        if let Error::Server { text, .. } = &mut error {
+            let line = buffer.get_mut(..report.text_length).unwrap_or_default();
+            *text = printable(line, self.setup.password().unwrap_or_default());
+        }
+        error
+    }
+
+    /// Meets [`Need::Connect`].
+    pub fn connect(&mut self) {
+        self.socket = Socket::Connecting;
+        self.setup.restart();
+        if let ConnectTimeout::Adaptive(timeout) = &mut self.connect_timeout {
+            *timeout = self.step_timeout.max(LONGEST_STEP.min(*timeout));
+        }
+        let (ConnectTimeout::Fixed(timeout) | ConnectTimeout::Adaptive(timeout)) =
+            self.connect_timeout;
+        self.start_step(timeout);
+    }
+
+    /// Reports that the socket is ready for writing.
+    pub fn connected(&mut self) {
+        if matches!(self.socket, Socket::Connecting) {
+            let duration = self.step_duration();
+            if let ConnectTimeout::Adaptive(timeout) = &mut self.connect_timeout {
+                *timeout = duration.saturating_mul(2);
+            }
+            self.end_step();
+        }
+    }
+
+    /// Meets [`Need::Close`].
+    pub const fn close(&mut self) {
+        self.socket = Socket::Closed;
+    }
+
+    /// Reports that the socket has ended or failed, or could not be opened.
+    pub fn closed(&mut self) {
+        match self.socket {
+            Socket::Closed | Socket::Abandoned => {}
+            Socket::Connecting => self.fail(Error::Unreachable, 0),
+            // Servers close idle connections.
+            Socket::Writing(_) if self.setup.is_done() && !self.has_sent() => self.abandon(),
+            Socket::Writing(_) | Socket::Reading(_) => self.fail(Error::Closed, 0),
+        }
+    }
+
+    /// Meets [`Need::Write`]: puts the next part of the setup's command, or of the request's
+    /// `command`, at the start of `buffer`. Returns its length.
+    pub fn write(&mut self, command: Option<&mut Command<'_>>, buffer: &mut [u8]) -> Option<usize> {
+        let Socket::Writing(from) = self.socket else { return None };
+        let (length, total) = if self.setup.is_done() {
+            let (request, command) = (self.request.as_mut()?, command?);
+            request.is_sent = true;
+            if request.loads_script {
+                command.include_script();
+            }
+            match self.setup.namespace() {
+                Some(namespace) => encode_in(namespace, command, from, buffer)?,
+                None => encode_script(command, from, buffer),
+            }
+        } else {
+            self.start_step(self.step_timeout);
+            self.setup.encode(from, buffer)
+        };
+        let sent = from.saturating_add(length);
+        self.socket =
+            if sent < total { Socket::Writing(sent) } else { Socket::Reading(self.setup.reader()) };
+        Some(length)
+    }
+
+    /// Takes bytes from the socket. If they complete the request's reply, `accept` gets its text and
+    /// whether that is whole, and returns whether it is a possible reply.
+    pub fn received(
+        &mut self,
+        mut bytes: &[u8],
+        buffer: &mut [u8],
+        mut accept: impl FnMut(&[u8], bool) -> bool,
+    ) {
+        while let [byte, rest @ ..] = bytes {
+            let reader = match &mut self.socket {
+                Socket::Reading(reader) => reader,
+                Socket::Closed | Socket::Abandoned => return,
+                Socket::Writing(_) if self.setup.reader().is_raw() => return,
+                // A server in protected mode, or with too many clients, refuses a new socket unasked.
+                Socket::Writing(_) if *byte == b'-' && self.setup.expect_refusal() => {
+                    self.socket = Socket::Reading(self.setup.reader());
+                    self.start_step(self.step_timeout);
+                    continue;
+                }
+                Socket::Connecting | Socket::Writing(_) => return self.fail(Error::Garbled, 0),
+            };
+            bytes = rest;
+            let piece = match reader.push(*byte, buffer) {
+                Ok(None) => continue,
+                // If more follows the reply, it may belong to another command.
+                Ok(Some(piece)) if !piece.is_last || rest.is_empty() => piece,
+                Ok(Some(_)) | Err(_) => return self.fail(Error::Garbled, 0),
+            };
+            let text = buffer.get(..piece.length).unwrap_or_default();
+            let result = if self.setup.is_done() {
+                self.read_reply(piece, text, &mut accept)
+            } else {
+                self.read_setup(piece, text)
+            };
+            result.unwrap_or_else(|error| self.fail(error, piece.length));
+        }
+    }
+
+    fn read_setup(&mut self, piece: Piece, text: &[u8]) -> Result<(), Error<'static>> {
+        let duration = self.step_duration();
+        if self.setup.read(piece, text)? {
+            self.end_step();
+        } else if !self.setup.reader().is_raw() && duration < LONGEST_STEP {
+            // The reply to `INFO` takes seconds on a slow link.
+            self.step_deadline = self.after(self.step_timeout);
+        }
+        if let Some(request) = self.request.as_mut().filter(|_| self.setup.is_done()) {
+            request.reserve(duration.saturating_mul(S::ROUND_TRIPS));
+        }
+        Ok(())
+    }
+
+    fn read_reply(
+        &mut self,
+        piece: Piece,
+        text: &[u8],
+        accept: impl FnOnce(&[u8], bool) -> bool,
+    ) -> Result<(), Error<'static>> {
+        self.end_step();
+        let request = self.request.as_mut().ok_or(Error::Garbled)?;
+        match piece.kind {
+            Kind::Error if ErrorReply::read(text).is_no_script() && !request.loads_script => {
+                request.loads_script = true;
+            }
+            Kind::Error => return Err(Error::server(text)),
+            Kind::Other => return Err(Error::Garbled),
+            Kind::Text | Kind::Truncated => {
+                if !accept(text, piece.kind == Kind::Text) {
+                    return Err(Error::Garbled);
+                }
+                self.request = None;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails the request, and ends the socket unless the error is one that a new socket cannot cure.
+    fn fail(&mut self, error: Error<'static>, text_length: usize) {
+        let refused = |permanent| Some(Failure::Refused { permanent, retry_after: None });
+        let (refusal, keeps_socket) = match error {
+            Error::Server { reply, .. } => {
+                const CURABLE: [&str; 7] =
+                    ["READONLY", "MASTERDOWN", "MOVED", "NOAUTH", "WRONGPASS", "DENIED", ""];
+                let refusal = Some(reply.failure()).filter(|it| *it != Failure::Unknown);
+                (refusal, self.setup.is_done() && !CURABLE.contains(&reply.code()))
+            }
+            // If the address has led to a primary before, a failover is in progress.
+            Error::Unsafe(Concern::Replica) => (refused(!self.setup.has_accepted()), false),
+            Error::Unsafe(_) | Error::Cluster => (refused(true), false),
+            Error::Unreachable | Error::Closed | Error::Timeout | Error::Garbled => (None, false),
+        };
+        // Of two errors between two polls, a server's text is the more useful, or else the later.
+        self.report.take_if(|it| !matches!(it.error, Error::Server { .. }));
+        self.report(error, text_length);
+        self.finish(refusal);
+        if !keeps_socket {
+            self.abandon();
+        }
+    }
+
+    fn report(&mut self, error: Error<'static>, text_length: usize) {
+        self.report.get_or_insert(Report { error, text_length });
+    }
+
+    fn finish(&mut self, refusal: Option<Failure>) {
+        if let Some(request) = self.request.take() {
+            self.failure = Some(refusal.unwrap_or_else(|| request.unanswered()));
+        }
+    }
+
+    const fn abandon(&mut self) {
+        (self.socket, self.step_deadline) = (Socket::Abandoned, Instant::NEVER);
+    }
+
+    pub(super) fn has_sent(&self) -> bool {
+        self.request.is_some_and(|request| request.is_sent)
+    }
+
+    const fn start_step(&mut self, timeout: u64) {
+        (self.step_start, self.step_deadline) = (self.now, self.after(timeout));
+    }
+
+    const fn end_step(&mut self) {
+        (self.socket, self.step_deadline) = (Socket::Writing(0), Instant::NEVER);
+    }
+
+    const fn step_duration(&self) -> u64 {
+        self.now.as_micros().saturating_sub(self.step_start.as_micros())
+    }
+
+    const fn after(&self, micros: u64) -> Instant {
+        Instant::from_micros(self.now.as_micros().saturating_add(micros))
+    }
+}

@@ -1,0 +1,70 @@
+use super::{
+    error::Error,
+    reader::{Piece, Reader},
+};
+use crate::redis::{Namespace, settings::Concern};
+
+/// The commands that a [`Session`](super::session::Session) sends on a new socket, and the options
+/// that apply afterwards. The default methods send nothing.
+///
+/// It is a trait so that firmware links only the setup that it uses.
+pub trait Setup {
+    /// A request that waited for the setup is sent only if it has time for this many round trips,
+    /// because a timeout would cost the socket.
+    const ROUND_TRIPS: u64 = 1;
+
+    /// Starts again for a new socket.
+    fn restart(&mut self) {}
+
+    /// Returns whether the socket is ready for requests.
+    fn is_done(&self) -> bool {
+        true
+    }
+
+    /// Writes the current command from the offset `from`. Returns the length of that part, and of
+    /// the whole command.
+    fn encode(&self, _from: usize, _buffer: &mut [u8]) -> (usize, usize) {
+        (0, 0)
+    }
+
+    /// Returns a reader for the reply to the current command, or to a request.
+    fn reader(&self) -> Reader {
+        Reader::new(false)
+    }
+
+    /// Takes a piece of the reply, and returns whether it has gone on to the next command.
+    fn read(&mut self, _piece: Piece, _text: &[u8]) -> Result<bool, Error<'static>> {
+        Err(Error::Garbled)
+    }
+
+    /// Prepares for an error that comes unasked. Returns `false` if none can come now.
+    fn expect_refusal(&mut self) -> bool {
+        false
+    }
+
+    /// Returns the password if the first command is a login.
+    fn password(&self) -> Option<&[u8]> {
+        None
+    }
+
+    /// Returns the namespace of the requests.
+    fn namespace(&self) -> Option<Namespace<'_>> {
+        None
+    }
+
+    /// Returns whether any server has passed the self-check.
+    fn has_accepted(&self) -> bool {
+        false
+    }
+
+    /// Returns the next warning that has not been reported.
+    fn take_warning(&mut self) -> Option<Concern> {
+        None
+    }
+}
+
+/// No login, database, self-check or prefix.
+#[expect(clippy::exhaustive_structs, reason = "it has no options")]
+pub struct Bare;
+
+impl Setup for Bare {}
