@@ -1,58 +1,98 @@
-use core::{error::Error, fmt};
+use core::{error, fmt};
 
-use tenure_core::{DenyReason, Failure, LossReason};
+use tenure_core::Failure;
+use tenure_dialects::redis::client::{self, UsageError};
 
-/// The error returned when a lock was not acquired. If the server may have granted it anyway, the
-/// runner releases it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Denied {
-    /// The reason why the lock was not acquired.
-    pub reason: DenyReason,
+/// The failure of a request that the driver itself refuses.
+pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
+
+/// Why a request failed. `Display` gives the cause and its remedy, and never the password.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Error(pub(crate) Cause);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Redis(client::Error<'static>),
+    Usage(UsageError),
+    ValueTooLong,
 }
 
-impl fmt::Display for Denied {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.reason {
-            DenyReason::Busy => "somebody else has the lock: wait, or try again later",
-            DenyReason::Failed(Failure::Refused { permanent: true, .. }) => {
-                "the server refuses for good: see password and rights, and whether the key is a lock"
-            }
-            DenyReason::Failed(Failure::Refused { permanent: false, .. }) => {
-                "the server refuses for now: see whether it is a replica, is loading, or is full"
-            }
-            DenyReason::Failed(_) => "the server did not answer: see the connection to it",
-            DenyReason::TooLate => "the lease was granted too late to be of use: try again",
-            DenyReason::ClockWentBack => "the clock went back, so no lease can be timed by it",
-            DenyReason::InUse | DenyReason::Cancelled | DenyReason::SessionLost | _ => {
-                "the lease was not given: try again"
-            }
-        })
+/// The class of an [`Error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The connect failed or has not finished, or the connection ended.
+    Connection,
+    /// No reply came in time.
+    Timeout,
+    /// The received bytes are not a possible reply.
+    Protocol,
+    /// The password is wrong or missing.
+    Login,
+    /// The user lacks a permission for a command, a key or a channel.
+    Permission,
+    /// The server may evict the token counter, or is a replica, a Sentinel or in a cluster.
+    UnsafeServer,
+    /// The server replied with another error.
+    Server,
+    /// The lock's name is reserved, empty or too long.
+    InvalidName,
+    /// An election's value is longer than the capacity of its [`Elections`](crate::Elections).
+    ValueTooLong,
+}
+
+impl Error {
+    /// Returns the class of the error.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        use client::Error::{Closed, Cluster, Server, Timeout, Unreachable, Unsafe};
+        match self.0 {
+            Cause::Redis(Server { reply, .. }) => match reply.code() {
+                "NOAUTH" | "WRONGPASS" => ErrorKind::Login,
+                _ if reply.is_permission_denied() => ErrorKind::Permission,
+                _ => ErrorKind::Server,
+            },
+            Cause::Redis(Unsafe(_) | Cluster) => ErrorKind::UnsafeServer,
+            Cause::Redis(Unreachable | Closed) => ErrorKind::Connection,
+            Cause::Redis(Timeout) => ErrorKind::Timeout,
+            Cause::Redis(_) => ErrorKind::Protocol,
+            Cause::Usage(_) => ErrorKind::InvalidName,
+            Cause::ValueTooLong => ErrorKind::ValueTooLong,
+        }
     }
 }
 
-impl Error for Denied {}
-
-/// The error returned by [`Guard::run`](crate::Guard::run) when the lease was lost and the work was
-/// dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Lost {
-    /// The reason why the lease was lost.
-    pub reason: LossReason,
-}
-
-impl fmt::Display for Lost {
+/// Shows only the kind, so that an `unwrap` does not put every message into the flash.
+impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the lease was lost and the work stopped: ")?;
-        f.write_str(match self.reason {
-            LossReason::Gone => "the server does not know it any more",
-            LossReason::ClockWentBack => "the clock went back",
-            LossReason::Expired | LossReason::SessionLost | LossReason::SessionUnknown | _ => {
-                "the deadline passed without a renewal"
-            }
-        })
+        self.kind().fmt(f)
     }
 }
 
-impl Error for Lost {}
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            // The dialect's advice refers to an address.
+            Cause::Redis(client::Error::Server { reply, .. }) if reply.code() == "NOAUTH" => f
+                .write_str(
+                    "the login is missing or was refused: check the user and password (NOAUTH)",
+                ),
+            Cause::Redis(client::Error::Server { reply, .. }) => reply.fmt(f),
+            Cause::Redis(error) => error.fmt(f),
+            Cause::Usage(error) => error.fmt(f),
+            Cause::ValueTooLong => {
+                f.write_str("the leader's value is too long: raise the capacity of `Elections`")
+            }
+        }
+    }
+}
+
+impl error::Error for Error {}
+
+#[cfg(feature = "defmt")]
+impl defmt::Format for Error {
+    fn format(&self, f: defmt::Formatter<'_>) {
+        defmt::write!(f, "{}", defmt::Display2Format(self));
+    }
+}

@@ -1,11 +1,11 @@
 use core::{fmt, future::poll_fn, pin::pin, task::Poll};
 
 use embassy_futures::select::{Either, select};
-use tenure_core::{Basis, Held, Input, LossReason, Token};
+use tenure_core::{Basis, Held, LossReason, Token};
 
 use crate::{
-    Lost, clock,
-    slot::{Slot, State, Told},
+    Error, Lost, clock,
+    slot::{Slot, State, Status},
 };
 
 /// A granted lease. The [`Runner`](crate::Runner) renews it until it is released, dropped or lost.
@@ -35,20 +35,27 @@ impl<'a> Guard<'a> {
     /// holder.
     #[must_use]
     pub fn token_went_back(&self) -> Option<Token> {
-        self.attempt.0.read(|state| state.went_back)
+        self.attempt.0.state().went_back
     }
 
     /// Returns the lease's current validity, or `None` once it is lost. It reads the clock, so the
     /// result is correct even if the runner has not been polled.
     #[must_use]
     pub fn held(&self) -> Option<Held> {
-        self.attempt.0.read(State::held)
+        self.attempt.0.state().machine.held()
+    }
+
+    /// Returns why the last renewal failed, if it did. See [`Lock::last_error`](crate::Lock::last_error).
+    #[must_use]
+    pub fn last_error(&self) -> Option<Error> {
+        self.attempt.0.state().last_error
     }
 
     /// Completes when the work should stop: one [grace](tenure_core::LeaseConfigBuilder::grace)
     /// period before the deadline of a lease that could not be renewed, or when the lease is lost.
     pub async fn stopping(&self) {
-        let over = |state: &State| matches!(state.told, Told::Stopping) || state.loss().is_some();
+        let over =
+            |state: &State| matches!(state.status, Status::Stopping) || state.loss().is_some();
         self.attempt.0.until(|state| over(state).then_some(())).await;
     }
 
@@ -79,13 +86,13 @@ impl<'a> Guard<'a> {
         let Some(Held { basis: Basis::Term { until }, .. }) = self.held() else {
             return UNCONFIRMED;
         };
-        self.attempt.0.handle(Input::Release);
-        let released = self.attempt.0.until(|state| match state.told {
-            Told::Released { confirmed, found_gone } => {
+        self.attempt.0.release();
+        let released = self.attempt.0.until(|state| match state.status {
+            Status::Released { confirmed, found_gone } => {
                 Some(Released { confirmed: confirmed && !found_gone, found_gone })
             }
-            Told::Lost(_) => Some(UNCONFIRMED),
-            Told::Nothing | Told::Acquired(_) | Told::Stopping | Told::Denied(_) => None,
+            Status::Lost(_) => Some(UNCONFIRMED),
+            Status::Waiting | Status::Acquired(_) | Status::Stopping | Status::Denied(_) => None,
         });
         // Without a runner the release is never sent, and so never times out.
         match select(released, clock::alarm(until)).await {
@@ -106,6 +113,7 @@ impl fmt::Debug for Guard<'_> {
 
 /// The outcome of a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct Released {
     /// Whether the server confirmed the release. If not, the lease was already lost, or it expired
@@ -121,6 +129,6 @@ pub(crate) struct Attempt<'a>(pub(crate) &'a Slot<'a>);
 
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
-        self.0.handle(Input::Release);
+        self.0.release();
     }
 }

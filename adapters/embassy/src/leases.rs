@@ -1,17 +1,17 @@
 use core::{array, fmt};
 
-use tenure_core::{Assurance, ConfigError, LeaseConfigBuilder, Waiting};
+use tenure_core::{ConfigError, Lease, LeaseConfigBuilder};
 
-use crate::{Lock, Runner, slot::Slot};
+use crate::{Lock, Runner, machine::configure, slot::Slot};
 
 /// The state of `N` locks that share one connection. It must outlive them, so it is usually stored
 /// in a static.
 pub struct Leases<'a, const N: usize> {
-    slots: [Slot<'a>; N],
+    slots: [Slot<'a, Lease>; N],
 }
 
 impl<'a, const N: usize> Leases<'a, N> {
-    /// Creates one lock for each name (its key in Redis), all with the same configuration. The
+    /// Creates one lock for each name, all with the same configuration. The
     /// configuration's waiting mode and assurance are overridden: waiters poll, and leases have a
     /// TTL. Renewals and releases are retried after a refusal.
     ///
@@ -19,21 +19,16 @@ impl<'a, const N: usize> Leases<'a, N> {
     ///
     /// [`ConfigError`] if [`LeaseConfigBuilder::build`] rejects the configuration.
     pub fn new(config: LeaseConfigBuilder, names: [&'a str; N]) -> Result<Self, ConfigError> {
-        let config = config.waiting(Waiting::Poll).assurance(Assurance::Term);
-        let config = config.retry_refusals(true).build()?;
-        let mut instance = 0;
-        let slots = names.map(|name| {
-            instance += 1;
-            Slot::new(name, config, instance)
-        });
-        Ok(Self { slots })
+        let config = configure(config)?;
+        let slot = |index| Slot::new(names[index], Lease::new(config, index as u32 + 1));
+        Ok(Self { slots: array::from_fn(slot) })
     }
 
     /// Returns the locks, in the order of their names, and their runner. The locks make progress
-    /// only while [`Runner::run`] is being polled.
+    /// only while the runner is being polled.
     pub fn split(&mut self) -> ([Lock<'_>; N], Runner<'_, N>) {
-        let slots = &self.slots;
-        (array::from_fn(|index| Lock::new(&slots[index])), Runner::new(slots))
+        let slots = array::from_fn(|index| &self.slots[index] as &Slot<'_>);
+        (slots.map(Lock::new), Runner::new(slots))
     }
 }
 

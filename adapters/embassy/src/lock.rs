@@ -3,9 +3,9 @@ use core::fmt;
 use tenure_core::{DenyReason, LossReason, Wait};
 
 use crate::{
-    Denied,
+    Denied, Error,
     guard::{Attempt, Guard},
-    slot::{Slot, Told},
+    slot::{Slot, Status},
 };
 
 /// A distributed lock, stored as a key in Redis.
@@ -33,7 +33,7 @@ impl<'a> Lock<'a> {
     ///
     /// [`Denied`] if the server refuses permanently, or the grant arrives too late to be used.
     pub async fn acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
-        self.acquire_while(entropy, Wait::Forever).await
+        acquire(self.slot, entropy, Wait::Forever).await
     }
 
     /// Like [`acquire`](Self::acquire), but does not wait for the current holder.
@@ -42,23 +42,37 @@ impl<'a> Lock<'a> {
     ///
     /// [`Denied`], with the reason [`DenyReason::Busy`] if another client holds the lock.
     pub async fn try_acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
-        self.acquire_while(entropy, Wait::Once).await
+        acquire(self.slot, entropy, Wait::Once).await
     }
 
-    async fn acquire_while(&self, entropy: [u8; 16], wait: Wait) -> Result<Guard<'_>, Denied> {
-        self.slot.acquire(entropy, wait).await;
-        let attempt = Attempt(self.slot);
-        let outcome = self.slot.until(|state| match state.told {
-            Told::Acquired(token) => Some(Ok(token)),
-            Told::Denied(reason) => Some(Err(reason)),
-            // Lost before anybody was told of the grant.
-            Told::Lost(LossReason::ClockWentBack) => Some(Err(DenyReason::ClockWentBack)),
-            Told::Lost(_) => Some(Err(DenyReason::TooLate)),
-            Told::Nothing | Told::Stopping | Told::Released { .. } => None,
-        });
-        match outcome.await {
-            Ok(token) => Ok(Guard::new(attempt, token)),
-            Err(reason) => Err(Denied { reason }),
+    /// Returns why the lock's last failed request failed, until the server answers an acquire or a
+    /// renewal. Use it after a wait that timed out, to tell a busy lock from an outage.
+    #[must_use]
+    pub fn last_error(&self) -> Option<Error> {
+        self.slot.state().last_error
+    }
+}
+
+pub(crate) async fn acquire<'a>(
+    slot: &'a Slot<'a>,
+    entropy: [u8; 16],
+    wait: Wait,
+) -> Result<Guard<'a>, Denied> {
+    slot.acquire(entropy, wait).await;
+    let attempt = Attempt(slot);
+    let outcome = slot.until(|state| match state.status {
+        Status::Acquired(token) => Some(Ok(token)),
+        Status::Denied(reason) => Some(Err(reason)),
+        // Lost before anybody was told of the grant.
+        Status::Lost(LossReason::ClockWentBack) => Some(Err(DenyReason::ClockWentBack)),
+        Status::Lost(_) => Some(Err(DenyReason::TooLate)),
+        Status::Waiting | Status::Stopping | Status::Released { .. } => None,
+    });
+    match outcome.await {
+        Ok(token) => Ok(Guard::new(attempt, token)),
+        Err(reason) => {
+            let cause = slot.state().last_error.filter(|_| matches!(reason, DenyReason::Failed(_)));
+            Err(Denied { reason, cause })
         }
     }
 }

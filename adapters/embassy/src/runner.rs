@@ -1,100 +1,76 @@
-use core::{
-    fmt,
-    future::{Future, poll_fn},
-    pin::{Pin, pin},
-    task::{Context, Poll},
-};
+use core::{fmt, pin::pin, time::Duration};
 
-use embassy_futures::select::{Either3, select3};
-use tenure_core::{Failure, Input, Instant};
+use embedded_io_async::{Read, Write};
+use tenure_dialects::redis::client::internal::{BUFFER, Bare, Handshake, Need, Setup};
 
-use crate::{
-    Connect, clock,
-    line::{LONGEST_ANSWER, Line},
-    slot::{Request, Slot, Want},
-};
+use crate::{Connect, Options, dispatcher::Dispatcher, options::CONNECT_TIMEOUT, slot::Slot};
 
-/// Sends the requests and drives the timers of `N` locks.
+/// Sends the requests of `N` locks over one connection.
 ///
-/// It does not check the server's settings. Run `tenure doctor` against the server for that.
+/// It connects when it has a request. It connects again after an I/O error, a timeout, or an error
+/// that a new connection or login can cure, such as `READONLY` or `NOAUTH`.
 pub struct Runner<'a, const N: usize> {
-    slots: &'a [Slot<'a>; N],
-    /// Where to look first for a request, so that no lock waits behind a busier one for ever.
-    first: usize,
+    slots: [&'a Slot<'a>; N],
 }
 
 impl<'a, const N: usize> Runner<'a, N> {
-    pub(crate) const fn new(slots: &'a [Slot<'a>; N]) -> Self {
-        Self { slots, first: 0 }
+    pub(crate) const fn new(slots: [&'a Slot<'a>; N]) -> Self {
+        Self { slots }
     }
 
-    /// Drives the locks, and never returns. Run it in its own task. It connects when it has a
-    /// request to send, and reconnects after an I/O error or a timeout.
+    /// Drives the locks, and never returns. Run it in its own task. On each connection it logs in,
+    /// selects the database, and refuses a server that is unsafe for locks.
+    pub async fn run_with(&mut self, mut server: impl Connect, options: Options<'_>) -> ! {
+        self.drive(&mut server, Handshake::new(options.redis), options.connect_timeout).await
+    }
+
+    /// Like [`run_with`](Self::run_with), but takes less flash, and sends no `AUTH`, `SELECT` or
+    /// self-check. Check the server with `tenure doctor` instead.
+    ///
+    /// [`Connect::connect`] may send commands of its own. The runner skips their replies, even errors:
+    /// after a refused `SELECT`, it locks in database 0.
     pub async fn run(&mut self, mut server: impl Connect) -> ! {
-        let mut buffer = [0; LONGEST_ANSWER];
+        self.drive(&mut server, Bare, CONNECT_TIMEOUT).await
+    }
+
+    async fn drive(&self, server: &mut impl Connect, setup: impl Setup, timeout: Duration) -> ! {
+        let mut dispatcher = Dispatcher::new(&self.slots, setup, timeout);
         loop {
-            let (mut slot, mut request) = self.next_request().await;
-            let line = {
-                let connecting = pin!(async {
-                    let connection = server.connect().await.ok_or(Failure::NotSent)?;
-                    Line::open(connection, &mut buffer, &request).await
-                });
-                let connected = self.in_time(request.connect_by(), connecting).await;
-                connected.unwrap_or(Err(Failure::NotSent))
-            };
-            let mut line = match line {
-                Ok(line) => line,
-                Err(failure) => {
-                    slot.handle(request.failed(failure));
-                    continue;
+            dispatcher.need().await;
+            dispatcher.connect();
+            let mut socket = dispatcher.during(pin!(server.connect())).await;
+            if let Some(Some(socket)) = &mut socket {
+                dispatcher.session().connected();
+                transfer(&mut dispatcher, socket).await;
+            }
+            dispatcher.session().closed();
+            dispatcher.session().close();
+        }
+    }
+}
+
+/// Moves bytes until the socket fails, or the session gives it up.
+async fn transfer(
+    dispatcher: &mut Dispatcher<'_, impl Setup>,
+    socket: &mut (impl Read + Write),
+) -> Option<()> {
+    let mut buffer = [0; BUFFER];
+    loop {
+        match dispatcher.need().await {
+            Need::Write => {
+                let Some((bytes, is_last)) = dispatcher.write(&mut buffer) else { continue };
+                dispatcher.during(pin!(socket.write_all(bytes))).await?.ok()?;
+                if is_last {
+                    dispatcher.during(pin!(socket.flush())).await?.ok()?;
                 }
-            };
-            loop {
-                let outcome = {
-                    let asking = pin!(line.ask(slot.name, request.kind));
-                    self.in_time(request.respond_by, asking).await
-                };
-                let Some(Ok(outcome)) = outcome else {
-                    slot.handle(request.failed(Failure::Unknown));
-                    break;
-                };
-                slot.handle(match outcome {
-                    Ok(reply) => Input::Reply { op: request.op, reply, as_of: None },
-                    Err(trouble) => request.failed(trouble.failure()),
-                });
-                (slot, request) = self.next_request().await;
             }
-        }
-    }
-
-    async fn next_request(&mut self) -> (&'a Slot<'a>, Request) {
-        let (index, request) = poll_fn(|cx| self.poll(cx, true)).await;
-        self.first = index + 1;
-        (&self.slots[index], request)
-    }
-
-    /// Works until `end` at the latest. Meanwhile the holders are told what concerns them.
-    async fn in_time<T>(&self, end: Instant, work: Pin<&mut impl Future<Output = T>>) -> Option<T> {
-        let telling = poll_fn(|cx| self.poll(cx, false));
-        match select3(work, clock::alarm(end), telling).await {
-            Either3::First(done) => Some(done),
-            Either3::Second(()) | Either3::Third(_) => None,
-        }
-    }
-
-    /// Finds a request, if the line is free for one, and else comes back when the first machine wants it.
-    fn poll(&self, cx: &mut Context<'_>, line_is_free: bool) -> Poll<(usize, Request)> {
-        let mut first_due = None;
-        for index in (self.first..self.first + N).map(|index| index % N) {
-            match self.slots[index].poll(cx, line_is_free) {
-                Want::Request(request) => return Poll::Ready((index, request)),
-                Want::Wait(due) => first_due = first_due.into_iter().chain(due).min(),
+            Need::Read => {
+                let mut bytes = [0; 128];
+                let length = dispatcher.during(pin!(socket.read(&mut bytes))).await?.ok()?;
+                dispatcher.received(bytes.get(..length).filter(|it| !it.is_empty())?, &mut buffer);
             }
+            Need::Close | Need::Connect | Need::Nothing => return None,
         }
-        if let Some(due) = first_due {
-            clock::wake_at(cx, due);
-        }
-        Poll::Pending
     }
 }
 

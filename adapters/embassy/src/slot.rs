@@ -1,38 +1,42 @@
 use core::{
-    cell::RefCell,
+    cell::{Ref, RefCell, RefMut},
     future::poll_fn,
     task::{Context, Poll},
 };
 
 use embassy_sync::waitqueue::WakerRegistration;
-use tenure_core::{
-    DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig, LossReason, OpId, Output,
-    RequestKind, Token, Wait,
+use tenure_core::{DenyReason, Event, Failure, Input, LossReason, RequestKind, Token, Wait};
+
+use crate::{
+    Error, clock,
+    diagnostics::emit,
+    machine::{Kind, Machine, Next, Request},
+    outcome::loss_text,
+    waiters::Waiters,
 };
 
-use crate::clock;
-
-/// One lock: its machine, what that has told, and who wants to know.
-pub(crate) struct Slot<'a> {
+/// The state that a lock's handles share with the runner.
+pub(crate) struct Slot<'a, M: ?Sized = dyn Machine> {
     pub(crate) name: &'a str,
-    state: RefCell<State>,
+    state: RefCell<State<M>>,
 }
 
-pub(crate) struct State {
-    lease: Lease,
-    pub(crate) told: Told,
-    /// Nothing is owed to the store any more.
-    closed: bool,
+pub(crate) struct State<M: ?Sized = dyn Machine> {
+    pub(crate) status: Status,
+    /// Whether the last acquire has ended, including its release.
+    is_closed: bool,
     /// The highest token seen, if a grant was not above it.
     pub(crate) went_back: Option<Token>,
-    holder: WakerRegistration,
+    pub(crate) last_error: Option<Error>,
+    waiters: Waiters,
     runner: WakerRegistration,
+    pub(crate) machine: M,
 }
 
-/// The last that the machine has told of how the lease stands.
+/// The machine's last event about the current acquire.
 #[derive(Clone, Copy)]
-pub(crate) enum Told {
-    Nothing,
+pub(crate) enum Status {
+    Waiting,
     Acquired(Token),
     Stopping,
     Lost(LossReason),
@@ -40,63 +44,52 @@ pub(crate) enum Told {
     Denied(DenyReason),
 }
 
-/// What a machine wants next.
-pub(crate) enum Want {
-    Request(Request),
-    Wait(Option<Instant>),
-}
-
-#[derive(Clone, Copy)]
-pub(crate) struct Request {
-    pub(crate) op: OpId,
-    pub(crate) kind: RequestKind,
-    pub(crate) respond_by: Instant,
-}
-
-impl Request {
-    pub(crate) const fn failed(&self, failure: Failure) -> Input {
-        Input::Failed { op: self.op, failure }
-    }
-
-    /// Earlier than `respond_by`, from when on the machine takes the request for sent.
-    pub(crate) fn connect_by(&self) -> Instant {
-        let respond_by = self.respond_by.as_micros();
-        let left = respond_by.saturating_sub(clock::now().as_micros());
-        Instant::from_micros(respond_by - left / 8)
-    }
-}
-
-impl<'a> Slot<'a> {
-    pub(crate) fn new(name: &'a str, config: LeaseConfig, instance: u32) -> Self {
+impl<'a, M> Slot<'a, M> {
+    pub(crate) fn new(name: &'a str, machine: M) -> Self {
         let state = State {
-            lease: Lease::new(config, instance),
-            told: Told::Nothing,
-            closed: true,
+            status: Status::Waiting,
+            is_closed: true,
             went_back: None,
-            holder: WakerRegistration::new(),
+            last_error: None,
+            waiters: Waiters::default(),
             runner: WakerRegistration::new(),
+            machine,
         };
         Self { name, state: RefCell::new(state) }
     }
+}
 
-    /// Begins to acquire, once nothing is owed of the last time.
-    pub(crate) async fn acquire(&self, entropy: [u8; 16], wait: Wait) {
-        self.until(|state| state.closed.then_some(())).await;
+impl<M: ?Sized> Slot<'_, M> {
+    pub(crate) fn state(&self) -> Ref<'_, State<M>> {
+        self.state.borrow()
+    }
+
+    /// Returns the state for a change, and wakes everyone to look at it.
+    pub(crate) fn change(&self) -> RefMut<'_, State<M>> {
         let mut state = self.state.borrow_mut();
-        (state.told, state.closed, state.went_back) = (Told::Nothing, false, None);
-        drop(state);
-        self.handle(Input::Acquire { entropy, wait });
-    }
-
-    pub(crate) fn handle(&self, input: Input) {
-        let state = &mut *self.state.borrow_mut();
-        state.lease.handle(clock::now(), input);
         state.runner.wake();
+        state.waiters.wake();
+        state
+    }
+}
+
+/// For the handles.
+impl Slot<'_> {
+    /// Starts to acquire, once the previous acquire has ended.
+    pub(crate) async fn acquire(&self, entropy: [u8; 16], wait: Wait) {
+        self.until(|state| state.is_closed.then_some(())).await;
+        let mut state = self.change();
+        (state.status, state.is_closed, state.went_back) = (Status::Waiting, false, None);
+        state.machine.handle(Input::Acquire { entropy, wait });
     }
 
-    /// For the holder: waits until `check` finds something.
-    pub(crate) async fn until<T>(&self, check: impl Fn(&State) -> Option<T>) -> T {
-        poll_fn(|cx| self.poll_until(cx, &check)).await
+    pub(crate) fn release(&self) {
+        self.change().machine.handle(Input::Release);
+    }
+
+    /// Waits until `check` finds something.
+    pub(crate) fn until<T>(&self, check: impl Fn(&State) -> Option<T>) -> impl Future<Output = T> {
+        poll_fn(move |cx| self.poll_until(cx, &check))
     }
 
     pub(crate) fn poll_until<T>(
@@ -104,87 +97,91 @@ impl<'a> Slot<'a> {
         cx: &mut Context<'_>,
         check: impl Fn(&State) -> Option<T>,
     ) -> Poll<T> {
-        let state = &mut *self.state.borrow_mut();
-        // The runner may have been dropped, so the holder advances the machine and has its own alarm.
-        let want = state.advance(false);
-        if let Some(found) = check(state) {
+        // The runner may have been dropped, so a waiter advances the machine and has its own alarm.
+        self.state.borrow_mut().advance(self.name, cx, false);
+        if let Some(found) = check(&self.state()) {
             return Poll::Ready(found);
         }
-        state.holder.register(cx.waker());
-        if let Want::Wait(Some(due)) = want {
-            clock::wake_at(cx, due);
-        }
+        self.state.borrow_mut().waiters.register(cx);
         Poll::Pending
     }
+}
 
-    pub(crate) fn read<T>(&self, read: impl Fn(&State) -> T) -> T {
-        read(&self.state.borrow())
+/// For the runner.
+impl Slot<'_> {
+    /// Advances the machine, and takes its next request if the runner `can_send` it.
+    pub(crate) fn poll(&self, cx: &mut Context<'_>, can_send: bool) -> Option<Request> {
+        let mut state = self.state.borrow_mut();
+        state.runner.register(cx.waker());
+        state.advance(self.name, cx, can_send)
     }
 
-    /// For the runner: tells the holder what there is to tell, and says what the machine wants. While the
-    /// line is busy that is no request.
-    pub(crate) fn poll(&self, cx: &Context<'_>, line_is_free: bool) -> Want {
-        let state = &mut *self.state.borrow_mut();
-        state.runner.register(cx.waker());
-        state.advance(line_is_free)
+    /// See [`Machine::read`].
+    pub(crate) fn read(&self, request: &Request, text: &[u8], is_whole: bool) -> bool {
+        let mut state = self.change();
+        // The release that follows a failure must not hide its cause.
+        if !matches!(request.kind, Kind::Lease(RequestKind::Release { .. }) | Kind::ReadLeader) {
+            state.last_error = None;
+        }
+        state.machine.read(request, text, is_whole)
+    }
+
+    pub(crate) fn fail(&self, request: &Request, failure: Failure, error: Error) {
+        let mut state = self.change();
+        if !matches!(request.kind, Kind::ReadLeader) {
+            state.last_error = Some(error);
+        }
+        state.machine.fail(request, failure, error);
     }
 }
 
 impl State {
-    /// Applies the time and the events, and takes the next request only if the line is free.
-    fn advance(&mut self, line_is_free: bool) -> Want {
-        self.lease.handle(clock::now(), Input::Tick);
-        loop {
-            // A request that was polled counts as sent. So a copy is asked first.
-            let mut ahead = self.lease.clone();
-            match ahead.poll() {
-                Output::Request { .. } if !line_is_free => loop {
-                    if let Output::Wait(due) = ahead.poll() {
-                        return Want::Wait(due);
-                    }
-                },
-                Output::Request { op, kind, respond_by } => {
-                    self.lease = ahead;
-                    return Want::Request(Request { op, kind, respond_by });
-                }
-                Output::Event { event, .. } => {
-                    self.lease = ahead;
-                    self.tell(event);
-                }
-                Output::Wait(due) => {
-                    self.lease = ahead;
-                    return Want::Wait(due);
-                }
+    /// Applies the time and the events. Returns a request, or else sets the task's alarm.
+    fn advance(&mut self, name: &str, cx: &mut Context<'_>, can_send: bool) -> Option<Request> {
+        self.machine.handle(Input::Tick);
+        let due = loop {
+            if !can_send && let Some(due) = self.machine.postponed() {
+                break due;
             }
-        }
+            match self.machine.poll() {
+                Next::Request(request) => return Some(request),
+                Next::Event(event) => self.record(name, event),
+                Next::Wait(due) => break due,
+            }
+        };
+        clock::wake_at(cx, due);
+        None
     }
 
-    pub(crate) fn held(&self) -> Option<Held> {
-        self.lease.held(clock::now())
-    }
-
-    /// Why the lease is not held. The clock may know before the machine was told the time.
+    /// Returns why the lease is not held. The clock may show a loss before the machine reports it.
     pub(crate) fn loss(&self) -> Option<LossReason> {
-        if let Told::Lost(reason) = self.told {
+        if let Status::Lost(reason) = self.status {
             return Some(reason);
         }
-        self.held().is_none().then_some(LossReason::Expired)
+        self.machine.held().is_none().then_some(LossReason::Expired)
     }
 
-    fn tell(&mut self, event: Event) {
+    fn record(&mut self, name: &str, event: Event) {
+        let log_loss = |reason| emit!(warn, "lock {}: lost: {}", name, loss_text(reason));
         match event {
-            Event::Acquired { token, .. } => self.told = Told::Acquired(token),
-            Event::Stopping { .. } => self.told = Told::Stopping,
-            Event::Lost { reason } => self.told = Told::Lost(reason),
-            Event::Released { confirmed } => {
-                let found_gone = self.lease.release_found_gone();
-                self.told = Told::Released { confirmed, found_gone };
+            Event::Acquired { token, .. } => self.status = Status::Acquired(token),
+            Event::Stopping { .. } => self.status = Status::Stopping,
+            Event::Lost { reason } => {
+                log_loss(reason);
+                self.status = Status::Lost(reason);
             }
-            Event::Denied { reason } => self.told = Told::Denied(reason),
+            Event::Released { confirmed } => {
+                let found_gone = self.machine.release_found_gone();
+                if found_gone {
+                    log_loss(LossReason::Gone);
+                }
+                self.status = Status::Released { confirmed, found_gone };
+            }
+            Event::Denied { reason } => self.status = Status::Denied(reason),
             Event::TokenWentBack { seen, .. } => self.went_back = Some(seen),
-            Event::Closed => self.closed = true,
+            Event::Closed => self.is_closed = true,
             Event::AtRisk | Event::Recovered { .. } | _ => {}
         }
-        self.holder.wake();
+        self.waiters.wake();
     }
 }

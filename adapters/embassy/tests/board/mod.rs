@@ -1,33 +1,15 @@
-// What the program in the README takes for granted.
+// What the README's examples take from the board. They are compiled, and not run.
 
-struct Uart;
-
-impl embedded_io_async::ErrorType for Uart {
-    type Error = core::convert::Infallible;
+async fn start_network(_: embassy_executor::Spawner) -> embassy_net::Stack<'static> {
+    unreachable!()
 }
 
-impl embedded_io_async::Read for Uart {
-    async fn read(&mut self, _: &mut [u8]) -> Result<usize, Self::Error> {
-        unreachable!("compiled, and not run")
-    }
-}
-
-impl embedded_io_async::Write for Uart {
-    async fn write(&mut self, _: &[u8]) -> Result<usize, Self::Error> {
-        unreachable!("compiled, and not run")
-    }
-
-    async fn flush(&mut self) -> Result<(), Self::Error> {
-        unreachable!("compiled, and not run")
-    }
-}
-
-fn uart() -> Uart {
-    Uart
+fn password() -> &'static str {
+    unreachable!()
 }
 
 fn random() -> [u8; 16] {
-    unreachable!("compiled, and not run")
+    unreachable!()
 }
 
 async fn let_water_through(_: tenure_embassy::Token) {}
@@ -35,3 +17,7 @@ async fn let_water_through(_: tenure_embassy::Token) {}
 fn shut() {}
 
 fn raise_alarm() {}
+
+async fn lead(_: tenure_embassy::Token) {}
+
+async fn report_to(_: &[u8], _: tenure_embassy::Token) {}

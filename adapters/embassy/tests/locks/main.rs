@@ -1,6 +1,11 @@
 //! Locks on a Redis that the test plays, on a clock that the test turns.
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
+mod connections;
+mod diagnostics;
+mod elections;
+mod guards;
+mod options;
 mod redis;
 mod time;
 
@@ -12,7 +17,7 @@ use embassy_futures::{
 };
 use embassy_time::{Duration, Instant, Timer, with_timeout};
 use tenure_core::{LeaseConfig, LeaseConfigBuilder};
-use tenure_embassy::{DenyReason, Failure, Leases, Lock, LossReason};
+use tenure_embassy::{DenyReason, Failure, Leases, Lock, LossReason, Options};
 
 use crate::{redis::Redis, time::play};
 
@@ -35,6 +40,15 @@ fn with_locks<const N: usize>(
             Either::First(()) => {}
             Either::Second(never) => never,
         }
+    });
+}
+
+/// Like [`with_locks`], for the lock `valve` under `run_with`.
+fn with_options(redis: &Redis, options: Options<'_>, life: impl AsyncFnOnce(Lock<'_>)) {
+    let mut leases = Leases::new(config(), ["valve"]).unwrap();
+    let ([valve], mut runner) = leases.split();
+    play(async {
+        select(life(valve), runner.run_with(redis.clone(), options)).await;
     });
 }
 

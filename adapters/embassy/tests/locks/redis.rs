@@ -1,32 +1,45 @@
 use std::{
     cell::{RefCell, RefMut},
     collections::{HashMap, HashSet, VecDeque},
-    convert::Infallible,
     future::poll_fn,
     rc::Rc,
     task::{Poll, Waker},
 };
 
 use embassy_time::{Duration, Instant, Timer};
-use embedded_io_async::{ErrorType, Read, Write};
+use embedded_io_async::{ErrorKind, ErrorType, Read, Write};
 use tenure_dialects::redis::{
     Script,
     resp::{Value, decode},
 };
 use tenure_embassy::{Connect, Token};
 
-/// A server that knows three scripts, and the one line to it, which loses nothing when it is connected
-/// anew.
+/// A server behind a serial line, which keeps unread replies across connections.
 #[derive(Clone, Default)]
 pub(crate) struct Redis(Rc<RefCell<Server>>);
 
 #[derive(Default)]
-struct Server {
+pub(crate) struct Server {
+    /// Every command, with spaces between its words.
+    pub(crate) commands: Vec<String>,
+    pub(crate) password: &'static str,
+    pub(crate) is_logged_in: bool,
+    /// More lines for `INFO`.
+    pub(crate) info: String,
+    pub(crate) connect_time: Duration,
+    /// How long each read or write takes.
+    pub(crate) read_time: Duration,
+    pub(crate) write_time: Duration,
+    /// Replaces the reply to the next script, which still runs.
+    pub(crate) next_reply: Option<String>,
+    pub(crate) fails_writes: bool,
+    /// The nonce and the value of each lock's last leader.
+    values: HashMap<String, (String, String)>,
     locks: HashMap<String, Held>,
     tokens: u64,
     scripts: HashSet<String>,
     received: Vec<u8>,
-    answers: VecDeque<u8>,
+    pub(crate) answers: VecDeque<u8>,
     reader: Option<Waker>,
     connections: usize,
     holds_back: bool,
@@ -42,10 +55,17 @@ struct Held {
 }
 
 impl Redis {
-    fn server(&self) -> RefMut<'_, Server> {
+    pub(crate) fn server(&self) -> RefMut<'_, Server> {
         let mut server = self.0.borrow_mut();
         server.locks.retain(|_, held| held.until > Instant::now());
         server
+    }
+
+    async fn delay(&self, time: fn(&Server) -> Duration) {
+        let time = time(&self.server());
+        if time.as_ticks() > 0 {
+            Timer::after(time).await;
+        }
     }
 
     pub(crate) fn holder(&self, lock: &str) -> Option<Token> {
@@ -55,6 +75,18 @@ impl Redis {
     /// Somebody else takes the lock, and keeps it until it is freed.
     pub(crate) fn take(&self, lock: &str) -> Token {
         self.0.borrow_mut().acquire(lock, "somebody", Duration::from_secs(1_000_000))
+    }
+
+    /// Makes another client the leader.
+    pub(crate) fn elect(&self, lock: &str, value: &str) -> Token {
+        let (mut server, nonce) = (self.server(), "f".repeat(32));
+        server.values.insert(lock.into(), (nonce.clone(), value.into()));
+        server.acquire(lock, &nonce, Duration::from_secs(1_000_000))
+    }
+
+    /// Counts the commands that contain `text`.
+    pub(crate) fn count(&self, text: &str) -> usize {
+        self.server().commands.iter().filter(|command| command.contains(text)).count()
     }
 
     pub(crate) fn free(&self, lock: &str) {
@@ -119,8 +151,27 @@ impl Server {
             let words = words.iter().map(|word| word.as_text().unwrap());
             let words: Vec<_> = words.map(|word| String::from_utf8_lossy(word)).collect();
             let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+            self.commands.push(words.join(" "));
             let answer = match words.as_slice() {
                 _ if !self.error.is_empty() => format!("-{}\r\n", self.error).into_bytes(),
+                ["AUTH", _, password] if *password == self.password => {
+                    self.is_logged_in = true;
+                    b"+OK\r\n".to_vec()
+                }
+                ["AUTH", ..] => b"-WRONGPASS invalid username-password pair\r\n".to_vec(),
+                _ if !self.is_logged_in && !self.password.is_empty() => {
+                    b"-NOAUTH Authentication required.\r\n".to_vec()
+                }
+                ["SELECT", "99"] => b"-ERR DB index is out of range\r\n".to_vec(),
+                ["SELECT", _] => b"+OK\r\n".to_vec(),
+                ["INFO"] => {
+                    let safe = "connected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction";
+                    let info = format!("{safe}\r\n{}", self.info);
+                    format!("${}\r\n{info}\r\n", info.len()).into_bytes()
+                }
+                ["CONFIG", _, "appendfsync"] => b"*2\r\n+appendfsync\r\n+always\r\n".to_vec(),
+                ["CONFIG", ..] => b"*0\r\n".to_vec(),
+                ["PUBSUB", ..] => b"*2\r\n+channel\r\n:0\r\n".to_vec(),
                 ["EVAL", "return ARGV[1]", "0", word] => {
                     format!("${}\r\n{word}\r\n", word.len()).into_bytes()
                 }
@@ -146,7 +197,7 @@ impl Server {
     fn run(&mut self, sha1: &str, args: &[&str]) -> Vec<u8> {
         let term = |millis: &str| Duration::from_millis(millis.parse().unwrap());
         let answer = match *args {
-            [lock, _, nonce, millis] if sha1 == Script::ACQUIRE.sha1 => {
+            [lock, _, nonce, millis, ..] if sha1 == Script::ACQUIRE.sha1 => {
                 match self.locks.get(lock) {
                     Some(held) if held.nonce != nonce => {
                         let left = held.until - Instant::now();
@@ -163,15 +214,28 @@ impl Server {
                 }
                 _ => "gone".into(),
             },
-            [lock, nonce] if sha1 == Script::RELEASE.sha1 => {
+            [lock, nonce, ..] if sha1 == Script::RELEASE.sha1 => {
                 let held = self.locks.get(lock).is_some_and(|held| held.nonce == nonce);
                 if held {
                     self.locks.remove(lock);
                 }
                 if held { "released".into() } else { "gone".into() }
             }
+            [lock, _, nonce, _, value] if sha1 == Script::PROCLAIM.sha1 => {
+                self.values.insert(lock.into(), (nonce.into(), value.into()));
+                "shown".into()
+            }
+            [lock, _] if sha1 == Script::LOOK.sha1 => {
+                match (self.locks.get(lock), self.values.get(lock)) {
+                    (Some(held), Some((nonce, value))) if held.nonce == *nonce => {
+                        format!("leads 900 {} {nonce} 1 {value}", held.token)
+                    }
+                    _ => "nobody".into(),
+                }
+            }
             _ => panic!("{args:?}"),
         };
+        let answer = self.next_reply.take().unwrap_or(answer);
         format!("${}\r\n{answer}\r\n", answer.len()).into_bytes()
     }
 }
@@ -180,8 +244,11 @@ impl Connect for Redis {
     type Connection<'c> = Connection;
 
     async fn connect(&mut self) -> Option<Connection> {
+        self.server().connections += 1;
+        self.delay(|server| server.connect_time).await;
         let mut server = self.server();
-        server.connections += 1;
+        server.is_logged_in = false;
+        server.received.clear();
         (!server.refuses).then(|| Connection(self.clone()))
     }
 }
@@ -189,11 +256,12 @@ impl Connect for Redis {
 pub(crate) struct Connection(Redis);
 
 impl ErrorType for Connection {
-    type Error = Infallible;
+    type Error = ErrorKind;
 }
 
 impl Read for Connection {
-    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, Infallible> {
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ErrorKind> {
+        self.0.delay(|server| server.read_time).await;
         poll_fn(|cx| {
             let mut server = self.0.server();
             if server.refuses {
@@ -210,18 +278,23 @@ impl Read for Connection {
 }
 
 impl Write for Connection {
-    async fn write(&mut self, bytes: &[u8]) -> Result<usize, Infallible> {
+    async fn write(&mut self, bytes: &[u8]) -> Result<usize, ErrorKind> {
+        self.0.delay(|server| server.write_time).await;
         let mut server = self.0.server();
+        if server.fails_writes {
+            return Err(ErrorKind::BrokenPipe);
+        }
+        let bytes = &bytes[..bytes.len().min(300)];
         // XOFF: the other end of the line sends nothing more.
         server.is_cut |= bytes.contains(&0x13);
         if !server.is_cut {
             server.received.extend(bytes);
-            server.serve();
         }
         Ok(bytes.len())
     }
 
-    async fn flush(&mut self) -> Result<(), Infallible> {
+    async fn flush(&mut self) -> Result<(), ErrorKind> {
+        self.0.server().serve();
         Ok(())
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn play(play: impl Future<Output = ()>) {
     panic!("it has no end");
 }
 
-struct Woken(AtomicBool);
+pub(crate) struct Woken(pub(crate) AtomicBool);
 
 impl Wake for Woken {
     fn wake(self: Arc<Self>) {

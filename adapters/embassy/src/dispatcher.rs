@@ -1,0 +1,154 @@
+use core::{
+    future::poll_fn,
+    pin::Pin,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use tenure_dialects::redis::client::{
+    self, UsageError,
+    internal::{Marked, Need, Session, Setup, check_name},
+};
+
+use crate::{
+    Error, clock,
+    diagnostics::emit,
+    error::{Cause, REFUSED},
+    machine::Request,
+    slot::Slot,
+};
+
+/// Passes the locks' requests to the sans-IO session, one at a time, and its results back.
+pub(crate) struct Dispatcher<'a, S> {
+    slots: &'a [&'a Slot<'a>],
+    /// Where to look first for a request, so that a busy lock cannot starve another.
+    first: usize,
+    session: Session<Marked<S>>,
+    current: Option<(&'a Slot<'a>, Request)>,
+    /// Why the last connection never became ready. After a slow connect, no request is left to hear it.
+    setup_error: Option<Error>,
+}
+
+impl<'a, S: Setup> Dispatcher<'a, S> {
+    pub(crate) fn new(slots: &'a [&'a Slot<'a>], setup: S, connect_timeout: Duration) -> Self {
+        let session = Session::new(Marked::new(setup), Some(connect_timeout));
+        Self { slots, first: 0, session, current: None, setup_error: None }
+    }
+
+    /// Returns the session, at the current time.
+    pub(crate) fn session(&mut self) -> &mut Session<Marked<S>> {
+        self.session.advance(clock::now());
+        self.settle(&mut []);
+        &mut self.session
+    }
+
+    /// Waits until the session needs something.
+    pub(crate) fn need(&mut self) -> impl Future<Output = Need> {
+        poll_fn(|cx| match self.poll(cx) {
+            Need::Nothing => Poll::Pending,
+            need @ (Need::Connect | Need::Write | Need::Read | Need::Close) => Poll::Ready(need),
+        })
+    }
+
+    /// Serves the locks until `io` completes, or the session gives up its socket. So I/O is cancelled
+    /// only on a connection that is then dropped, and need not be cancel-safe.
+    pub(crate) fn during<T>(
+        &mut self,
+        mut io: Pin<&mut impl Future<Output = T>>,
+    ) -> impl Future<Output = Option<T>> {
+        poll_fn(move |cx| {
+            if self.poll(cx) == Need::Close {
+                Poll::Ready(None)
+            } else {
+                io.as_mut().poll(cx).map(Some)
+            }
+        })
+    }
+
+    pub(crate) fn connect(&mut self) {
+        if let Some((_, request)) = &self.current {
+            self.session.setup.seed(request.nonce(), request.op.sequence);
+        }
+        self.session.connect();
+    }
+
+    /// Returns the next bytes to send, and whether they complete a command.
+    pub(crate) fn write<'b>(&mut self, buffer: &'b mut [u8]) -> Option<(&'b [u8], bool)> {
+        let mut length = self.session.write(None, buffer);
+        if let (None, Some((slot, request))) = (length, &self.current) {
+            let _ = slot.state().machine.command(slot.name, request, &mut |command| {
+                length = self.session.write(Some(command), buffer);
+            });
+        }
+        if length.is_none() {
+            self.session.withdraw();
+        }
+        Some((buffer.get(..length?)?, self.session.need() == Need::Read))
+    }
+
+    pub(crate) fn received(&mut self, bytes: &[u8], buffer: &mut [u8]) {
+        let was_ready = self.session().setup.is_done();
+        self.session.received(bytes, buffer, |text, is_whole| {
+            self.current.take_if(|(slot, request)| slot.read(request, text, is_whole)).is_some()
+        });
+        if !was_ready && self.session.setup.is_done() {
+            self.setup_error = None;
+            emit!(info, "connected to Redis");
+            while let Some(concern) = self.session.setup.take_warning() {
+                emit!(warn, "Redis: {}", concern.text());
+            }
+        }
+        self.settle(buffer);
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Need {
+        self.session();
+        for index in (self.first..self.slots.len()).chain(0..self.first) {
+            let slot = self.slots[index];
+            while let Some(request) = slot.poll(cx, self.current.is_none()) {
+                if let Err(error) = self.check(slot, &request) {
+                    emit!(warn, "lock {}: {}", slot.name, error);
+                    slot.fail(&request, REFUSED, Error(Cause::Usage(error)));
+                } else {
+                    self.session.request(request.respond_by);
+                    (self.current, self.first) = (Some((slot, request)), index + 1);
+                }
+            }
+        }
+        clock::wake_at(cx, self.session.alarm());
+        self.session.need()
+    }
+
+    fn check(&self, slot: &Slot<'_>, request: &Request) -> Result<(), UsageError> {
+        // Without a prefix, the name is sent from where it is, and may have any length.
+        if let Some(namespace) = self.session.setup.namespace().filter(|it| !it.prefix().is_empty())
+        {
+            check_name(slot.name.as_bytes(), namespace)?;
+        }
+        slot.state().machine.command(slot.name, request, &mut |_| {})
+    }
+
+    /// Logs the session's error, and reports the request's failure. `buffer` has the server's text.
+    fn settle(&mut self, buffer: &mut [u8]) {
+        let report = self.session.take_report();
+        let mut error = Error(Cause::Redis(report.map_or(client::Error::Timeout, |it| it.error)));
+        if let Some(report) = report {
+            match (&self.current, self.session.setup.is_done(), self.session.need()) {
+                (Some((slot, _)), true, _) => {
+                    emit!(warn, "lock {}: {}", slot.name, self.session.explain(report, buffer));
+                }
+                (_, _, Need::Close) => {
+                    emit!(warn, "connect failed: {}", self.session.explain(report, buffer));
+                    self.setup_error = Some(error);
+                }
+                // Only the request has timed out, and the connect continues.
+                _ => error = self.setup_error.unwrap_or(error),
+            }
+        }
+        if let Some(failure) = self.session.take_failure()
+            && let Some((slot, request)) = self.current.take()
+        {
+            slot.fail(&request, failure, error);
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! How an acquire or a lease can end badly.
+
+use core::{error, fmt};
+
+use tenure_core::{DenyReason, Failure, LossReason};
+
+use crate::{Error, ErrorKind};
+
+/// The error returned when a lock was not acquired. If the server may have granted it anyway, the
+/// runner releases it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct Denied {
+    /// The reason why the lock was not acquired.
+    pub reason: DenyReason,
+    /// The error behind [`DenyReason::Failed`].
+    pub cause: Option<Error>,
+}
+
+impl fmt::Display for Denied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // These refusals are the driver's own.
+        if let Some(cause) = self.cause
+            && let ErrorKind::UnsafeServer | ErrorKind::InvalidName | ErrorKind::ValueTooLong =
+                cause.kind()
+        {
+            return cause.fmt(f);
+        }
+        f.write_str(match self.reason {
+            DenyReason::Busy => "somebody else has the lock: wait, or try again later",
+            DenyReason::Failed(Failure::Refused { permanent: true, .. }) => {
+                "the server refuses for good"
+            }
+            DenyReason::Failed(Failure::Refused { .. }) => "the server refuses for now",
+            DenyReason::Failed(_) => "the server did not answer",
+            DenyReason::TooLate => "the lease was granted too late to be of use: try again",
+            DenyReason::ClockWentBack => "the clock went back, so no lease can be timed by it",
+            DenyReason::InUse | DenyReason::Cancelled | DenyReason::SessionLost | _ => {
+                "the lease was not given: try again"
+            }
+        })?;
+        self.cause.map_or(Ok(()), |cause| write!(f, ": {cause}"))
+    }
+}
+
+impl error::Error for Denied {}
+
+/// The error returned by [`Guard::run`](crate::Guard::run) when the lease was lost and the work was
+/// dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct Lost {
+    /// The reason why the lease was lost.
+    pub reason: LossReason,
+}
+
+impl fmt::Display for Lost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the lease was lost and the work stopped: ")?;
+        f.write_str(loss_text(self.reason))
+    }
+}
+
+impl error::Error for Lost {}
+
+pub(crate) const fn loss_text(reason: LossReason) -> &'static str {
+    match reason {
+        LossReason::Gone => "the server does not know it any more",
+        LossReason::ClockWentBack => "the clock went back",
+        LossReason::Expired | LossReason::SessionLost | LossReason::SessionUnknown | _ => {
+            "the deadline passed without a renewal"
+        }
+    }
+}

@@ -1,0 +1,29 @@
+use core::task::{Context, Waker};
+
+use tenure_core::Instant;
+
+use crate::clock;
+
+/// How often a task looks again if there was no room for its waker.
+const POLL_MICROS: u64 = 20_000;
+
+/// The tasks that wait on one lock.
+///
+/// embassy-sync's registrations wake the others when they are full, so that one task too many makes
+/// them all spin.
+#[derive(Default)]
+pub(crate) struct Waiters([Option<Waker>; 4]);
+
+impl Waiters {
+    pub(crate) fn register(&mut self, cx: &mut Context<'_>) {
+        // The places fill in order, and are emptied together.
+        let waker = cx.waker();
+        if !self.0.iter_mut().any(|it| it.get_or_insert_with(|| waker.clone()).will_wake(waker)) {
+            clock::wake_at(cx, Instant::from_micros(clock::now().as_micros() + POLL_MICROS));
+        }
+    }
+
+    pub(crate) fn wake(&mut self) {
+        self.0.iter_mut().filter_map(Option::take).for_each(Waker::wake);
+    }
+}

@@ -1,0 +1,204 @@
+//! When the runner connects, and what a failed connection means for a request.
+
+use std::{collections::HashSet, net::SocketAddr, time::Duration as CoreDuration};
+
+use embassy_futures::{join::join, select::select};
+use embassy_time::{Duration, Instant, Timer, with_timeout};
+use tenure_embassy::{Connect, DenyReason, ErrorKind, Failure, Leases, Options, Tcp};
+
+use crate::{
+    TERM, config,
+    redis::{Connection, Redis},
+    time::play,
+    with_locks, with_options,
+};
+
+#[test]
+fn a_connect_outlives_its_request_which_is_never_sent() {
+    let redis = Redis::default();
+    redis.server().connect_time = Duration::from_secs(29);
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let denied = valve.try_acquire([1; 16]).await.unwrap_err();
+        assert_eq!(denied.reason, DenyReason::Failed(Failure::NotSent));
+        Timer::after_secs(40).await;
+        assert_eq!(redis.server().commands.len(), 1, "only the marker");
+        assert!(valve.try_acquire([2; 16]).await.is_ok());
+        assert_eq!(redis.connections(), 1);
+    });
+}
+
+#[test]
+fn a_connect_is_dropped_at_its_timeout() {
+    let limit = |seconds| Options::new().connect_timeout(CoreDuration::from_secs(seconds));
+    for (options, seconds, works) in [
+        (Options::new(), 31, false),
+        (limit(5), 4, true),
+        (limit(5), 6, false),
+        (limit(0), 1, false),
+        (limit(u64::MAX), 60, true),
+    ] {
+        let redis = Redis::default();
+        redis.server().connect_time = Duration::from_secs(seconds);
+        with_options(&redis, options, async |mut valve| {
+            assert_eq!(with_timeout(TERM * 10, valve.acquire([1; 16])).await.is_ok(), works);
+            assert_eq!(redis.connections() == 1, works);
+        });
+    }
+}
+
+#[test]
+fn a_holder_stops_in_time_while_a_connect_or_a_write_hangs() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let guard = valve.acquire([1; 16]).await.unwrap();
+        redis.server().write_time = TERM * 100;
+        redis.server().connect_time = TERM * 100;
+        guard.stopping().await;
+        assert_eq!((Instant::now().as_secs(), redis.connections()), (8, 2));
+    });
+}
+
+#[test]
+fn it_reconnects_only_after_an_error_that_this_can_cure() {
+    for (error, connections) in
+        [("READONLY no", 2), ("NOAUTH no", 2), ("OOM no", 1), ("WRONGTYPE no", 1)]
+    {
+        let redis = Redis::default();
+        with_locks(&redis, ["valve"], async |[mut valve]| {
+            valve.acquire([1; 16]).await.unwrap().release().await;
+            redis.fail(error);
+            valve.try_acquire([2; 16]).await.unwrap_err();
+            redis.fail("");
+            assert!(valve.try_acquire([3; 16]).await.is_ok());
+            assert_eq!(redis.connections(), connections, "{error}");
+        });
+    }
+}
+
+#[test]
+fn a_waiter_outlasts_a_failover() {
+    let redis = Redis::default();
+    with_options(&redis, Options::new(), async |mut valve| {
+        valve.acquire([1; 16]).await.unwrap().release().await;
+        redis.fail("READONLY no");
+        valve.try_acquire([2; 16]).await.unwrap_err();
+        redis.fail("");
+        redis.server().info = "role:slave".into();
+        let promote = async {
+            Timer::after(TERM).await;
+            redis.server().info.clear();
+        };
+        assert!(join(valve.acquire([3; 16]), promote).await.0.is_ok());
+    });
+}
+
+#[test]
+fn a_grant_whose_reply_is_lost_is_released() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        valve.acquire([1; 16]).await.unwrap().release().await;
+        redis.refuse(true);
+        valve.try_acquire([2; 16]).await.unwrap_err();
+        assert!(redis.holder("valve").is_some());
+        redis.refuse(false);
+        with_timeout(TERM / 2, redis.until_free("valve")).await.unwrap();
+    });
+}
+
+#[test]
+fn a_broken_connection_fails_the_request_at_once() {
+    let long = format!("granted {}77", "0".repeat(503));
+    for fault in ["end", "write", "renewed", &long] {
+        let redis = Redis::default();
+        with_locks(&redis, ["valve"], async |[mut valve]| {
+            valve.acquire([1; 16]).await.unwrap().release().await;
+            match fault {
+                "end" => redis.refuse(true),
+                "write" => redis.server().fails_writes = true,
+                reply => redis.server().next_reply = Some(reply.into()),
+            }
+            assert!(with_timeout(Duration::from_millis(1), valve.acquire([2; 16])).await.is_err());
+            let kind = if fault.len() > 5 { ErrorKind::Protocol } else { ErrorKind::Connection };
+            assert_eq!(valve.last_error().unwrap().kind(), kind);
+        });
+    }
+}
+
+#[test]
+fn no_marker_is_sent_twice_even_if_the_entropy_is_a_counter() {
+    let redis = Redis::default();
+    redis.hold_back(true);
+    for boot in 1..4_u128 {
+        with_locks(&redis, ["valve"], async |[mut valve]| {
+            with_timeout(TERM * 2, valve.acquire(boot.to_le_bytes())).await.unwrap_err();
+        });
+    }
+    let markers = redis.server().commands.clone();
+    assert!(markers.len() > 9);
+    assert_eq!(markers.iter().collect::<HashSet<_>>().len(), markers.len());
+}
+
+#[test]
+fn a_first_attempt_needs_only_two_round_trips_and_a_waiter_only_one() {
+    let redis = Redis::default();
+    for (entropy, millis) in [(1, 0), (2, 800), (3, 1_400)] {
+        redis.server().read_time = Duration::from_millis(millis);
+        with_locks(&redis, ["valve"], async |[mut valve]| {
+            assert_eq!(valve.try_acquire([entropy; 16]).await.is_ok(), millis < 1_000);
+            assert!(valve.acquire([entropy + 9; 16]).await.unwrap().release().await.confirmed);
+        });
+    }
+    assert_eq!(redis.connections(), 3);
+}
+
+#[test]
+fn busy_waiters_do_not_starve_a_renewal() {
+    let redis = Redis::default();
+    redis.server().read_time = Duration::from_millis(300);
+    with_locks(&redis, ["a", "b", "valve"], async |[a, b, mut valve]| {
+        let guard = valve.acquire([1; 16]).await.unwrap();
+        let [a, b] = [(a, "a"), (b, "b")].map(async |(mut lock, name)| {
+            redis.take(name);
+            for entropy in 2..50 {
+                lock.try_acquire([entropy; 16]).await.unwrap_err();
+            }
+        });
+        guard.run(join(a, b)).await.unwrap();
+    });
+}
+
+impl embedded_nal_async::TcpConnect for Redis {
+    type Error = embedded_io_async::ErrorKind;
+    type Connection<'a> = Connection;
+
+    async fn connect(&self, address: SocketAddr) -> Result<Connection, Self::Error> {
+        let connection = Connect::connect(&mut self.clone()).await;
+        connection.filter(|_| address.port() == 7).ok_or(Self::Error::ConnectionRefused)
+    }
+}
+
+#[test]
+fn tcp_connects_to_its_address() {
+    for port in [7, 8] {
+        let redis = Redis::default();
+        let tcp = Tcp::new(&redis, ([127, 0, 0, 1], port).into());
+        assert_eq!(format!("{tcp:?}"), format!("Tcp(127.0.0.1:{port})"));
+        assert_eq!(acquires_through(tcp), port == 7);
+    }
+}
+
+#[test]
+fn a_byte_stream_is_its_own_connector() {
+    let line = embassy_futures::block_on(Connect::connect(&mut Redis::default()));
+    assert!(acquires_through(line.unwrap()));
+}
+
+fn acquires_through(server: impl Connect) -> bool {
+    let mut leases = Leases::new(config(), ["valve"]).unwrap();
+    let (([mut valve], mut runner), mut is_acquired) = (leases.split(), false);
+    play(async {
+        let acquire = async { is_acquired = valve.try_acquire([1; 16]).await.is_ok() };
+        select(acquire, runner.run(server)).await;
+    });
+    is_acquired
+}
