@@ -9,6 +9,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rustc-link-search={}", out.display());
     if env::var("CARGO_CFG_TARGET_OS")? == "none" {
         println!("cargo::rustc-link-arg-bins=-Tlink.x");
+        if cfg!(feature = "defmt") {
+            println!("cargo::rustc-link-arg-bin=ethernet=-Tdefmt.x");
+        }
     }
     Ok(())
 }

@@ -1,56 +1,145 @@
 //! Firmware with a lock: its sizes, and its life on an emulated microcontroller.
 
-use std::path::PathBuf;
+use std::{fmt::Write as _, fs, path::PathBuf};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
     cross::Compiler,
+    lanes,
     report::Report,
-    shell::{self, command, output, run, target},
+    shell::{self, command, output, root, run, target},
 };
 
 const TARGET: &str = "thumbv7m-none-eabi";
 
 /// What a lease, a fence and the Redis dialect may take of the flash, beyond an empty program; in bytes.
 const FLASH: u64 = 28 * 1024;
-/// The benchmark's aim for the same figure, in KiB.
-const FLASH_AIM: u64 = 22;
 /// What one lease may take of the RAM, in bytes.
 const RAM: u64 = 528;
 
-/// Builds it, measures it, and runs it in QEMU against a real Redis.
+/// A program of `tests/firmware`.
+struct Program {
+    title: &'static str,
+    file: &'static str,
+    /// The scenario that runs it in QEMU.
+    scenario: Option<&'static str>,
+    /// The benchmark's aim for its flash, in KiB.
+    aim: Option<f64>,
+}
+
+const PROGRAMS: &[Program] = &[
+    Program {
+        title: "A lease, a fence and the Redis dialect",
+        file: "lease",
+        scenario: None,
+        aim: Some(22.0),
+    },
+    Program {
+        title: "Two locks over a serial line",
+        file: "tenure-firmware",
+        scenario: Some("serial"),
+        aim: Some(49.5),
+    },
+    Program {
+        title: "A lock over Ethernet",
+        file: "ethernet",
+        scenario: Some("ethernet"),
+        aim: None,
+    },
+    Program {
+        title: "The same with `defmt`",
+        file: "ethernet-defmt",
+        scenario: Some("defmt"),
+        aim: None,
+    },
+    Program {
+        title: "An election over Ethernet",
+        file: "election",
+        scenario: Some("election"),
+        aim: None,
+    },
+];
+
+/// Builds the programs, measures them, and runs them in QEMU against a real Redis.
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("firmware: build", || build(compiler));
     report.step("firmware: flash and RAM", sizes);
-    report.step("firmware: a lock through a serial line", || {
-        shell::build(&["tenure-firmware"])?;
-        run(command(target().join("debug/tenure-firmware")).arg(built("tenure-firmware")))
-    });
+    report.step("firmware: locks link no election code", elections_cost_nothing);
+    report.step("firmware: locks and an election in QEMU", || run_scenarios().map(drop));
 }
 
-/// Measures the flash that both programs take beyond an empty one, as a Markdown table.
+/// Measures each program's stack, and its flash and RAM beyond an empty one, as a Markdown table.
 pub(crate) fn flash(figures: &mut String) -> Result<()> {
     build(Compiler::find())?;
-    let empty = size("empty")?.flash;
-    let (lease, whole) = (size("lease")?.flash - empty, size("tenure-firmware")?.flash - empty);
-    let is_met = lease <= FLASH_AIM * 1024;
-    let verdict = if is_met { "met" } else { "missed" };
-    let [lease, whole] = [lease, whole].map(|bytes| bytes as f64 / 1024.0);
-    *figures = format!(
-        "| Program | flash, KiB | aim | |\n|---|---|---|---|\n\
-         | A lease, a fence and the Redis dialect | {lease:.1} | at most {FLASH_AIM} | {verdict} |\n\
-         | The whole test firmware | {whole:.1} | | |\n"
-    );
+    let (empty, stacks) = (size("empty")?, run_scenarios()?);
+    let kib = |bytes: u64| bytes as f64 / 1024.0;
+    let mut missed = Vec::new();
+    writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB | aim for flash | |")?;
+    writeln!(figures, "|---|---|---|---|---|---|")?;
+    for (Program { title, file, aim, .. }, stack) in PROGRAMS.iter().zip(stacks) {
+        let size = size(file)?;
+        let (flash, ram) = (kib(size.flash - empty.flash), kib(size.ram - empty.ram));
+        let stack = stack.map_or_else(|| "not run".into(), |bytes| format!("{:.1}", kib(bytes)));
+        let verdict = match *aim {
+            Some(aim) if flash <= aim => format!("at most {aim} | met"),
+            Some(aim) => {
+                missed.push(title);
+                format!("at most {aim} | missed")
+            }
+            None => "|".into(),
+        };
+        writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} | {verdict} |")?;
+    }
     print!("{figures}");
-    ensure!(is_met, "the flash misses its aim");
+    ensure!(missed.is_empty(), "the flash misses its aim: {missed:?}");
     Ok(())
 }
 
 fn build(compiler: Compiler) -> Result<()> {
-    let mut cargo = compiler.cargo();
-    cargo.args(["--package", "tenure-firmware", "--bins", "--target", TARGET, "--locked"]);
-    run(cargo.args(["--profile", "firmware"]).env("CARGO_TARGET_DIR", target().join("cross")))
+    let build = |selection: &[&str]| {
+        let mut cargo = compiler.cargo();
+        cargo.args(["--package", "tenure-firmware", "--target", TARGET, "--locked"]);
+        cargo.args(["--profile", "firmware"]).args(selection).env("DEFMT_LOG", "info");
+        run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))
+    };
+    build(&["--bin=ethernet", "--features=defmt"])?;
+    fs::copy(built("ethernet"), built("ethernet-defmt"))?;
+    build(&["--bins"])
+}
+
+/// Runs all scenarios at once, since they mostly wait. Returns each program's bytes of stack.
+fn run_scenarios() -> Result<Vec<Option<u64>>> {
+    shell::build(&["tenure-firmware", "tenure"])?;
+    let stacks = lanes::map(PROGRAMS.len(), PROGRAMS.iter().collect(), |program| {
+        program.scenario.map(|name| run_scenario(name, program.file).context(name)).transpose()
+    });
+    stacks.into_iter().collect()
+}
+
+fn run_scenario(name: &str, file: &str) -> Result<u64> {
+    let mut host = command(target().join("debug/tenure-firmware"));
+    let ended = host.arg(name).arg(built(file)).output()?;
+    let text = String::from_utf8([ended.stdout, ended.stderr].concat())?;
+    println!("scenario {name}:\n{text}");
+    shell::success(&host, ended.status)?;
+    let stack = text.lines().find_map(|line| line.strip_prefix("bytes of stack: "));
+    Ok(stack.context("the stack was not reported")?.parse()?)
+}
+
+/// Checks that only the program `election` has the symbols and the scripts of elections.
+fn elections_cost_nothing() -> Result<()> {
+    let script = |name| fs::read_to_string(root().join("adapters/dialects/src/redis").join(name));
+    let signs = ["election", &script("proclaim.lua")?, &script("look.lua")?];
+    for Program { file, .. } in PROGRAMS {
+        let image = fs::read(built(file))?;
+        for sign in signs {
+            let is_linked = memchr::memmem::find(&image, sign.as_bytes()).is_some();
+            let verb = if is_linked { "contains" } else { "lacks" };
+            ensure!(is_linked == (*file == "election"), "the program {file} {verb} {sign:?}");
+        }
+    }
+    Ok(())
 }
 
 fn sizes() -> Result<()> {

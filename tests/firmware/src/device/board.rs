@@ -4,7 +4,7 @@ use cortex_m::{asm::wfi, interrupt::InterruptNumber, peripheral::NVIC};
 use cortex_m_rt::{STACK_PAINT_VALUE, exception};
 use embassy_executor::{InterruptExecutor, SpawnToken};
 
-use super::{clock, serial};
+use super::{clock, link};
 
 /// An interrupt that no device has.
 const TASKS: i16 = 63;
@@ -14,10 +14,10 @@ const TASKS: i16 = 63;
 static EXECUTOR: InterruptExecutor = InterruptExecutor::new();
 
 /// Runs this task, and what it consists of, for ever.
-pub(super) fn run<S: Send>(task: SpawnToken<S>) -> ! {
+pub(crate) fn run<S: Send>(task: SpawnToken<S>) -> ! {
     clock::start();
-    serial::start();
-    for interrupt in [clock::ALARM, serial::RECEIVED] {
+    link::start();
+    for interrupt in [clock::ALARM, link::RECEIVED] {
         // SAFETY: both have a handler, and no critical section rests on the mask.
         unsafe { NVIC::unmask(Interrupt(interrupt)) };
     }
@@ -41,7 +41,7 @@ unsafe impl InterruptNumber for Interrupt {
 unsafe fn DefaultHandler(interrupt: i16) {
     match interrupt {
         clock::ALARM => clock::alarm(),
-        serial::RECEIVED => serial::received(),
+        link::RECEIVED => link::received(),
         // SAFETY: this is its handler, and it was started before.
         TASKS => unsafe { EXECUTOR.on_interrupt() },
         _ => panic!("nobody asked for interrupt {interrupt}"),
@@ -65,7 +65,7 @@ impl Register {
 }
 
 /// The most bytes of stack that were ever in use.
-pub(super) fn deepest_stack() -> usize {
+pub(crate) fn deepest_stack() -> usize {
     unsafe extern "C" {
         static _stack_start: u32;
         static _stack_end: u32;

@@ -14,7 +14,7 @@ use panic_semihosting as _;
 use static_cell::StaticCell;
 use tenure_embassy::{LeaseConfig, Leases, Lock};
 
-use self::serial::Serial;
+use self::serial::{self as link, Serial};
 
 static LEASES: StaticCell<Leases<'static, 2>> = StaticCell::new();
 
