@@ -62,7 +62,7 @@ pub(super) fn build() -> Result<Vec<Binary>> {
     let mut build = cargo(["build", "--locked", "--message-format=json-render-diagnostics"]);
     build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
     build.args(["--bin=tenure", "--bin=tenure-sim", "--bin=tenure-sim-sharing"]);
-    build.args(["--bin=tenure-driver-check", "--bin=embedding-driver"]);
+    build.args(["--bin=tenure-driver-check", "--bin=embedding-driver", "--bin=embassy-driver"]);
     let messages = output(&mut build)?;
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     let artifacts: Vec<_> = artifacts.filter(|artifact| artifact.profile.test).collect();

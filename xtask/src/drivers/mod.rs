@@ -34,8 +34,9 @@ struct Test {
 }
 
 pub(crate) fn build(report: &mut Report) {
-    report.step("drivers: the check and the Rust example", || {
-        shell::build(&[CHECK]).and_then(|()| rust("embedding-driver", "")).map(drop)
+    report.step("drivers: the check and the Rust programs", || {
+        shell::build(&[CHECK])?;
+        ["embedding-driver", "embassy-driver"].iter().try_for_each(|name| rust(name, "").map(drop))
     });
     report.step("drivers: the WebAssembly module", || c::wasm::build().map(drop));
     report.step("drivers: the C programs", || {
@@ -72,23 +73,32 @@ pub(crate) fn long_steps(report: &mut Report) {
     };
     let sources = root().join("tests/drivers/languages");
     library("Rust", &|| rust("library-driver", "library"));
+    library("embassy (`run`)", &|| Ok(embassy("run")));
     library("Python", &|| python::program(&sources.join("driver.py")));
     library("JavaScript", &|| wasm::program(&sources.join("driver.mjs")));
     library("Go", &|| go::program(&sources.join("driver.go")));
     library(".NET", &|| dotnet::program(&sources.join("dotnet"), "Driver"));
 }
 
-/// Returns the tests of the Rust example, the WebAssembly host and `variants`.
+/// Returns the tests of the Rust example, the WebAssembly host, `tenure-embassy` and `variants`.
 fn embedded(variants: impl IntoIterator<Item = &'static Variant>, seed: u32) -> Result<Vec<Test>> {
     let mut host = command(setup::python()?);
     host.arg("examples/embedding/driver.py").arg(c::wasm::path());
     let examples = [
         test("the WebAssembly example", &host, seed, None),
         test("the Rust example", &command(target().join("debug/embedding-driver")), seed, None),
+        test("embassy (`run_with`)", &embassy("run_with"), seed, None),
     ];
     let variants =
         variants.into_iter().map(|it| test(it.name, &command(it.program()), seed, it.mistake));
     Ok(examples.into_iter().chain(variants).collect())
+}
+
+/// Returns the program on `tenure-embassy` that calls this method of the runner.
+fn embassy(method: &str) -> Command {
+    let mut program = command(target().join("debug/embassy-driver"));
+    program.arg(method);
+    program
 }
 
 fn test(name: &str, program: &Command, seed: u32, mistake: Option<&'static str>) -> Test {
