@@ -37,16 +37,21 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
 
     /// Returns the session, at the current time.
     pub(crate) fn session(&mut self) -> &mut Session<Marked<S>> {
+        self.advance();
+        &mut self.session
+    }
+
+    fn advance(&mut self) {
         self.session.advance(clock::now());
         self.settle(&mut []);
-        &mut self.session
     }
 
     /// Waits until the session needs something.
     pub(crate) fn need(&mut self) -> impl Future<Output = Need> {
-        poll_fn(|cx| match self.poll(cx) {
-            Need::Nothing => Poll::Pending,
-            need @ (Need::Connect | Need::Write | Need::Read | Need::Close) => Poll::Ready(need),
+        poll_fn(|cx| {
+            // A reply may have waited for a blocked executor, so it is read before the timeouts apply.
+            let need = if self.session.need() == Need::Read { Need::Read } else { self.poll(cx) };
+            if need == Need::Nothing { Poll::Pending } else { Poll::Ready(need) }
         })
     }
 
@@ -56,12 +61,9 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         &mut self,
         mut io: Pin<&mut impl Future<Output = T>>,
     ) -> impl Future<Output = Option<T>> {
-        poll_fn(move |cx| {
-            if self.poll(cx) == Need::Close {
-                Poll::Ready(None)
-            } else {
-                io.as_mut().poll(cx).map(Some)
-            }
+        poll_fn(move |cx| match io.as_mut().poll(cx) {
+            Poll::Pending if self.poll(cx) == Need::Close => Poll::Ready(None),
+            poll @ (Poll::Pending | Poll::Ready(_)) => poll.map(Some),
         })
     }
 
@@ -87,7 +89,11 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
     }
 
     pub(crate) fn received(&mut self, bytes: &[u8], buffer: &mut [u8]) {
-        let was_ready = self.session().setup.is_done();
+        let was_ready = self.session.setup.is_done();
+        // The lease itself decides whether a request's reply is too late.
+        if !was_ready {
+            self.advance();
+        }
         self.session.received(bytes, buffer, |text, is_whole| {
             self.current.take_if(|(slot, request)| slot.read(request, text, is_whole)).is_some()
         });
@@ -99,10 +105,11 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
             }
         }
         self.settle(buffer);
+        self.advance();
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Need {
-        self.session();
+        self.advance();
         for index in (self.first..self.slots.len()).chain(0..self.first) {
             let slot = self.slots[index];
             while let Some(request) = slot.poll(cx, self.current.is_none()) {

@@ -45,8 +45,8 @@ impl<'a> Lock<'a> {
         acquire(self.slot, entropy, Wait::Once).await
     }
 
-    /// Returns why the lock's last failed request failed, until the server answers an acquire or a
-    /// renewal. Use it after a wait that timed out, to tell a busy lock from an outage.
+    /// Returns the lock's last error, until the server answers a request other than a release. After a
+    /// wait that timed out, it tells an outage from a busy lock.
     #[must_use]
     pub fn last_error(&self) -> Option<Error> {
         self.slot.state().last_error

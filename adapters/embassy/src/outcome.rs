@@ -20,12 +20,19 @@ pub struct Denied {
 
 impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // These refusals are the driver's own.
-        if let Some(cause) = self.cause
-            && let ErrorKind::UnsafeServer | ErrorKind::InvalidName | ErrorKind::ValueTooLong =
-                cause.kind()
-        {
-            return cause.fmt(f);
+        if let Some(cause) = self.cause {
+            let is_refused = matches!(self.reason, DenyReason::Failed(Failure::Refused { .. }));
+            match cause.kind() {
+                ErrorKind::Connection | ErrorKind::Timeout | ErrorKind::Protocol => {}
+                ErrorKind::Login | ErrorKind::Permission | ErrorKind::Server if is_refused => {}
+                // The driver itself refused, or the server refused an earlier connection.
+                ErrorKind::Login
+                | ErrorKind::Permission
+                | ErrorKind::Server
+                | ErrorKind::UnsafeServer
+                | ErrorKind::InvalidName
+                | ErrorKind::ValueTooLong => return cause.fmt(f),
+            }
         }
         f.write_str(match self.reason {
             DenyReason::Busy => "somebody else has the lock: wait, or try again later",

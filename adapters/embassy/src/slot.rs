@@ -128,9 +128,11 @@ impl Slot<'_> {
 
     pub(crate) fn fail(&self, request: &Request, failure: Failure, error: Error) {
         let mut state = self.change();
-        if !matches!(request.kind, Kind::ReadLeader) {
-            state.last_error = Some(error);
-        }
+        state.last_error = match request.kind {
+            Kind::ReadLeader => state.last_error,
+            Kind::Lease(RequestKind::Release { .. }) => state.last_error.or(Some(error)),
+            Kind::Lease(_) | Kind::Publish(_) => Some(error),
+        };
         state.machine.fail(request, failure, error);
     }
 }

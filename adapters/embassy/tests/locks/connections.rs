@@ -3,7 +3,7 @@
 use std::{collections::HashSet, net::SocketAddr, time::Duration as CoreDuration};
 
 use embassy_futures::{join::join, select::select};
-use embassy_time::{Duration, Instant, Timer, with_timeout};
+use embassy_time::{Duration, Instant, MockDriver, Timer, with_timeout};
 use tenure_embassy::{Connect, DenyReason, ErrorKind, Failure, Leases, Options, Tcp};
 
 use crate::{
@@ -61,7 +61,7 @@ fn a_holder_stops_in_time_while_a_connect_or_a_write_hangs() {
 #[test]
 fn it_reconnects_only_after_an_error_that_this_can_cure() {
     for (error, connections) in
-        [("READONLY no", 2), ("NOAUTH no", 2), ("OOM no", 1), ("WRONGTYPE no", 1)]
+        [("READONLY no", 2), ("NOAUTH no", 2), ("NOPERM no", 2), ("OOM no", 1), ("WRONGTYPE no", 1)]
     {
         let redis = Redis::default();
         with_locks(&redis, ["valve"], async |[mut valve]| {
@@ -139,16 +139,46 @@ fn no_marker_is_sent_twice_even_if_the_entropy_is_a_counter() {
 }
 
 #[test]
-fn a_first_attempt_needs_only_two_round_trips_and_a_waiter_only_one() {
+fn a_slow_marker_does_not_cost_a_first_attempt() {
     let redis = Redis::default();
-    for (entropy, millis) in [(1, 0), (2, 800), (3, 1_400)] {
+    redis.hold_back(true);
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let wake_radio = async {
+            Timer::after_millis(1_400).await;
+            redis.hold_back(false);
+        };
+        assert!(join(valve.try_acquire([1; 16]), wake_radio).await.0.is_ok());
+    });
+}
+
+#[test]
+fn a_waiter_gets_the_lock_if_one_round_trip_fits_a_request() {
+    let redis = Redis::default();
+    for (entropy, millis) in [(1, 0), (2, 1_400)] {
         redis.server().read_time = Duration::from_millis(millis);
         with_locks(&redis, ["valve"], async |[mut valve]| {
-            assert_eq!(valve.try_acquire([entropy; 16]).await.is_ok(), millis < 1_000);
-            assert!(valve.acquire([entropy + 9; 16]).await.unwrap().release().await.confirmed);
+            let guard = valve.acquire([entropy; 16]).await.unwrap();
+            assert!(redis.connections() <= 3);
+            guard.release().await;
         });
     }
-    assert_eq!(redis.connections(), 3);
+}
+
+#[test]
+fn a_reply_that_waited_for_a_blocked_executor_keeps_the_connection() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let guard = valve.acquire([1; 16]).await.unwrap();
+        Timer::after_secs(4).await;
+        redis.server().write_time = Duration::from_millis(5);
+        redis.server().read_time = Duration::from_millis(5);
+        while redis.server().answers.is_empty() {
+            Timer::after_millis(1).await;
+        }
+        MockDriver::get().advance(Duration::from_secs(2));
+        guard.run(Timer::after(TERM)).await.unwrap();
+        assert_eq!(redis.connections(), 1);
+    });
 }
 
 #[test]

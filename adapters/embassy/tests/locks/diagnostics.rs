@@ -72,11 +72,14 @@ fn an_error_belongs_to_one_lock_and_lasts_until_the_server_answers() {
         assert!(denied.to_string().starts_with("names that begin with"), "{denied}");
         assert_eq!(guard.last_error(), None);
         redis.fail("ERR ACL failure in script: no");
-        Timer::after_secs(4).await;
+        while guard.last_error().is_none() {
+            Timer::after_millis(1).await;
+        }
         assert_eq!(guard.last_error().unwrap().kind(), ErrorKind::Permission);
         redis.fail("");
-        assert!(guard.release().await.confirmed);
-        assert!(valve.last_error().is_some());
+        redis.server().next_reply = Some("nonsense".into());
+        guard.release().await;
+        assert_eq!(valve.last_error().unwrap().kind(), ErrorKind::Permission);
 
         redis.take("valve");
         with_timeout(TERM, valve.acquire([3; 16])).await.unwrap_err();
@@ -97,6 +100,7 @@ fn a_refusal_after_a_slow_connect_reaches_the_next_request() {
             for (entropy, kind) in [(1, ErrorKind::Connection), (2, ErrorKind::Login)] {
                 let denied = valve.try_acquire([entropy; 16]).await.unwrap_err();
                 assert_eq!(denied.cause.unwrap().kind(), kind);
+                assert_eq!(denied.to_string().contains("did not answer"), entropy == 1);
                 Timer::after(TERM).await;
             }
         });

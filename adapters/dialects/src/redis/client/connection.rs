@@ -23,11 +23,12 @@ const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
 /// After every call, [`poll`](Self::poll) until [`Action::Wait`].
 ///
 /// A request that was sent and not answered ends its socket, so a late reply cannot answer another
-/// request. A request that fails as [`Failure::NotSent`] is never sent.
+/// request. A request that fails as [`NotSent`](tenure_core::Failure::NotSent) is never sent.
 ///
 /// It connects when it has a request. The connect and the handshake continue after that request has
-/// failed. Each of their steps gets as long as a request, and a connect that timed out gets twice as
-/// long the next time, up to 30 s. A host that blocks while it connects gets only the request's time.
+/// failed. Each of their steps gets as long as a request, or up to 30 s while its reply keeps arriving.
+/// A connect that timed out gets twice as long the next time, up to 30 s. A host that blocks while it
+/// connects gets only the request's time.
 pub struct Connection<T> {
     session: Session<Handshake<T>>,
     buffer: [u8; BUFFER],

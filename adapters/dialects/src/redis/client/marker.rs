@@ -63,6 +63,9 @@ impl<S: Setup> Marked<S> {
 impl<S: Setup> Setup for Marked<S> {
     const ROUND_TRIPS: u64 = S::ROUND_TRIPS;
 
+    /// The host's own login may have failed, or a terminal server may have dialled again.
+    const MAY_LOSE_LOGIN: bool = true;
+
     fn restart(&mut self) {
         self.inner.restart();
         self.step = if self.inner.password().is_some() { Step::Login } else { Step::Marker };

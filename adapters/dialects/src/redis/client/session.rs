@@ -31,6 +31,8 @@ pub struct Session<S> {
     step_timeout: u64,
     connect_timeout: ConnectTimeout,
     request: Option<Request>,
+    /// Whether a request was sent and abandoned since the last reply.
+    has_timed_out: bool,
     failure: Option<Failure>,
     report: Option<Report>,
 }
@@ -92,6 +94,7 @@ impl<S: Setup> Session<S> {
             step_timeout: 0,
             connect_timeout: connect_timeout.map_or(ConnectTimeout::Adaptive(0), fixed),
             request: None,
+            has_timed_out: false,
             failure: None,
             report: None,
         }
@@ -149,6 +152,7 @@ impl<S: Setup> Session<S> {
     /// Fails the request. If any of it was sent, that ends the socket.
     pub fn withdraw(&mut self) {
         if self.has_sent() {
+            self.has_timed_out = true;
             self.abandon();
         }
         self.finish(None);
@@ -288,7 +292,7 @@ impl<S: Setup> Session<S> {
             self.step_deadline = self.after(self.step_timeout);
         }
         if let Some(request) = self.request.as_mut().filter(|_| self.setup.is_done()) {
-            request.reserve(duration.saturating_mul(S::ROUND_TRIPS));
+            request.reserve(duration.saturating_mul(S::ROUND_TRIPS.max(self.has_timed_out.into())));
         }
         Ok(())
     }
@@ -311,7 +315,7 @@ impl<S: Setup> Session<S> {
                 if !accept(text, piece.kind == Kind::Text) {
                     return Err(Error::Garbled);
                 }
-                self.request = None;
+                (self.request, self.has_timed_out) = (None, false);
             }
         }
         Ok(())
@@ -325,7 +329,9 @@ impl<S: Setup> Session<S> {
                 const CURABLE: [&str; 7] =
                     ["READONLY", "MASTERDOWN", "MOVED", "NOAUTH", "WRONGPASS", "DENIED", ""];
                 let refusal = Some(reply.failure()).filter(|it| *it != Failure::Unknown);
-                (refusal, self.setup.is_done() && !CURABLE.contains(&reply.code()))
+                let is_curable = CURABLE.contains(&reply.code())
+                    || (S::MAY_LOSE_LOGIN && reply.is_permission_denied());
+                (refusal, self.setup.is_done() && !is_curable)
             }
             // If the address has led to a primary before, a failover is in progress.
             Error::Unsafe(Concern::Replica) => (refused(!self.setup.has_accepted()), false),

@@ -10,8 +10,11 @@ use crate::redis::{Namespace, settings::Concern};
 /// It is a trait so that firmware links only the setup that it uses.
 pub trait Setup {
     /// A request that waited for the setup is sent only if it has time for this many round trips,
-    /// because a timeout would cost the socket.
-    const ROUND_TRIPS: u64 = 1;
+    /// because a timeout would cost the socket. After such a timeout it needs at least one.
+    const ROUND_TRIPS: u64 = 0;
+
+    /// Whether a socket may be logged in as the wrong user, so that a new one can cure a missing permission.
+    const MAY_LOSE_LOGIN: bool = false;
 
     /// Starts again for a new socket.
     fn restart(&mut self) {}
