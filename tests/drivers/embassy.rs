@@ -23,6 +23,7 @@ use tokio::{
 
 /// Sets embassy's mock clock to the real time. The `std` time driver cannot be used, because a build
 /// has only one driver and the tests of `tenure-embassy` enable the mock.
+#[expect(clippy::disallowed_methods, reason = "the check never suspends the machine")]
 fn update_clock() {
     static START: LazyLock<Mutex<Instant>> = LazyLock::new(|| Mutex::new(Instant::now()));
     let start = START.lock().expect("no thread panics");
