@@ -5,6 +5,7 @@ use std::{fmt::Write as _, fs, path::PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
+    c,
     cross::Compiler,
     lanes,
     report::Report,
@@ -91,6 +92,9 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
         };
         writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} | {verdict} |")?;
     }
+    let used = c::firmware::measure(Compiler::find())?;
+    let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
+    writeln!(figures, "| A lock in C | {flash:.1} | {ram:.1} | {stack:.1} | | |")?;
     print!("{figures}");
     ensure!(missed.is_empty(), "the flash misses its aim: {missed:?}");
     Ok(())
