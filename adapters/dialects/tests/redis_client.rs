@@ -423,3 +423,83 @@ fn a_request_that_failed_as_not_sent_is_never_sent() {
     }
     assert_eq!(connection.poll(ms(750)), Action::Wait(None));
 }
+
+#[test]
+fn a_holder_cannot_acquire_again_and_its_release_after_a_renewal_is_confirmed() {
+    let mut host = Host::holding();
+    assert_eq!(host.lock.acquire(host.now, [2; 16], Wait::Once), Err(UsageError::Busy));
+    host.wake();
+    host.answer("EVALSHA", &bulk("renewed"));
+    host.log.clear();
+    host.lock.release(host.now);
+    host.drain();
+    host.answer("EVALSHA", &bulk("released"));
+    host.expect(&["confirmed: true", "Closed"]);
+}
+
+#[test]
+fn only_ok_confirms_a_login_or_a_database() {
+    for options in [Options::new().login("", "secret"), Options::new().database(3)] {
+        let mut host = Host::new("job", options);
+        host.connect();
+        host.answer("", "+QUEUED\r\n");
+        host.expect(&["not a reply", "close"]);
+    }
+}
+
+#[test]
+fn a_server_that_is_too_busy_for_the_check_does_not_pass_it() {
+    let mut host = Host::new("job", Options::new());
+    host.connect();
+    host.answer("INFO", "-BUSY running a script\r\n");
+    host.expect(&["BUSY", "close"]);
+}
+
+#[test]
+fn a_reply_may_fill_the_buffer() {
+    let mut host = Host::ready();
+    host.answer("EVALSHA", &bulk(&format!("granted {}7", "0".repeat(311))));
+    host.expect(&["Acquired"]);
+}
+
+#[test]
+fn a_close_before_the_first_command_fails_the_request() {
+    let mut host = Host::new("job", Options::new());
+    host.lock.connected(host.now, host.socket);
+    host.lock.closed(host.now, host.socket);
+    host.drain();
+    host.expect(&["connection", "close"]);
+    assert_eq!(host.socket, 1, "it reconnected without a backoff");
+}
+
+#[test]
+fn a_refusal_replaces_a_timeout_that_has_not_been_polled() {
+    let mut host = Host::new("job", Options::new().login("", "secret"));
+    host.connect();
+    host.now = ms(1_900);
+    host.lock.received(host.now, host.socket, b"-WRONGPASS no\r\n");
+    host.drain();
+    host.expect(&["WRONGPASS", "close"]);
+}
+
+#[test]
+fn a_reply_to_the_check_gets_no_more_time_after_30_seconds() {
+    let mut host = Host::new("job", Options::new());
+    host.connect();
+    host.answer("INFO", "$9999\r\n");
+    for second in 1..=31 {
+        host.now = ms(second * 1_000);
+        host.lock.received(host.now, host.socket, b"a:b\r\n");
+        host.drain();
+        assert_eq!(host.log.contains("close"), second == 31, "at {second} s");
+    }
+}
+
+#[test]
+fn debug_output_has_the_options_without_the_login() {
+    let mut host = Host::new("job", Options::new().login("app", "secret").database(3));
+    host.lock.connected(host.now, host.socket);
+    assert_eq!(format!("{:?}", host.lock.poll(host.now)), "Send(35 bytes)");
+    let shown = format!("{:?}", host.lock);
+    assert!(shown.contains("database: 3") && !shown.contains("secret"), "{shown}");
+}

@@ -4,6 +4,8 @@ use std::{collections::HashSet, net::SocketAddr, time::Duration as CoreDuration}
 
 use embassy_futures::{join::join, select::select};
 use embassy_time::{Duration, Instant, MockDriver, Timer, with_timeout};
+use tenure_core::Nonce;
+use tenure_dialects::redis::client::internal::{Bare, Marked, Setup as _};
 use tenure_embassy::{Connect, DenyReason, ErrorKind, Failure, Leases, Options, Tcp};
 
 use crate::{
@@ -195,6 +197,43 @@ fn busy_waiters_do_not_starve_a_renewal() {
         });
         guard.run(join(a, b)).await.unwrap();
     });
+}
+
+#[test]
+fn a_lock_with_another_request_lets_the_next_lock_go_first() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve", "pump"], async |[mut valve, mut pump]| {
+        valve.acquire([1; 16]).await.unwrap().release().await;
+        redis.server().commands.clear();
+        redis.hold_back(true);
+        // The release of this grant is due as soon as the reply arrives.
+        with_timeout(Duration::from_millis(10), valve.acquire([2; 16])).await.unwrap_err();
+        redis.hold_back(false);
+        pump.acquire([3; 16]).await.unwrap().release().await;
+        assert!(redis.server().commands[1].contains("pump"));
+    });
+}
+
+#[test]
+fn an_address_that_never_led_to_a_primary_ends_the_wait() {
+    let redis = Redis::default();
+    redis.server().info = "role:slave".into();
+    with_options(&redis, Options::new(), async |mut valve| {
+        assert!(with_timeout(TERM, valve.acquire([1; 16])).await.unwrap().is_err());
+    });
+}
+
+#[test]
+fn the_marker_depends_on_the_request_and_on_the_number_of_connects() {
+    let mut markers = HashSet::new();
+    for sequence in 1..4 {
+        let (mut setup, mut buffer) = (Marked::new(Bare), [0; 128]);
+        for _ in 0..3 {
+            setup.seed(Nonce::from_bytes([1; 16]), sequence);
+            setup.encode(0, &mut buffer);
+            assert!(markers.insert(buffer));
+        }
+    }
 }
 
 impl embedded_nal_async::TcpConnect for Redis {
