@@ -78,6 +78,22 @@ fn it_reconnects_only_after_an_error_that_this_can_cure() {
 }
 
 #[test]
+fn a_missing_permission_costs_one_connection_in_30_seconds() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        valve.acquire([1; 16]).await.unwrap().release().await;
+        for (pause, connections) in [(0, 2), (20, 2), (9, 2), (1, 3), (2, 3)] {
+            Timer::after_secs(pause.into()).await;
+            redis.fail("NOPERM no");
+            valve.try_acquire([2 + pause; 16]).await.unwrap_err();
+            redis.fail("");
+            valve.try_acquire([100 + pause; 16]).await.unwrap().release().await;
+            assert_eq!(redis.connections(), connections, "after {pause} s");
+        }
+    });
+}
+
+#[test]
 fn a_waiter_outlasts_a_failover() {
     let redis = Redis::default();
     with_options(&redis, Options::new(), async |mut valve| {

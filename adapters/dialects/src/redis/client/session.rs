@@ -15,6 +15,10 @@ use crate::redis::{Command, ErrorReply, settings::Concern};
 /// The limit of a timeout that grows, in microseconds.
 const LONGEST_STEP: u64 = 30_000_000;
 
+/// The least time between two reconnects for a missing permission, in microseconds. A lock that the
+/// user may never take would otherwise keep interrupting the others on its socket.
+const RELOGIN_INTERVAL: u64 = 30_000_000;
+
 /// A [`Connection`](super::Connection) whose owner keeps the buffer and the request's content.
 ///
 /// Call [`advance`](Self::advance) before anything else that happens at a new time.
@@ -33,6 +37,7 @@ pub struct Session<S> {
     request: Option<Request>,
     /// Whether a request was sent and abandoned since the last reply.
     has_timed_out: bool,
+    next_relogin: Instant,
     failure: Option<Failure>,
     report: Option<Report>,
 }
@@ -95,6 +100,7 @@ impl<S: Setup> Session<S> {
             connect_timeout: connect_timeout.map_or(ConnectTimeout::Adaptive(0), fixed),
             request: None,
             has_timed_out: false,
+            next_relogin: Instant::ZERO,
             failure: None,
             report: None,
         }
@@ -330,7 +336,7 @@ impl<S: Setup> Session<S> {
                     ["READONLY", "MASTERDOWN", "MOVED", "NOAUTH", "WRONGPASS", "DENIED", ""];
                 let refusal = Some(reply.failure()).filter(|it| *it != Failure::Unknown);
                 let is_curable = CURABLE.contains(&reply.code())
-                    || (S::MAY_LOSE_LOGIN && reply.is_permission_denied());
+                    || (S::MAY_LOSE_LOGIN && reply.is_permission_denied() && self.take_relogin());
                 (refusal, self.setup.is_done() && !is_curable)
             }
             // If the address has led to a primary before, a failover is in progress.
@@ -345,6 +351,14 @@ impl<S: Setup> Session<S> {
         if !keeps_socket {
             self.abandon();
         }
+    }
+
+    fn take_relogin(&mut self) -> bool {
+        let is_due = self.now >= self.next_relogin;
+        if is_due {
+            self.next_relogin = self.after(RELOGIN_INTERVAL);
+        }
+        is_due
     }
 
     fn report(&mut self, error: Error<'static>, text_length: usize) {
