@@ -34,10 +34,15 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("portability: the command for Windows is refused", refuses_the_command);
     for name in MICROCONTROLLERS {
         report.step(&format!("portability: {name}"), || {
-            let mut build = cargo("build", name)?;
-            // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
-            build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
-            run(build.args(CRATES).arg("--all-features"))
+            for features in
+                [&["--all-features"][..], &["--package=tenure-c", "--no-default-features"]]
+            {
+                let mut build = cargo("build", name)?;
+                // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
+                build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
+                run(build.args(CRATES).args(features))?;
+            }
+            Ok(())
         });
     }
 }

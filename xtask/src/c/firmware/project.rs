@@ -31,7 +31,8 @@ impl Project {
         compiler: Compiler,
     ) -> Result<Self> {
         let project = Self { build: folder().join(name), compiler };
-        run(project.configuration(repository).args(["-G", generator]))?;
+        // CMake refuses a cache that was made for another source folder.
+        run(project.configuration(repository).args(["--fresh", "-G", generator]))?;
         Ok(project)
     }
 
