@@ -98,6 +98,8 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 "rust" if path.contains("embedding") => page("examples/embedding/driver.rs")?,
                 "c" if path.contains("embedding") => page("examples/embedding/driver.c")?,
                 "python" if path.contains("embedding") => page("examples/embedding/driver.py")?,
+                "c" if path.contains("firmware") => page("tests/firmware-c/panic.c")?,
+                "cmake" => page("tests/firmware-c/CMakeLists.txt")?,
                 "python" => first_example("bindings-python/README.md", "python")?,
                 "js" => first_example("bindings-wasm/README.md", "js")?,
                 "go" => first_example("bindings-go/README.md", "go")?,
