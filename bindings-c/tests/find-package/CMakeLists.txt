@@ -23,3 +23,8 @@ foreach(name tenure tenure_client)
         target_link_libraries(${target} PRIVATE tenure::${target})
     endforeach()
 endforeach()
+
+# The example of docs/guide/install.md.
+add_executable(app ${tenure_client_example})
+find_package(tenure_client 0.1 REQUIRED)
+target_link_libraries(app PRIVATE tenure::tenure_client)
