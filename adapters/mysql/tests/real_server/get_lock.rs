@@ -246,12 +246,16 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     ask(&store, &lock, acquire(1)).await.unwrap();
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    // The store closes its connection, and the server frees the lock some time later.
+    becomes_free(&mut admin, "a").await;
     // Root could write.
     ask(&root, &lock, acquire(1)).await.unwrap_err();
+    becomes_free(&mut admin, "a").await;
 
     // So does everybody else when somebody is refused one.
     admin.query_drop("SET GLOBAL read_only = 0").await.unwrap();
-    tell(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    let answer = tell(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    assert_eq!(answer, held(2, 2));
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     let lost = soon(async {
         loop {

@@ -366,8 +366,12 @@ async fn a_lock_ends_with_its_session_and_everybody_in_it_is_told() {
     let lost: HashSet<_> =
         [soon(arrive.recv()).await.unwrap(), soon(arrive.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
+    let client = database.client().await;
     for number in [1, 2] {
-        let lock = name(&format!("lock {number}"));
+        let lock = format!("lock {number}");
+        // The server reports the termination before it frees the session's locks.
+        becomes_free(&client, &lock).await;
+        let lock = name(&lock);
         assert_eq!(ask(&store, &lock, renew(number)).await.unwrap(), Reply::Gone);
         assert_eq!(ask(&store, &lock, disconnect(number)).await.unwrap(), Reply::Released);
         held(number, ask(&store, &lock, acquire(number)).await);
