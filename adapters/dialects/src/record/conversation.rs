@@ -109,9 +109,21 @@ pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Convers
 /// would be revived.
 #[must_use]
 pub fn extend(grant: &Detached, ttl: Duration, now: Instant) -> (Conversation, Step) {
+    extend_with(grant, ttl, None, now)
+}
+
+/// Like [`extend`], with `seen` as for [`start`]. The record is still read first. If it is unchanged,
+/// the earlier expiry counts, so a lease that the client has seen expire is not extended.
+#[must_use]
+pub fn extend_with(
+    grant: &Detached,
+    ttl: Duration,
+    seen: Option<Seen>,
+    now: Instant,
+) -> (Conversation, Step) {
     let (conversation, step) =
         start(RequestKind::Renew { nonce: grant.nonce, term: ttl }, None, now);
-    (Conversation { extends: Some(grant.token), ..conversation }, step)
+    (Conversation { seen, extends: Some(grant.token), ..conversation }, step)
 }
 
 impl Conversation {

@@ -61,7 +61,7 @@ mod trouble;
 
 pub use crate::http::Version;
 pub use age::{AGE_SLACK, age_between};
-pub use conversation::{Answer, Conversation, Operation, Step, extend, start};
+pub use conversation::{Answer, Conversation, Operation, Step, extend, extend_with, start};
 pub use document::Document;
 pub use exchange::Exchange;
 pub use id::Id;

@@ -120,7 +120,8 @@ impl<B: Backend> RecordStore<B> {
         grant: Detached,
         ttl: Duration,
     ) -> Result<Option<Duration>, StoreError> {
-        let reply = self.converse(lock, record::extend(&grant, ttl, now()), || Ok(())).await?;
+        let started = record::extend_with(&grant, ttl, self.cache.get(lock), now());
+        let reply = self.converse(lock, started, || Ok(())).await?;
         Ok(if let Reply::Renewed { term } = reply { Some(term) } else { None })
     }
 

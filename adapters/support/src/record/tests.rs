@@ -8,7 +8,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use tenure_core::{Failure, Leader, Nonce, Reply, RequestKind, Token};
+use tenure_core::{Detached, Drift, Failure, Leader, Nonce, Reply, RequestKind, Token};
 use tenure_dialects::record::Document;
 use tenure_store::{
     Admin as _, BreakOutcome, Call, ConnectError, ErrorKind, Failover, Fairness, FenceError,
@@ -178,4 +178,23 @@ async fn break_frees_only_its_grant_and_a_description_ends_with_it() {
     let grant = store.status(&lock).await.unwrap().grants.remove(0);
     assert_eq!((grant.token, grant.info), (Some(second.token), None));
     assert_eq!(store.list(b"", None).await.unwrap_err().kind(), ErrorKind::Unsupported);
+}
+
+#[tokio::test]
+async fn a_lease_that_was_seen_to_expire_is_not_extended() {
+    let (store, lock) = (store(), lock());
+    let Leader { nonce, token, .. } = acquire(&store, 1).await.unwrap().unwrap();
+    let grant = Detached { nonce, token, ttl: TTL, drift: Drift::DEFAULT, margin: TTL / 100 };
+    *locked(&store.backend().age) = 2 * TTL;
+    assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
+    // An age is only a lower bound, and a slow read understates it.
+    *locked(&store.backend().age) = TTL / 2;
+    assert_eq!(store.extend(&lock, grant, TTL).await.unwrap(), None);
+
+    // The cached expiry does not apply to a version that another client has written.
+    let key = Key::Lock(lock.as_bytes());
+    let Stored { record, version, .. } = store.backend().read(key).await.unwrap().unwrap();
+    let write = Write { key, record, value: None, expected: Some(version) };
+    store.backend().write(write).await.unwrap().unwrap();
+    assert_eq!(store.extend(&lock, grant, TTL).await.unwrap(), Some(TTL));
 }
