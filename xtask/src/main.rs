@@ -129,6 +129,7 @@ Single steps
   dotnet pack [--features STORES] [--debug]
                           build the NuGet packages for this machine into target/nuget
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
+  wasm pack               only build the npm package, into target/wasm
   site                    build and test only the page that demonstrates fencing
 
 Other
@@ -184,6 +185,7 @@ fn main() -> ExitCode {
         ["firmware"] => report::of(|report| firmware::steps(report, cross::Compiler::find())),
         [name @ ("c" | "wasm")] => build_and_test(name),
         ["wasm", "--docs"] => build_and_test("wasm").and_then(|()| docs::build_pages()),
+        ["wasm", "pack"] => wasm::pack(),
         ["docs"] => docs::build(),
         ["docs", "--pages"] => docs::build_pages(),
         ["portability"] => suites::long(&["portability"]),

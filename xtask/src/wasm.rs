@@ -58,6 +58,13 @@ const TRACES: &str = "wasm/traces.json";
 /// The page that shows a pause with and without a fence.
 pub(crate) const PAGE: &str = "site/index.html";
 
+/// Builds the package without testing it, and prints the path of its tarball.
+pub(crate) fn pack() -> Result<()> {
+    package()?;
+    println!("{}", target().join(TARBALL).display());
+    Ok(())
+}
+
 /// Builds the page, and opens each preset as a reader does.
 pub(crate) fn site() -> Result<()> {
     package()?;
