@@ -15,6 +15,9 @@ import type { StoreOptions } from "./stores/self-check.js";
 /** The longest name that every store takes, in bytes. */
 const MAX_NAME = 1_024;
 
+/** In bytes. With the longest name, a value fits into one command even if JSON escapes every byte. */
+const MAX_VALUE = 4_096;
+
 /** The end of the year 9999, in ms. A later time is probably in a smaller unit, and would block a job. */
 const LATEST = 253_402_300_799_999;
 
@@ -64,6 +67,14 @@ function stringified(name: unknown): string {
     if (!/^\[object .*\]$|\ufffd/.test(text)) return text;
   }
   throw new TypeError(`a lock's name must be a string, not ${describe(name)}`);
+}
+
+/** Converts the value of an election's leader. */
+export function toValue(value: unknown = ""): string {
+  const text = `${value}`;
+  const { length } = new TextEncoder().encode(text);
+  if (length > MAX_VALUE) throw new RangeError(`a value has at most ${MAX_VALUE} bytes, not ${length}`);
+  return text;
 }
 
 export function toLeaseOptions<Options extends LeaseOptions>(options: Options | null | undefined): Partial<Options> {

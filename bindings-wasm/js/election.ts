@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { whenAborted } from "./abort.js";
-import { toLeaseOptions, toName, toStore, toTiming } from "./arguments.js";
+import { toLeaseOptions, toName, toStore, toTiming, toValue } from "./arguments.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
@@ -12,9 +12,6 @@ import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
 import type { Leaders, Store } from "./store.js";
 import type { Token } from "./vocabulary.js";
-
-/** In bytes. With the longest name, a value fits into one command even if JSON escapes every byte. */
-const MAX_VALUE = 4_096;
 
 /** The timeout of `Election.leader`, in ms. */
 const LOOK_TIMEOUT = 5_000;
@@ -153,11 +150,4 @@ function leadersOf({ leaders, quorum }: Store): Leaders {
   if (quorum?.leaders) return quorumLeaders(Array.from({ length: quorum.size }, (_, node) => quorum.leaders!(node)));
   if (leaders) return leaders;
   throw new TypeError("this store cannot publish a leader's value: hold the election in one of the built-in stores");
-}
-
-function toValue(value: unknown = ""): string {
-  const text = `${value}`;
-  const { length } = new TextEncoder().encode(text);
-  if (length > MAX_VALUE) throw new RangeError(`a value has at most ${MAX_VALUE} bytes, not ${length}`);
-  return text;
 }
