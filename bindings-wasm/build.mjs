@@ -64,13 +64,19 @@ for (const file of ["dist/slim.d.ts", "dist/cjs/slim.d.ts"]) {
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);
 
-// Workers may not compile WebAssembly at run time, so each entry point has a variant whose bundler supplies the modules.
-for (const name of modules) {
-  const imports = `import { provide } from "../../module.js";\nimport compiled from "../../${name}.wasm";`;
-  await writeFile(`dist/generated/modules/${name}-workerd.js`, provider(name, imports, "compiled"));
-  await copyFile(join(folder, `${name}.wasm`), `dist/${name}.wasm`);
-}
-for (const entry of (await readdir("dist/entries")).filter((file) => file.endsWith(".js"))) {
-  const text = (await readFile(`dist/entries/${entry}`, "utf8")).replaceAll(/(modules\/\w+)\.js/g, "$1-workerd.js");
-  await writeFile(`dist/entries/${entry.replace(".js", "-workerd.js")}`, text);
+for (const name of modules) await copyFile(join(folder, `${name}.wasm`), `dist/${name}.wasm`);
+
+// Edge runtimes may not compile WebAssembly, so each entry point has variants whose bundler supplies the modules. In
+// package.json `workerd` comes first, because a bundler for Cloudflare may set both conditions and not know `?module`.
+const entries = (await readdir("dist/entries")).filter((file) => file.endsWith(".js"));
+for (const [condition, query] of Object.entries({ workerd: "", "edge-light": "?module" })) {
+  const suffix = `-${condition}.js`;
+  for (const name of modules) {
+    const imports = `import { provide } from "../../module.js";\nimport compiled from "../../${name}.wasm${query}";`;
+    await writeFile(`dist/generated/modules/${name}${suffix}`, provider(name, imports, "compiled"));
+  }
+  for (const entry of entries) {
+    const text = (await readFile(`dist/entries/${entry}`, "utf8")).replaceAll(/(modules\/\w+)\.js/g, `$1${suffix}`);
+    await writeFile(`dist/entries/${entry.replace(".js", suffix)}`, text);
+  }
 }

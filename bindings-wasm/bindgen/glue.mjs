@@ -23,7 +23,7 @@ export function createBindings(host: object): Bindings {
 const document = undefined;
 // Finalizers are slow, and are not needed: an instance is collected as a whole.
 const FinalizationRegistry = undefined;
-${glue}
+${withoutLoaders(glue)}
 return wasm_bindgen;
 }
 `;
@@ -37,4 +37,15 @@ export function assertServes(glue, subset) {
   for (const text of [...imports, ...exports]) {
     assert.ok(glue.includes(text), `the two modules need different glue:\n${text}`);
   }
+}
+
+/**
+ * Replaces the functions that load a module with one that only instantiates it. They would try to compile a module from
+ * another realm again, and Next.js reports their `WebAssembly.instantiate` in an edge route.
+ */
+function withoutLoaders(glue) {
+  const loaders = /^ {4}async function __wbg_load\([^]*^ {4}return Object\.assign\(__wbg_init, .*$/m;
+  assert.match(glue, loaders, "the layout of wasm-bindgen's output has changed");
+  const initSync = "({ module }) => __wbg_finalize_init(new WebAssembly.Instance(module, __wbg_get_imports()), module)";
+  return glue.replace(loaders, `    return { ...exports, initSync: ${initSync} };`);
 }

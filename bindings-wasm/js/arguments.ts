@@ -9,6 +9,7 @@ import type {
   PeriodOptions,
   RequestOptions,
 } from "./options.js";
+import { isInstance } from "./realms.js";
 import type { Store } from "./store.js";
 import type { StoreOptions } from "./stores/self-check.js";
 
@@ -30,7 +31,7 @@ export function acceptUrls(open: typeof storeFromUrl): void {
 }
 
 export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
-  if (typeof store === "string" || store instanceof URL) return storeFromUrl(`${store}`, { onWarning });
+  if (typeof store === "string" || isInstance(store, URL)) return storeFromUrl(`${store}`, { onWarning });
   if (typeof (store as Partial<Store> | undefined)?.ask === "function") return store as Store;
   throw new TypeError(`expected a store or its URL, but got ${describe(store)}: ${storeAdvice(store)}`);
 }
@@ -38,7 +39,7 @@ export function toStore(store: unknown, { onWarning }: ManagerOptions): Store {
 function storeAdvice(store: unknown): string {
   if (Array.isArray(store)) return "for several Redis servers, pass redlock([...])";
   if (typeof store === "function") return "call it, as in redis(url), or wrap your own function with fromFunction()";
-  if (store instanceof Promise) return "await it first";
+  if (isInstance(store, Promise)) return "await it first";
   return "wrap a client or a binding, as in redis(client), postgres(pool) or durableObject(namespace)";
 }
 
@@ -59,7 +60,7 @@ function stringified(name: unknown): string {
     return `${name}`;
   }
   // An object may have a faithful text of its own, like a URL or a database's ID.
-  if (typeof name === "object" && name && "toString" in name && !Array.isArray(name) && !(name instanceof Date)) {
+  if (typeof name === "object" && name && "toString" in name && !Array.isArray(name) && !isInstance(name, Date)) {
     const text = `${name}`;
     if (!/^\[object .*\]$|\ufffd/.test(text)) return text;
   }
@@ -168,7 +169,7 @@ export function hasPeriod({ oncePer, atLeast, period, offset, due, noRetry }: Pe
 }
 
 function toMilliseconds(time: unknown): unknown {
-  return time instanceof Date ? time.getTime() : time;
+  return isInstance(time, Date) ? time.getTime() : time;
 }
 
 function checkPositive(option: string, value: unknown): void {

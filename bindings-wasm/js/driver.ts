@@ -6,6 +6,7 @@ import { StoreError } from "./errors.js";
 import type { DetachStep, LimitStep } from "./generated/types.js";
 import { type Caller, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
+import { isInstance } from "./realms.js";
 import type { Store } from "./store.js";
 import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
 
@@ -91,7 +92,7 @@ export class Driver implements Caller {
     try {
       this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
     } catch (error) {
-      throw error instanceof RangeError ? withOptionNames(error) : error;
+      throw isInstance(error, RangeError) ? withOptionNames(error) : error;
     }
     if (!globalThis.document) return;
     if (!listening) listenToPage();
@@ -233,7 +234,7 @@ export class Driver implements Caller {
 
   /** After a trap the machine cannot be trusted. The lease expires at the store. */
   #trapped(error: unknown): void {
-    if (!(error instanceof WebAssembly.RuntimeError)) throw error;
+    if (!isInstance(error, WebAssembly.RuntimeError)) throw error;
     this.#record(undefined, error);
     this.#halt();
     this.#listener.event({ kind: "lost", reason: "broken" });

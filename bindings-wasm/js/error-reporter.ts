@@ -1,5 +1,6 @@
 import { StoreError, isPermanent, printable } from "./errors.js";
 import type { ErrorContext, LeaseOptions } from "./options.js";
+import { isInstance } from "./realms.js";
 
 /** After this many failures in a row, a wait without an `onError` hook is reported. */
 const FAILURES_TO_WARN = 3;
@@ -16,8 +17,9 @@ export class ErrorReporter {
 
   /** `retrying` says that the caller is still waiting, and learns of the failure in no other way. */
   failed(thrown: unknown, context: ErrorContext, onError: LeaseOptions["onError"], retrying: boolean): void {
-    const error =
-      thrown instanceof Error ? thrown : new StoreError({ kind: "unknown" }, "the store failed", { cause: thrown });
+    const error = isInstance(thrown, Error)
+      ? thrown
+      : new StoreError({ kind: "unknown" }, "the store failed", { cause: thrown });
     if (onError) {
       try {
         onError(error, context);

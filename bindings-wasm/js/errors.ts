@@ -1,3 +1,4 @@
+import { isInstance } from "./realms.js";
 import type { DenyReason, Failure, LossReason } from "./vocabulary.js";
 
 /** Why a lease ended. `broken` indicates a bug in Tenure. */
@@ -57,7 +58,7 @@ export class LeaseDeniedError extends Error {
     readonly reason: DenyReason["kind"],
     options?: { cause?: unknown },
   ) {
-    const cause = options?.cause instanceof Error ? `: ${options.cause.message}` : "";
+    const cause = isInstance(options?.cause, Error) ? `: ${options.cause.message}` : "";
     super(`no lease of "${printable(lock)}": ${denyReasons[reason]}${cause}`, options);
     hideSecretName(this);
   }
@@ -157,7 +158,7 @@ function hideSecretName(error: Error & { lock: string }): void {
  * @internal
  */
 export function abortReason({ reason }: AbortSignal, cause: unknown): unknown {
-  if (cause !== undefined && cause !== reason && reason instanceof Object && !("cause" in reason)) {
+  if (cause !== undefined && cause !== reason && Object(reason) === reason && !("cause" in reason)) {
     Reflect.defineProperty(reason, "cause", { value: cause, writable: true, configurable: true });
   }
   return reason;

@@ -2,6 +2,7 @@
 import { StoreError } from "./errors.js";
 import type { Bindings } from "./generated/glue.js";
 import { createHost } from "./host.js";
+import { isInstance } from "./realms.js";
 
 /**
  * How many unfreed machines an instance takes. A driver frees its machine, but users never do, and a Worker's runtime can
@@ -67,7 +68,7 @@ export function wasm(): Bindings {
 /** Call this with an error from `failed`. A trap leaks part of the stack, so later work goes to a new instance. */
 export function retireIfTrapped(failed: Instance, error: unknown): void {
   const source = sources.find(({ current }) => current === failed);
-  if (source && error instanceof WebAssembly.RuntimeError) source.current = undefined;
+  if (source && isInstance(error, WebAssembly.RuntimeError)) source.current = undefined;
 }
 
 function findOwner(name: keyof Bindings): Source {
@@ -94,7 +95,7 @@ function instanceOf(source: Source): Instance {
     return (source.current = { bindings, exports, machines: 0 });
   } catch (error) {
     // Browsers limit the number of instances, so a full one may have to take more.
-    if (!current || !(error instanceof RangeError)) throw error;
+    if (!current || !isInstance(error, RangeError)) throw error;
     current.machines -= MAX_MACHINES;
     return current;
   }

@@ -3,6 +3,7 @@ import { acceptUrls } from "./arguments.js";
 import { createBindings } from "./generated/glue/tenure.js";
 import { LockManager as Manager } from "./lock-manager.js";
 import { provide } from "./module.js";
+import { isInstance } from "./realms.js";
 import { storeFromUrl } from "./stores/url.js";
 
 export * from "./common.js";
@@ -43,6 +44,6 @@ function withUrls(): typeof Manager {
 
 /** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */
 export function init(compiled: WebAssembly.Module): void {
-  if (!(compiled instanceof WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
+  if (!isInstance(compiled, WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
   provide(createBindings, () => compiled, false);
 }

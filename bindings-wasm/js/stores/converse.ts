@@ -2,6 +2,7 @@
 import { StoreError } from "../errors.js";
 import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
 import { instance, retireIfTrapped } from "../module.js";
+import { isInstance } from "../realms.js";
 import type { Call, Sight } from "../store.js";
 import type { Failure, Reply } from "../vocabulary.js";
 
@@ -112,5 +113,5 @@ function replay<Name extends keyof Dialects>(
 function failed(failure: Failure, message: string | undefined, cause: unknown): StoreError {
   if (message !== undefined) return new StoreError(failure, message, { cause });
   const { kind, code } = cause instanceof StoreError ? cause : { kind: undefined, code: undefined };
-  return new StoreError(failure, cause instanceof Error ? cause.message : String(cause), { cause, kind, code });
+  return new StoreError(failure, isInstance(cause, Error) ? cause.message : String(cause), { cause, kind, code });
 }

@@ -1,4 +1,5 @@
 // Keeps secrets out of the errors of `fetch`, which may quote the URL or the headers in any property.
+import { isInstance } from "../realms.js";
 
 /** A text is hidden if it shares this many consecutive characters with a secret. */
 const WINDOW = 5;
@@ -8,7 +9,7 @@ export function redacted(error: unknown, secrets: string[], depth = 4): Error {
   const { name, message = error, code, cause } = Object(error) as Record<string, unknown>;
   const isSafe = (text: unknown): text is string =>
     typeof text === "string" && !secrets.some((one) => shares(text, one));
-  const copy = new (error instanceof TypeError ? TypeError : Error)(
+  const copy = new (isInstance(error, TypeError) ? TypeError : Error)(
     isSafe(message) ? message : "(message hidden: it may contain a credential)",
     cause !== undefined && depth > 0 ? { cause: redacted(cause, secrets, depth - 1) } : {},
   );

@@ -1,6 +1,7 @@
 // Cloudflare R2. The objects are those of Tenure's S3 store.
 import { Fence } from "../../fence.js";
 import type { Closable } from "../../lifetime.js";
+import { isInstance } from "../../realms.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
@@ -81,7 +82,7 @@ export class R2Fence {
       new Fence(highest).admit(token);
       const changed = change(stored);
       const data = typeof changed === "string" ? new TextEncoder().encode(changed) : changed;
-      if (!(data instanceof Uint8Array)) throw new TypeError("the new data must be a string or a Uint8Array");
+      if (!isInstance(data, Uint8Array)) throw new TypeError("the new data must be a string or a Uint8Array");
       const line = new TextEncoder().encode(`${MARK}${token}\n`);
       if (line.length + data.length > MAX_OBJECT) throw new RangeError("a fenced object is limited to 4 MiB");
       const body = new Uint8Array(line.length + data.length);

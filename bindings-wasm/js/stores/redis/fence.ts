@@ -1,4 +1,5 @@
 import { type ReadToken, StaleTokenError } from "../../fence.js";
+import { isInstance } from "../../realms.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
@@ -39,7 +40,7 @@ export class RedisFence {
    * in the resource's hash slot, as `{orders}:total` is for `orders`. A client's `keyPrefix` applies to `key`.
    */
   async write(token: Token, key: string, value: string | Uint8Array, signal?: AbortSignal): Promise<void> {
-    if (typeof key !== "string" || (typeof value !== "string" && !(value instanceof Uint8Array))) {
+    if (typeof key !== "string" || (typeof value !== "string" && !isInstance(value, Uint8Array))) {
       throw new TypeError("the key must be a string, and the value a string or a Uint8Array");
     }
     // The clients take a Buffer, but no other Uint8Array.

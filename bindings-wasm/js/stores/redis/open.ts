@@ -1,5 +1,6 @@
 // Chooses the transport for a URL or a client.
 import { wasm } from "../../module.js";
+import { isInstance } from "../../realms.js";
 import { storeWarner } from "../self-check.js";
 import { normalise, unwrapped } from "../spelling.js";
 import { parseRedisUrl } from "./address.js";
@@ -20,7 +21,7 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
   const warn = storeWarner(options, ["prefix", "queue", "tokens", "tls", "token", "headers", "fetch"]);
   let transport: Transport;
   let inUrl: KeyOptions = {};
-  if (typeof target !== "string" && !(target instanceof URL)) {
+  if (typeof target !== "string" && !isInstance(target, URL)) {
     if (options.tls) throw new TypeError("the option `tls` applies to a URL: configure TLS on your client instead");
     transport = overClient(target);
     if (transport.warning) warn(transport.warning);

@@ -1,6 +1,7 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
 import { entropy } from "../../entropy.js";
 import { StoreError } from "../../errors.js";
+import { isInstance } from "../../realms.js";
 import type { Leaders } from "../../store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
@@ -90,7 +91,7 @@ export class RedisServer {
     const transport = this.#transport;
     for (let redirections = 0; ; redirections++) {
       const connecting = this.#connect(name, timeout);
-      const connection = connecting instanceof Promise ? await connecting : connecting;
+      const connection = "then" in connecting ? await connecting : connecting;
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
         await this.#ensure(connection, name, timeout);
         // A proxy may close the connection when it gets a query that it does not know.
@@ -253,7 +254,7 @@ export class RedisServer {
 
   #explained(error: unknown, answer: Answer | undefined): unknown {
     const line = answer?.error;
-    if (line === undefined || (error instanceof Error && error.cause)) return error;
+    if (line === undefined || (isInstance(error, Error) && error.cause)) return error;
     const code = /^(?:@user_script: \d+: -)?([A-Z]+)\b/.exec(line)?.[1];
     // The server repeats the arguments of an unknown command, which may be a password.
     const text = line.split(", with args beginning with")[0]!;

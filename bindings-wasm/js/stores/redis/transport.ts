@@ -1,4 +1,5 @@
 // What the Redis store needs from a way of reaching the server: TCP, HTTP or the user's client.
+import { isInstance } from "../../realms.js";
 import type { Call } from "../../store.js";
 import type { Listener } from "../waiters.js";
 
@@ -64,11 +65,11 @@ export interface Transport {
 
 /** Converts a decoded reply, in any of the forms that clients and REST gateways use. */
 export function toAnswer(value: unknown): Answer {
-  if (typeof value !== "object" || ArrayBuffer.isView(value) || value instanceof String) {
+  if (typeof value !== "object" || ArrayBuffer.isView(value) || isInstance(value, String)) {
     return { text: toText(value) };
   }
   if (value === null) return {};
-  const items = Array.isArray(value) ? value : (value instanceof Map ? [...value] : Object.entries(value)).flat();
+  const items = Array.isArray(value) ? value : (isInstance(value, Map) ? [...value] : Object.entries(value)).flat();
   return { items: items.map(toText), ...(Array.isArray(items[1]) && { nested: items[1].map(toText) }) };
 }
 
