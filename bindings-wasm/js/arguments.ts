@@ -127,6 +127,10 @@ export function toMember(name: unknown, { mode, limit, slotsOnly }: ModeOptions,
     }
     if (mode !== undefined) throw new TypeError("limit and mode cannot be combined");
   }
+  if (store.madeBy === "http" && (limit !== undefined || mode === "shared")) {
+    const missing = limit === undefined ? "shared mode" : "semaphores";
+    throw new DOMException(`http() has no ${missing}, only exclusive locks and elections`, "NotSupportedError");
+  }
   if (store.sharing || slotsOnly || (limit === undefined && mode !== "shared")) return member;
   const advice =
     limit === undefined

@@ -84,11 +84,11 @@ export class Driver implements Caller {
 
   /** Throws a `RangeError` if the timing is invalid. */
   constructor(protocol: Protocol, lock: string, { term, grace }: Timing, listener: Listener) {
-    const { waiting, quantum } = protocol.store;
+    const { waiting, quantum, polling } = protocol.store;
     this.lock = lock;
     this.#protocol = protocol;
     this.#listener = listener;
-    const config = { term, grace, margin: UNCOUNTED, waiting, quantum, retryRefusals: true };
+    const config = { term, grace, margin: UNCOUNTED, waiting, quantum, ...polling, retryRefusals: true };
     try {
       this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
     } catch (error) {

@@ -29,7 +29,10 @@ class ElectionMachine extends Machine<AnyInput, AnyOutput> {
   readonly #inner: "lease" | "quorum";
 
   constructor(nodes: number, config: Config, instance: number) {
-    super((wasm) => wasm.new_election(nodes, config, instance));
+    super(
+      (wasm) => (nodes === 1 ? wasm.new_election(config, instance) : wasm.new_quorum_election(nodes, config, instance)),
+      nodes === 1 ? "new_election" : "new_quorum_election",
+    );
     this.#inner = nodes === 1 ? "lease" : "quorum";
   }
 

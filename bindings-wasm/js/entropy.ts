@@ -18,3 +18,8 @@ export function entropy(): bigint {
   }
   return (words[used++]! << 64n) | words[used++]!;
 }
+
+/** Writes 128 bits, such as a nonce, as 32 digits. */
+export function toHex(bits: bigint): string {
+  return bits.toString(16).padStart(32, "0");
+}

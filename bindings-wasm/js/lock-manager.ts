@@ -2,7 +2,7 @@
 import { Acquirer } from "./acquirer.js";
 import { Acquisition, type PartOptions } from "./acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
-import { entropy } from "./entropy.js";
+import { entropy, toHex } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
 import { type Closable, LIFETIME, Lifetime } from "./lifetime.js";
@@ -194,7 +194,7 @@ export class LockManager implements AsyncDisposable {
    * call `query<"exclusive" | "shared">()`.
    */
   async query<Modes extends Mode = "exclusive">(): Promise<LockManagerSnapshot<Modes>> {
-    const clientId = { value: (this.#clientId ??= entropy().toString(16).padStart(32, "0")) };
+    const clientId = { value: (this.#clientId ??= toHex(entropy())) };
     const snapshot: LockManagerSnapshot<Modes> = { held: [], pending: [] };
     const add = (list: LockInfo<Modes>[], name: string, mode: Mode) =>
       list.push(Object.defineProperty({ name, mode: mode as Modes }, "clientId", clientId));

@@ -34,8 +34,12 @@ export interface Store {
   readonly leaders?: Leaders;
   /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */
   readonly quorum?: QuorumNodes;
-  /** What is behind the store, for fences, `tenure/admin` and `tenure/ticket`. @internal */
-  readonly backend?: { redis?: object; postgres?: object; memory?: object };
+  /** What is behind the store, for fences, `tenure/admin`, `tenure/server` and `tenure/ticket`. @internal */
+  readonly backend?: { redis?: object; postgres?: object; memory?: object; durableObject?: object };
+  /** The function that made a built-in store without a `backend`, for messages. @internal */
+  readonly madeBy?: string;
+  /** Replaces the machines' default pauses between polls. @internal */
+  readonly polling?: { pollFloor: Micros; pollCeiling: Micros };
   /** Set if the store has a shared mode. @internal */
   readonly sharing?: Sharing;
   /** Returns whether a lock is held, which may decide only the order of waiters. Set if the store can tell. @internal */

@@ -12,17 +12,24 @@ use crate::{
     vocabulary::Micros,
 };
 
-driven!(Election, QuorumElection<3>, QuorumElection<5>);
+driven!(Election);
+#[cfg(feature = "full")]
+driven!(QuorumElection<3>, QuorumElection<5>);
 
-/// `nodes` is 3 or 5 for a quorum, and 1 for a single store.
 #[wasm_bindgen]
-pub fn new_election(
+pub fn new_election(config: &JsValue, instance: &JsValue) -> Result<RawMachine, JsValue> {
+    RawMachine::new(Election::new, config, instance)
+}
+
+/// `nodes` is 3 or 5.
+#[cfg(feature = "full")]
+#[wasm_bindgen]
+pub fn new_quorum_election(
     nodes: u8,
     config: &JsValue,
     instance: &JsValue,
 ) -> Result<RawMachine, JsValue> {
     match nodes {
-        1 => RawMachine::new(Election::new, config, instance),
         3 => RawMachine::new(QuorumElection::<3>::new, config, instance),
         _ => RawMachine::new(QuorumElection::<5>::new, config, instance),
     }
@@ -49,6 +56,7 @@ js_enum! {
     }
 }
 
+#[cfg(feature = "full")]
 js_enum! {
     /// An input to the state machine of an election on a quorum.
     QuorumElectionInput: FromJs {
@@ -60,6 +68,7 @@ js_enum! {
     }
 }
 
+#[cfg(feature = "full")]
 js_enum! {
     /// An output of the state machine of an election on a quorum.
     QuorumElectionOutput: ToJs {

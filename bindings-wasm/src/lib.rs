@@ -23,7 +23,7 @@ mod access;
 mod admin;
 mod conversation;
 mod detached;
-#[cfg(feature = "full")]
+#[cfg(feature = "election")]
 mod election;
 mod etcd;
 #[cfg(feature = "lease")]
@@ -36,7 +36,7 @@ mod machine;
 mod period;
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod permit;
-#[cfg(any(feature = "postgres", feature = "admin", feature = "ticket"))]
+#[cfg(any(feature = "postgres", feature = "admin", feature = "server", feature = "ticket"))]
 mod postgres;
 #[cfg(feature = "redlock")]
 mod quorum;
@@ -44,8 +44,10 @@ mod quorum;
 mod readers;
 #[cfg(feature = "records")]
 mod record;
-#[cfg(any(feature = "redis", feature = "admin", feature = "ticket"))]
+#[cfg(any(feature = "redis", feature = "admin", feature = "server", feature = "ticket"))]
 mod redis;
+#[cfg(feature = "server")]
+mod server;
 mod settings;
 mod stores;
 #[cfg(feature = "ticket")]

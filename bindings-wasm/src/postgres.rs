@@ -112,20 +112,6 @@ dialect! {
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 
-    /// Publishes `value` for `leader`, or else reads the leader.
-    #[cfg(feature = "full")]
-    fn postgres_leader(question: PostgresLeader, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<LeaderRecord>, Stop> {
-        let (lock, value) = (question.lock.as_bytes(), question.value.as_bytes());
-        let Some(leader) = question.leader else {
-            let keep = |leader, remaining, value: &[u8]| {
-                LeaderRecord { leader, remaining, value: Bytes(value.into()) }
-            };
-            return run(leader::look(Kind::Lease, lock, keep), exchange);
-        };
-        let started = leader::proclaim(Kind::Lease, lock, leader, value, ROW_TIMEOUT);
-        published(run(started, exchange)?).map(|()| None)
-    }
-
     /// Returns the highest token if this one is stale.
     fn postgres_fence(question: FenceOffer, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
         let started = fence::install(question.resource.as_bytes(), question.token, None);
@@ -149,6 +135,22 @@ dialect! {
 
     fn postgres_init((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
         query(SCHEMA, exchange).map(drop)
+    }
+}
+
+#[cfg(any(feature = "full", feature = "server"))]
+dialect! {
+    /// Publishes `value` for `leader`, or else reads the leader.
+    fn postgres_leader(question: PostgresLeader, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<LeaderRecord>, Stop> {
+        let (lock, value) = (question.lock.as_bytes(), question.value.as_bytes());
+        let Some(leader) = question.leader else {
+            let keep = |leader, remaining, value: &[u8]| {
+                LeaderRecord { leader, remaining, value: Bytes(value.into()) }
+            };
+            return run(leader::look(Kind::Lease, lock, keep), exchange);
+        };
+        let started = leader::proclaim(Kind::Lease, lock, leader, value, ROW_TIMEOUT);
+        published(run(started, exchange)?).map(|()| None)
     }
 }
 

@@ -195,18 +195,6 @@ dialect! {
         Ok(RedisMember { node, quorum, size })
     }
 
-    /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
-    /// is the last argument.
-    #[cfg(feature = "full")]
-    fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
-        let RedisLeader { keyspace, name, leader } = question;
-        let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
-        let Some(leader) = leader else {
-            return run(&keyspace, leader::look(lock, &key, CopyRecord), exchange);
-        };
-        published(run(&keyspace, leader::proclaim(lock, &key, leader, b""), exchange)?).map(|()| None)
-    }
-
     /// Writes `key`, or else installs the token. Returns the highest token if this one is stale.
     /// JavaScript fills in the value, which is the last argument.
     fn redis_fence(question: RedisOffer, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Token>, Stop> {
@@ -241,6 +229,20 @@ dialect! {
             (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
         }));
         Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
+    }
+}
+
+#[cfg(any(feature = "full", feature = "server"))]
+dialect! {
+    /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
+    /// is the last argument.
+    fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
+        let RedisLeader { keyspace, name, leader } = question;
+        let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
+        let Some(leader) = leader else {
+            return run(&keyspace, leader::look(lock, &key, CopyRecord), exchange);
+        };
+        published(run(&keyspace, leader::proclaim(lock, &key, leader, b""), exchange)?).map(|()| None)
     }
 }
 

@@ -19,9 +19,9 @@ use crate::{
 };
 
 /// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
-const MODULES: [&str; 11] = [
-    "tenure", "lease", "admin", "azure", "etcd", "postgres", "readers", "records", "redis",
-    "redlock", "ticket",
+const MODULES: [&str; 13] = [
+    "tenure", "lease", "admin", "azure", "election", "etcd", "postgres", "readers", "records",
+    "redis", "redlock", "server", "ticket",
 ];
 
 /// What the compiler uses of WebAssembly beyond its first version.

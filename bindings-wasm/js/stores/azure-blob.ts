@@ -25,6 +25,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
       return request(container, message, http, signal, value);
     };
   return closable<Store>({
+    madeBy: "azureBlob",
     quantum: 1e6,
     leaders: {
       proclaim: (lock, leader, value, signal) =>

@@ -60,6 +60,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
       ),
   };
   return closable<Store>({
+    madeBy: "etcd",
     leaders: {
       proclaim: (lock, leader, value, signal) =>
         perform(`${lock}/`, (http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),

@@ -18,7 +18,10 @@ interface Grant {
 export interface MemoryBackend {
   /** Identifies the store in its tickets. The first of them sets it. */
   id?: string;
-  lock(name: string): { extend(nonce: Nonce, token: Token, ttl: Micros): Micros | undefined };
+  lock(name: string): {
+    holds(nonce: Nonce, token: Token): boolean;
+    extend(nonce: Nonce, token: Token, ttl: Micros): Micros | undefined;
+  };
 }
 
 /**
@@ -84,6 +87,10 @@ class MemoryLock {
 
   first(): Grant | undefined {
     return this.grants().values().next().value;
+  }
+
+  holds(nonce: Nonce, token: Token): boolean {
+    return this.grants().get(nonce)?.token === token;
   }
 
   /** Makes a grant last for at least `ttl`, and returns its remaining TTL unless it has ended. */

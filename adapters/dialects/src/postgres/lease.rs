@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use tenure_core::{Reply, RequestKind};
+use tenure_core::{Nonce, Reply, RequestKind};
 
 use super::error_codes::read;
 use crate::compact::compact;
@@ -16,6 +16,7 @@ const ACQUIRE: &str = compact!(include_str!("acquire.sql"));
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = include_str!("inspect.sql");
+const INSPECT_OWN: &str = compact!(include_str!("inspect_own.sql"));
 
 /// Starts executing a state machine's `request` for `lock`.
 ///
@@ -34,6 +35,16 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
+    };
+    (Look(read), step)
+}
+
+/// Like [`inspect`], but `lock` counts as free unless `nonce` holds it, and a standby fails.
+#[must_use]
+pub fn inspect_own(lock: &[u8], nonce: Nonce) -> (Look, Step<'static, Sight>) {
+    let step = match Key::checked(lock) {
+        Ok(key) => Step::Send(Statement::new(INSPECT_OWN, [key.into(), nonce.into()])),
+        Err(error) => Step::Done(Err(error)),
     };
     (Look(read), step)
 }

@@ -99,6 +99,7 @@ export class LockObject {
       return { kind: "granted", token: `${next.token}` };
     }
     if (!ours) return GONE;
+    if (request.kind === "inspectOwn") return busy(lock, remaining);
     if (request.kind === "proclaim") {
       const { edition, value } = request;
       if (edition < (lock.leader?.edition ?? 0)) return GONE;
@@ -128,7 +129,7 @@ function isRequest(message: unknown): message is ObjectRequest {
   if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
-  if (kind === "release" || kind === "releaseShared") return true;
+  if (kind === "release" || kind === "releaseShared" || kind === "inspectOwn") return true;
   const hasTtl = ["acquire", "renew", "acquireShared", "renewShared"].includes(kind as string);
   return hasTtl && Number.isSafeInteger(ttl) && Number(ttl) > 0;
 }

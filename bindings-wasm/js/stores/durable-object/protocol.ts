@@ -5,6 +5,7 @@ export type ObjectRequest =
   | { kind: "acquire" | "renew"; nonce: string; ttl: number }
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
+  | { kind: "inspectOwn"; nonce: string }
   | { kind: "look" }
   | { kind: "watch" }
   | { kind: "inspect" }

@@ -17,6 +17,14 @@ const RECONNECT = 100;
 
 const DEPLOY = "deploy LockObject from a current version of Tenure";
 
+/** What needs these requests, which an earlier object refuses. */
+const FEATURES: Partial<Record<ObjectRequest["kind"], string>> = { raise: "periods", inspectOwn: "tenure/server" };
+
+/** @internal */
+export interface ObjectBackend {
+  send(lock: string, request: ObjectRequest, signal: AbortSignal): Promise<ObjectReply>;
+}
+
 /**
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
  * no connection, so requests can share it.
@@ -35,8 +43,8 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
     if (!response.ok) {
-      const feature = request.kind === "raise" ? "periods" : "readers, and semaphores without slotsOnly";
-      const isUnknown = response.status === 400 && /^(raise|inspect)$|Shared$/.test(request.kind);
+      const feature = FEATURES[request.kind] ?? "readers, and semaphores without slotsOnly";
+      const isUnknown = response.status === 400 && /^(raise|inspect|inspectOwn)$|Shared$/.test(request.kind);
       const advice = isUnknown ? `; for ${feature}, ${DEPLOY}` : "";
       throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
     }
@@ -99,6 +107,7 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
 
   return closable<Store>({
     ...locks(""),
+    backend: { durableObject: { send } satisfies ObjectBackend },
     isTaken: async (lock, timeout) => Boolean(await inspect(lock, timeout)),
     sharing: {
       readers: locks("Shared"),

@@ -74,6 +74,7 @@ export function recordStore(records: Records): Store & Closable {
   }
 
   return closable<Store>({
+    madeBy: records.service.toLowerCase(),
     ask({ lock, request, signal }) {
       const known = locks.get(lock);
       return perform("record_lock", { lock, request, known: known && toStored(known) }, lock, signal);

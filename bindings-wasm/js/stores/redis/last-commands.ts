@@ -1,3 +1,4 @@
+import { toHex } from "../../entropy.js";
 import type { Request } from "../../vocabulary.js";
 import type { Command } from "./transport.js";
 
@@ -33,7 +34,7 @@ export class LastCommands {
 
 /** Returns a request's nonce as Redis stores it. */
 export function nonceText({ nonce }: Request): string {
-  return nonce.toString(16).padStart(32, "0");
+  return toHex(nonce);
 }
 
 function termOf(request: Request): number | undefined {

@@ -54,6 +54,7 @@ export function redlock(
   }
 
   const store: Store = {
+    madeBy: "redlock",
     ask: () => Promise.reject(new TypeError("a RedLock is asked server by server: use it with a LockManager")),
     isTaken(name, timeout) {
       const answers = servers.map((server) => server.run("redis_taken", { name }, timeout, { checked: true }));

@@ -23,6 +23,7 @@ type Operation =
   | "redis_read"
   | "redis_node"
   | "redis_member"
+  | "redis_holds"
   | "redis_leader"
   | "redis_fence"
   | "redis_ticket";

@@ -1,0 +1,104 @@
+import { toHex } from "../../entropy.js";
+import { StoreError } from "../../errors.js";
+import { type Closable, closable } from "../../lifetime.js";
+import type { Call, Store } from "../../store.js";
+import type { Nonce, Reply, Token } from "../../vocabulary.js";
+import { permanent } from "../failures.js";
+import { outlivingPage } from "../keepalive.js";
+import { type HttpOptions, httpAddress } from "../post.js";
+import { storeWarner } from "../self-check.js";
+import { exchange } from "./exchange.js";
+import type { WireReply, WireRequest } from "./wire.js";
+
+/** A store behind your application's `lockEndpoint()`. */
+export interface HttpStore extends Store {
+  /**
+   * Returns the text to send with a write in place of the token, for the endpoint's `verify`. It is valid only for this
+   * user and lock. Throws `LeaseLostError` if the lease has ended.
+   */
+  proof(lease: { readonly name: string; readonly token: Token }): string;
+}
+
+/** A tab that both waits and observes stays below two requests a second. In µs. */
+const POLLING = { pollFloor: 1_000_000, pollCeiling: 1_250_000 };
+
+/**
+ * Returns a store for exclusive locks and elections that asks the `lockEndpoint()` of `tenure/server` at `url`. In a
+ * page, the URL can be relative, and requests carry the page's cookies.
+ */
+export function http(url: string | URL, options: HttpOptions = {}): HttpStore & Closable {
+  storeWarner(options, ["headers", "fetch"]);
+  const { href } = httpAddress(absolute(url), options, ", or in a page with /");
+  const grants = new Map<Nonce, { name: string; token: Token }>();
+
+  /** Fails unless the reply is one of `kinds`. */
+  async function ask<Kind extends WireReply["kind"]>(
+    call: Pick<Call, "lock" | "signal">,
+    request: WireRequest,
+    ...kinds: Kind[]
+  ): Promise<WireReply & { kind: Kind }> {
+    const reply = await exchange(href, call.lock, request, call.signal, outlivingPage(call, options));
+    if (kinds.includes(reply.kind as Kind)) return reply as WireReply & { kind: Kind };
+    throw new StoreError({ kind: "unknown" }, `the lock endpoint's reply does not answer "${request.kind}"`);
+  }
+
+  async function acquire(call: Call, nonce: Nonce, ttl: number): Promise<Reply> {
+    const reply = await ask(call, { kind: "acquire", nonce: toHex(nonce), ttl }, "granted", "busy");
+    if (reply.kind !== "granted") return { kind: "busy" };
+    const token = BigInt(reply.token);
+    if (!grants.has(nonce) && !call.finished?.aborted) grants.set(nonce, { name: call.lock, token });
+    call.finished?.addEventListener("abort", () => grants.delete(nonce));
+    return { kind: "granted", nonce, token, promise: { kind: "term", term: reply.ttl * 1_000 } };
+  }
+
+  async function renew(call: Call, nonce: Nonce, ttl: number): Promise<Reply> {
+    const token = grants.get(nonce)?.token.toString();
+    if (!token) return { kind: "gone" };
+    const reply = await ask(call, { kind: "renew", nonce: toHex(nonce), token, ttl }, "renewed", "gone");
+    return reply.kind === "renewed" ? { kind: "renewed", term: reply.ttl * 1_000 } : { kind: "gone" };
+  }
+
+  return closable<HttpStore>({
+    madeBy: "http",
+    polling: POLLING,
+    async ask(call) {
+      const { request } = call;
+      const { kind, nonce } = request;
+      if (kind === "acquire") return acquire(call, nonce, Math.ceil(request.term / 1_000));
+      if (kind === "renew") return renew(call, nonce, Math.ceil(request.term / 1_000));
+      if (kind !== "release") throw permanent("other", "a lock endpoint has no watches, queues or sessions");
+      grants.delete(nonce);
+      return ask(call, { kind, nonce: toHex(nonce) }, "released", "gone");
+    },
+    proof({ name, token }) {
+      for (const [nonce, grant] of grants) {
+        if (grant.name === name && grant.token === token) return `${token}.${toHex(nonce)}`;
+      }
+      throw new TypeError("proof() takes a lease that was acquired through this store");
+    },
+    leaders: {
+      async proclaim(lock, { nonce, token, edition }, value, signal) {
+        const request = { kind: "publish", nonce: toHex(nonce), token: `${token}`, edition, value } as const;
+        const { kind } = await ask({ lock, signal }, request, "published", "gone");
+        if (kind === "gone") throw permanent("other", "this client is not the leader");
+      },
+      async look(lock, signal) {
+        const reply = await ask({ lock, signal }, { kind: "observe" }, "leader", "nobody");
+        if (reply.kind !== "leader") return undefined;
+        const { grant, token, edition, value, remaining } = reply;
+        const leader = { nonce: BigInt(`0x${grant}`), token: BigInt(token), edition };
+        return { leader, value, remaining: remaining && remaining * 1_000 };
+      },
+    },
+  });
+}
+
+function absolute(url: string | URL): string {
+  if (!url) throw new TypeError('http() takes the URL of a lock endpoint, such as "/locks"');
+  try {
+    return new URL(url, globalThis.document?.baseURI ?? globalThis.location?.href).href;
+  } catch {
+    // `httpAddress` says what is wrong, without quoting it.
+    return `${url}`;
+  }
+}
