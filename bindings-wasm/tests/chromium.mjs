@@ -45,9 +45,12 @@ export async function launch() {
   }
 
   return {
+    /** Returns a context for `open`, which has its own cookies. */
+    newContext: () => send("Target.createBrowserContext"),
+
     /** Opens a tab, which hides the one before it. */
-    async open(url) {
-      const { targetId } = await send("Target.createTarget", { url: "about:blank" });
+    async open(url, context = {}) {
+      const { targetId } = await send("Target.createTarget", { url: "about:blank", ...context });
       const { sessionId } = await send("Target.attachToTarget", { targetId, flatten: true });
       await send("Page.navigate", { url }, sessionId);
       const tab = {

@@ -19,10 +19,13 @@ export const STORES = {
   redlock: "redlock",
 };
 
-/** Returns the code blocks of a section of the installed package's README. */
+/** The pages that have examples: the installed package's README, and two of the manual. */
+const PAGES = ["node_modules/tenure/README.md", "../../docs/stores/etcd.md", "../../docs/stores/http.md"];
+
+/** Returns the code blocks of a section of one of the `PAGES`. */
 export function examples(heading) {
-  const readme = readFileSync(new URL("node_modules/tenure/README.md", import.meta.url), "utf8");
-  const section = readme.split("\n## ").find((text) => text.startsWith(heading));
+  const sections = PAGES.flatMap((page) => readFileSync(new URL(page, import.meta.url), "utf8").split("\n## "));
+  const section = sections.find((text) => text.startsWith(heading));
   return Array.from(section.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code);
 }
 
@@ -45,15 +48,16 @@ export async function bundle(contents, target) {
 
 export const using = (store, entry) => `export { LockManager, ${STORES[store]} } from "${entry}";`;
 
-/** The README's examples: a heading, a target, and the aim in KiB. */
+/** For each example: a heading, a target, and the aim in KiB. */
 export const EXAMPLES = [
   ["A Worker with a Durable Object", "Worker", 60],
+  ["Alice is editing this document", "page", 50],
   ["A page with etcd", "page", 70],
 ];
 
 if (argv[1] === fileURLToPath(import.meta.url)) {
   const size = async (program, target) => (await bundle(program, target)).size.toFixed(1);
-  console.log("| The README's example | KiB | aim | |\n|---|---|---|---|");
+  console.log("| Example | KiB | aim | |\n|---|---|---|---|");
   for (const [heading, target, aim] of EXAMPLES) {
     const measured = await size(examples(heading)[0], target);
     console.log(`| ${heading} | ${measured} | at most ${aim} | ${measured <= aim ? "met" : "missed"} |`);

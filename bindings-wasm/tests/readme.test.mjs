@@ -56,7 +56,7 @@ test("the README's example for a Worker with a Durable Object", { timeout: 60_00
   );
 });
 
-test("the README's example for a page with etcd", { timeout: 120_000 }, async (t) => {
+test("the manual's example for a page with etcd", { timeout: 120_000 }, async (t) => {
   const stdin = { contents: examples("A page with etcd")[0], resolveDir: cwd };
   const { outputFiles } = await build({ stdin, bundle: true, format: "esm", minify: true, write: false });
   const server = createServer((request, response) => {
