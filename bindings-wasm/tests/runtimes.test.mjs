@@ -9,7 +9,9 @@ import { env } from "node:process";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 
-const FILES = ["election", "failures", "fence", "locks", "vectors", "web-locks"].map((name) => `./${name}.test.mjs`);
+const FILES = ["election", "endpoint", "failures", "fence", "locks", "vectors", "web-locks"].map(
+  (name) => `./${name}.test.mjs`,
+);
 
 /** The install scripts of `bun` and `deno` are not run, so the program is still in its platform's package. */
 function program(scope, path) {

@@ -19,7 +19,7 @@ const page = await build({
   write: false,
 });
 const html = `<!doctype html><title>Document</title><body style="font: 1rem system-ui; margin: 2rem">
-  <h2>Connecting…</h2><textarea aria-label="Text" rows="8" cols="50" readonly></textarea>
+  <h2>Connecting…</h2><textarea placeholder="The text loads on your turn." rows="8" cols="50" readonly></textarea>
   <p><button disabled>Save</button> <output></output></p><script type="module" src="/page.js"></script>`;
 
 const app = new Hono();

@@ -4,6 +4,8 @@ import { LockManager, StoreError } from "tenure";
 export * from "tenure/cloudflare";
 export * from "tenure/election";
 export * from "tenure/quorum";
+export * from "tenure/server";
+export { http } from "tenure/http";
 export * from "tenure/slim";
 
 const locks = new LockManager("etcd://localhost:2379", {
