@@ -62,7 +62,7 @@ interface Flight {
 
 export class Driver implements Caller {
   readonly lock: string;
-  readonly hint = () => this.handle({ kind: "hint" });
+  readonly hint = (byTimer?: boolean) => (byTimer === true ? this.#wake("hint") : this.handle({ kind: "hint" }));
   readonly #protocol: Protocol;
   readonly #listener: Listener;
   readonly #machine: AnyMachine;
@@ -283,8 +283,13 @@ export class Driver implements Caller {
         call.abort(timeout);
       }
     }
+    this.#wake("tick");
+  }
+
+  /** Handles the input of a timer, and takes the answers that are there at once. */
+  #wake(kind: "tick" | "hint"): void {
     this.#isRinging = true;
-    this.handle({ kind: "tick" });
+    this.handle({ kind });
     this.#isRinging = false;
   }
 

@@ -9,6 +9,8 @@ import type { Arrival, SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { Role } from "./lock-request.js";
 import type { LockOptions } from "./options.js";
+import type { Protocol } from "./protocol.js";
+import { pollInTurn } from "./slot-poller.js";
 
 /** How long a newcomer waits at the slots after all have refused, in ms. */
 export const BRIEF_WAIT = 100;
@@ -44,6 +46,8 @@ export class SlotSearch {
   readonly #options: PartOptions;
   /** The slots in the order in which they are asked for. */
   readonly #numbers: number[];
+  /** Whether every slot has refused, and the caller has not waited since. */
+  #foundFull = false;
 
   constructor(acquirer: Acquirer, name: string, plan: SlotPlan, first: number, options: PartOptions) {
     this.#acquirer = acquirer;
@@ -59,18 +63,21 @@ export class SlotSearch {
     const { store, shared } = this.#acquirer;
     let joinsFirst = false;
     const found = await place.arrive(async () => {
+      this.#foundFull = false;
       const arrival = place.hasWaited ? this.#plan.arrivalAfterLocalWait : this.#plan.arrival;
       // A custom store cannot show that the queue is free, except by granting it.
       joinsFirst = arrival === "inspectQueue" && !store.isTaken;
       return joinsFirst || shared.queues.has(queue) ? null : this.#arrive(arrival, queue);
     });
     if (found) return found;
-    const turn = (await this.#acquirer.plain(queue, this.#options))!;
+    const role = { mustWait: () => (this.#foundFull = false) };
+    const turn = (await this.#acquirer.plain(queue, this.#options, undefined, role))!;
     const stop = new AbortController();
     const retaken = turn.ended.then(() => holdQueue(this.#acquirer, queue, { ...this.#options, signal: stop.signal }));
     const left = retaken.catch(() => {});
     try {
-      const tried = joinsFirst || this.#plan.triesBeforeWaiting ? await this.#tryQuietly() : null;
+      const tries = joinsFirst || (this.#plan.triesBeforeWaiting && !this.#foundFull);
+      const tried = tries ? await this.#tryQuietly() : null;
       return tried ?? (await this.#waitForAny(false));
     } finally {
       stop.abort();
@@ -99,6 +106,7 @@ export class SlotSearch {
       const slot = await this.#take(number, { ifAvailable: true });
       if (slot) return slot;
     }
+    this.#foundFull = true;
     return null;
   }
 
@@ -109,6 +117,7 @@ export class SlotSearch {
     const controllers = this.#numbers.map(() => new AbortController());
     const cancel = () => controllers.forEach((controller) => controller.abort(signal?.reason));
     const waits: Promise<Slot | null>[] = [];
+    const [protocol, stopPolling] = briefly ? [] : pollInTurn(this.#acquirer.store, this.#plan);
     let slot: Slot | null = null;
     try {
       signal?.throwIfAborted();
@@ -116,7 +125,7 @@ export class SlotSearch {
       for (const [index, number] of this.#numbers.entries()) {
         const refused = new Promise<null>((resolve) => {
           const role = { mustWait: () => resolve(null) };
-          waits.push(this.#take(number, { signal: controllers[index]!.signal }, role));
+          waits.push(this.#take(number, { signal: controllers[index]!.signal }, protocol, role));
         });
         if (briefly && (slot = await Promise.race([...waits, refused]))) return slot;
       }
@@ -124,6 +133,7 @@ export class SlotSearch {
       return (slot = await Promise.race([...waits, ...moment]));
     } finally {
       signal?.removeEventListener("abort", cancel);
+      stopPolling?.();
       cancel();
       const releaseSpare = (one: Slot | null) => one !== slot && one?.lease.release();
       const released = Promise.all(waits.map((wait) => wait.then(releaseSpare, () => false)));
@@ -131,9 +141,9 @@ export class SlotSearch {
     }
   }
 
-  async #take(number: number, extra: LockOptions, role?: Role): Promise<Slot | null> {
+  async #take(number: number, extra: LockOptions, protocol?: Protocol, role?: Role): Promise<Slot | null> {
     const name = derivedName(this.#name, { kind: "slot", number });
-    const lease = await this.#acquirer.plain(name, { ...this.#options, ...extra }, undefined, role);
+    const lease = await this.#acquirer.plain(name, { ...this.#options, ...extra }, protocol, role);
     return lease && { number, lease };
   }
 }

@@ -15,6 +15,8 @@ export interface Call {
   hint(): void;
   /** Aborts when the attempt to lock has ended and is cleaned up. It is created on first use. @internal */
   readonly finished?: AbortSignal;
+  /** For the `watch` of a semaphore's slot, how many slots the caller watches. @internal */
+  readonly slots?: number;
   /** See `onAbort`. @internal */
   whenAborted?(listener: () => void): () => void;
 }
@@ -23,6 +25,8 @@ export interface Call {
 export interface Store {
   /** How clients wait for a held lock. Default: `poll`. */
   readonly waiting?: "poll" | "pollAndWatch" | "queue";
+  /** Set if a watch also reports that a lease has expired. @internal */
+  readonly wakesAtExpiry?: boolean;
   /** The resolution of the store's clock. Default: 1 ms. */
   readonly quantum?: Micros;
   /**

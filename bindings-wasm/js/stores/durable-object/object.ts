@@ -50,7 +50,7 @@ export class LockObject {
     }
     const message: unknown = request.url === OBJECT_URL && (await request.json().catch(() => undefined));
     if (!isRequest(message)) return new Response("not a request of Tenure's store", { status: 400, headers });
-    if (message.kind === "watch") return new Response(this.#watchers.add(), { headers });
+    if (message.kind === "watch") return new Response(this.#watchers.add(message.slots), { headers });
     try {
       return Response.json(await this.#execute(message), { headers });
     } catch (error) {
@@ -92,6 +92,7 @@ export class LockObject {
     }
     const ours = held && lock.nonce === request.nonce;
     if (request.kind === "acquire") {
+      this.#watchers.wakeIn(held ? remaining : request.ttl);
       // A repeated request gets the same grant, with the expiry of the first.
       if (held) return ours ? { kind: "granted", token } : busy(lock, remaining);
       const next = { token: lock.token + 1n, nonce: request.nonce, expires: now + request.ttl };
@@ -111,6 +112,7 @@ export class LockObject {
       return { kind: "released" };
     }
     await storage.put(KEY, { ...lock, expires: Math.max(lock.expires, now + request.ttl) });
+    this.#watchers.wakeIn(Math.max(remaining, request.ttl));
     return { kind: "renewed" };
   }
 

@@ -6,7 +6,7 @@ export type ObjectRequest =
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "look" }
-  | { kind: "watch" }
+  | { kind: "watch"; slots?: number | undefined }
   | { kind: "inspect" }
   | ReaderRequest
   | { kind: "raise"; token: string };
@@ -23,8 +23,8 @@ export type ObjectReply =
   | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };
 
 /**
- * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release; earlier
- * clients open a WebSocket for that. The host is never resolved.
+ * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release or
+ * expiry; earlier clients open a WebSocket for that. The host is never resolved.
  */
 export const OBJECT_URL = "https://tenure.invalid/v1";
 

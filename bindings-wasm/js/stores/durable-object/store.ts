@@ -1,3 +1,4 @@
+import { whenAborted } from "../../abort.js";
 import { StoreError } from "../../errors.js";
 import { type Closable, closable } from "../../lifetime.js";
 import type { Call, Store } from "../../store.js";
@@ -48,7 +49,7 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
 
   async function watch(call: Call): Promise<void> {
     const { signal } = call;
-    const response = await post(call.lock, { kind: "watch" });
+    const response = await post(call.lock, { kind: "watch", slots: call.slots });
     const reader = response.body!.getReader();
     const close = () => void reader.cancel().catch(() => {});
     if (response.status === 400) warn(`waiters only poll: for wake-ups, ${DEPLOY}`);
@@ -57,16 +58,21 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     const follow = async () => {
       while (!(await reader.read()).done) call.hint();
     };
-    // The object has ended the response, or was restarted. If it cannot be watched again, polls remain.
+    const reopen = (pause: number) => {
+      const timer = setTimeout(() => (unlisten(), watch(call).then(call.hint, () => reopen(pause * 4))), pause);
+      const unlisten = whenAborted(signal, () => clearTimeout(timer));
+    };
+    // The object has ended the response, or was restarted. Until it is watched again, polls remain.
     const ended = () => {
       signal.removeEventListener("abort", close);
-      if (!signal.aborted) setTimeout(() => signal.aborted || watch(call).then(call.hint, () => {}), RECONNECT);
+      reopen(RECONNECT);
     };
     follow().then(ended, ended);
   }
 
   const locks = (mode: "" | "Shared"): Store => ({
     waiting: "pollAndWatch",
+    wakesAtExpiry: true,
     async ask(call): Promise<Reply> {
       const { lock, request, signal } = call;
       const nonce = request.nonce.toString(16);
