@@ -2,7 +2,7 @@
 import { Alarm } from "./alarm.js";
 import type { Answered } from "./answered.js";
 import { UNCOUNTED, clock } from "./clock.js";
-import { StoreError } from "./errors.js";
+import { StoreError, isPermanent } from "./errors.js";
 import type { DetachStep, LimitStep } from "./generated/types.js";
 import { type Caller, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
@@ -111,6 +111,11 @@ export class Driver implements Caller {
   /** The latest error, unless the store has replied since. */
   get lastError(): unknown {
     return this.#errors && [...this.#errors.values()].at(-1);
+  }
+
+  /** Whether most nodes of a quorum refuse permanently. The machine misses that if another node always fails first. */
+  get isRefusedByMajority(): boolean {
+    return [...(this.#errors?.values() ?? [])].filter(isPermanent).length > (this.store.quorum?.size ?? Infinity) / 2;
   }
 
   /** When the driver's timer runs next, or `Infinity`. */

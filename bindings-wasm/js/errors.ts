@@ -93,7 +93,10 @@ export class StoreError extends Error {
   }
 }
 
-recogniseCopies({ LeaseLostError, TimeLimitError, LeaseDeniedError, StoreError });
+/** A request ended with HTTP status 401 or 403. That ends a wait, even if a part of it was executed. @internal */
+export class AccessDenied extends StoreError {}
+
+recogniseCopies({ LeaseLostError, TimeLimitError, LeaseDeniedError, StoreError, AccessDenied });
 
 /**
  * Makes `instanceof` accept the errors of another copy of the package, such as its CommonJS build beside its ES build.

@@ -5,7 +5,7 @@ import { toTiming } from "./arguments.js";
 import { Driver, type DriverEvent, type Listener } from "./driver.js";
 import { entropy } from "./entropy.js";
 import type { ErrorReporter } from "./error-reporter.js";
-import { LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./errors.js";
+import { AccessDenied, LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./errors.js";
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
 import { LocalQueue, type Queued } from "./local-queue.js";
 import type { LockOptions, ManagerOptions } from "./options.js";
@@ -220,6 +220,11 @@ export class LockRequest implements Listed, Listener, Part, Queued {
         this.#withdraw();
       }
     }
+    if (
+      kind !== "release" &&
+      (error instanceof AccessDenied || (isPermanent(error) && this.#driver.isRefusedByMajority))
+    )
+      this.cancel(new LeaseDeniedError(this.name, "failed", { cause: error }));
     // The machine retries a release until the lease has expired. The caller does not wait for that.
     if (kind === "release" && this.#state === "held" && this.#lease?.releasing) {
       if (++this.#failedReleases > (this.#store.quorum?.size ?? 1) / 2)

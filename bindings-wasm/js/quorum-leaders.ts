@@ -12,12 +12,14 @@ export function quorumLeaders(nodes: Leaders[]): Leaders {
     return new Promise((resolve, reject) => {
       const answers: T[] = [];
       let failure: unknown;
+      let refusals = 0;
       const asked = nodes.map(async (node) => {
         try {
           answers.push(await ask(node));
           if (enough(answers)) resolve([...answers]);
         } catch (error) {
           failure = error;
+          if (isPermanent(error) && ++refusals === majority) reject(error);
         }
       });
       const differ = () => new StoreError({ kind: "refused", permanent: false }, "the servers show different leaders");

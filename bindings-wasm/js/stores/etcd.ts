@@ -1,11 +1,12 @@
 import { entropy } from "../entropy.js";
+import type { StoreError } from "../errors.js";
 import type { EtcdKey, EtcdQueue } from "../generated/types.js";
 import { type Closable, closable } from "../lifetime.js";
 import type { Call, Store } from "../store.js";
 import type { Reply } from "../vocabulary.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
-import { type ServerError, httpKind, isDenied, kindOf, naming } from "./failures.js";
+import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf, naming } from "./failures.js";
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
@@ -33,7 +34,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
     (signal: AbortSignal, http: HttpOptions): Exchange =>
     async (path, body) => {
       await check.ensure(signal, (timeout) => readSettings(base, http, timeout));
-      return new Uint8Array(await (await post(base + path, body, signal, http)).arrayBuffer());
+      return readBody(await post(base + path, body, signal, http));
     };
   const forLock =
     (call: Call, http: HttpOptions): Exchange =>
@@ -41,7 +42,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
       if (acquires(call)) await check.ensure(call.signal, (timeout) => readSettings(base, http, timeout));
       const response = await post(base + path, body, call.signal, outlivingPage(call, http));
       const watches = path === "/v3/watch" && response.ok;
-      return watches ? follow(response, call) : new Uint8Array(await response.arrayBuffer());
+      return watches ? follow(response, call) : readBody(response);
     };
   /** A release reads its key and then revokes its lease. A page that is closed can send only one request. */
   const revoke = (call: Call) =>
@@ -73,6 +74,17 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
     raiseFence: (resource, token, signal) =>
       perform(`${resource}:fence:1`, (http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
   });
+}
+
+/**
+ * The dialect sees no status. It would retry after a proxy's refusal, and after a stale token, although a cluster has
+ * logged in again by now. It does get etcd's own `PermissionDenied`, after which it cleans up.
+ */
+async function readBody(response: Response): Promise<Uint8Array> {
+  const { status } = response;
+  const body = new Uint8Array(await response.arrayBuffer());
+  if (deniesAccess(status) && !/code":\s*7\b/.test(new TextDecoder().decode(body))) throw httpDenial(status);
+  return body;
 }
 
 type Range = { kvs?: Record<string, string | undefined>[] };
@@ -114,18 +126,17 @@ function readError({ status }: Response, body: string): ServerError {
 async function readSettings(base: string, options: HttpOptions, signal: AbortSignal): Promise<Findings> {
   const queries = new OptionalQueries(HTTP_SILENCE);
   const probe = (signal: AbortSignal) =>
-    ask(
-      "etcd_gateway",
-      { lock: "probe", request: { kind: "release", nonce: entropy() } },
-      async (path, body) => new Uint8Array(await (await post(base + path, body, signal, options)).arrayBuffer()),
+    ask("etcd_gateway", { lock: "probe", request: { kind: "release", nonce: entropy() } }, async (path, body) =>
+      readBody(await post(base + path, body, signal, options)),
     ).catch((error: unknown) => {
       // This is an answer too, and a user with the least rights gets it.
-      if (!isDenied(error)) throw error;
+      if (!isDenied(error) && (error as StoreError).kind !== "permission") throw error;
     });
   const concerns = await ask("etcd_settings", undefined, async (path, query) => {
     const send = async (signal: AbortSignal) => {
       const response = await post(base + path, query, signal, options);
       const body = await response.text();
+      if (response.status === 401) throw httpDenial(401);
       // Some releases deny access with status 500.
       const temporary = isTemporary(response.status) || /invalid auth token/.test(body);
       if (temporary && !/permission denied|user name is empty/.test(body)) throw checkFailed(response.status);

@@ -1,5 +1,5 @@
 // Builds the errors of stores: their kind, whether a retry can help, and text without secrets.
-import { StoreError, type StoreErrorKind, printable } from "../errors.js";
+import { AccessDenied, StoreError, type StoreErrorKind, printable } from "../errors.js";
 import { redacted } from "./redact.js";
 
 /** The most characters of a server's text that a message quotes. */
@@ -46,6 +46,7 @@ export interface ServerError {
   kind: StoreErrorKind;
   code: string | undefined;
   text: string;
+  status?: number;
 }
 
 /** Adds what the server said to the error that a dialect made of it. */
@@ -53,23 +54,35 @@ export function withServerError(error: unknown, said: ServerError | undefined, s
   if (!(error instanceof StoreError) || !said) return error;
   const text = serverText(said.text, secrets);
   const message = text ? `${error.message}; the server said: ${text}` : error.message;
-  return new StoreError(error.failure, message, { kind: said.kind, code: said.code });
+  // If the request was not sent, the status is that of a query of the self-check.
+  const Class = deniesAccess(said.status) && error.failure.kind !== "notSent" ? AccessDenied : StoreError;
+  return new Class(error.failure, message, { kind: said.kind, code: said.code });
 }
 
 /** Returns whether a dialect reports a missing permission. Its errors have only a text. */
 export function isDenied(error: unknown): boolean {
-  return error instanceof StoreError && error.message.includes("lacks a permission");
+  return error instanceof StoreError && /lacks a permission|allow reads/.test(error.message);
 }
 
 /** Adds the request's `keys` to a permission error. Keeps other errors. */
 export function naming(error: unknown, keys: readonly string[]): unknown {
   if (!(error instanceof StoreError) || error.kind !== "permission") return error;
   const message = `${error.message}; the request was for ${keys.map((key) => `"${printable(key)}"`).join(", ")}`;
-  return new StoreError(error.failure, message, { kind: error.kind, code: error.code });
+  return new (error.constructor as typeof StoreError)(error.failure, message, { kind: error.kind, code: error.code });
+}
+
+export function deniesAccess(status: number | undefined): boolean {
+  return status === 401 || status === 403;
+}
+
+/** Returns the error for status 401 or 403. */
+export function httpDenial(status: number): StoreError {
+  const message = `HTTP status ${status}: check the token or login, and its permissions`;
+  return new StoreError({ kind: "refused", permanent: true }, message, { kind: httpKind(status), code: `${status}` });
 }
 
 export function httpKind(status: number): StoreErrorKind {
-  if (status === 401 || status === 403) return status === 401 ? "authentication" : "permission";
+  if (deniesAccess(status)) return status === 401 ? "authentication" : "permission";
   if (status === 429) return "overloaded";
   return status >= 500 || status === 408 ? "unreachable" : "other";
 }

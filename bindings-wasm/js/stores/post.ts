@@ -86,19 +86,19 @@ export async function explained<T>(
   let said: ServerError | undefined;
   let denied: ServerError | undefined;
   const observed: typeof fetch = async (...request) => {
+    denied = said?.kind === "permission" ? said : undefined;
     said = undefined;
     const response = await (options.fetch ?? fetch)(...request);
     if (response.status < 400) return response;
     const body = await response.text();
-    said = read(response, body);
-    if (said.kind === "permission") denied = said;
+    said = { ...read(response, body), status: response.status };
     return new Response(body, response);
   };
   try {
     return await operation({ ...options, fetch: observed });
   } catch (error) {
     const isRefusedServer = error instanceof StoreError && error.kind === "unsafe_settings";
-    // A dialect may clean up after a denied request.
+    // A dialect may send one more request to clean up after a denied one.
     if (isDenied(error)) said ??= denied;
     throw isRefusedServer ? error : withServerError(error, said, httpSecrets(url, options));
   }

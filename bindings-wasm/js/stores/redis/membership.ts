@@ -1,7 +1,7 @@
 // Finds the quorum that a RedLock's servers belong to, or forms it. The steps are those of the dialect's `quorum`.
 import type { RedisMember } from "../../generated/types.js";
 import { entropy } from "../../entropy.js";
-import { StoreError } from "../../errors.js";
+import { StoreError, isPermanent } from "../../errors.js";
 import { wasm } from "../../module.js";
 import type { Nonce } from "../../vocabulary.js";
 import { permanent } from "../failures.js";
@@ -69,11 +69,12 @@ export async function findQuorum(servers: RedisServer[]): Promise<Membership> {
   throw new StoreError({ kind: "notSent" }, "other clients are changing this RedLock at the same time");
 }
 
-/** An unsafe server refuses the whole RedLock. A server that fails otherwise is `undefined`. */
+/** Fails if a server is unsafe, or a majority refuses permanently. A server that fails otherwise is `undefined`. */
 async function census(servers: RedisServer[]): Promise<{ members: (RedisMember | undefined)[]; silence: unknown }> {
   const members: (RedisMember | undefined)[] = servers.map(() => undefined);
   const timeout = { signal: AbortSignal.timeout(TIMEOUT) };
   let silence: unknown;
+  let refusals = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
   await new Promise((resolve, reject) => {
     const ask = async (server: RedisServer, at: number) => {
@@ -81,6 +82,7 @@ async function census(servers: RedisServer[]): Promise<{ members: (RedisMember |
         members[at] = await member(server, timeout);
       } catch (error) {
         if (error instanceof StoreError && error.kind === "unsafe_settings") throw error;
+        if (isPermanent(error) && ++refusals > servers.length / 2) throw error;
         silence = error;
       }
       const voters = members.filter((one) => one?.quorum !== undefined);

@@ -1,12 +1,18 @@
 // Redis over HTTP, as hosted services such as Upstash offer it: a POST of the command as a JSON array, answered by
 // `{"result": …}` or `{"error": "…"}`.
 import { StoreError } from "../../errors.js";
-import { httpKind } from "../failures.js";
+import { deniesAccess, httpDenial, httpKind } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { HTTP_SILENCE } from "../optional-queries.js";
 import { type HttpOptions, httpAddress, httpSecrets, post } from "../post.js";
 import { isTemporary } from "../self-check.js";
 import { type Answer, type Command, type Timeout, type Transport, toAnswer } from "./transport.js";
+
+/** Errors that the dialect understands, whatever their status. */
+const KNOWN_REFUSAL = /^(NOAUTH|WRONGPASS|NOPERM|NOSCRIPT) |^ERR .*(ACL failure|user executing the script)/;
+
+/** The queries of the self-check, which a gateway may forbid although it allows locks. */
+const QUERY = /^(INFO|CONFIG|PUBSUB)$/;
 
 export function restTransport(url: string, options: HttpOptions): Transport {
   httpAddress(url, options, ", or in Node with redis:// or rediss://");
@@ -19,14 +25,15 @@ export function restTransport(url: string, options: HttpOptions): Transport {
     const { error } = body;
     // Some gateways report a forbidden command with status 500.
     const temporary = isTemporary(status) && !/NOPERM|unknown (sub)?command/.test(`${error}`);
-    if (typeof error === "string" && (status !== 401 || /^[A-Z]+ /.test(error))) {
+    const denied = deniesAccess(status);
+    const isForbiddenQuery = status === 403 && QUERY.test(`${command[0]}`);
+    if (typeof error === "string" && (!denied || isForbiddenQuery || KNOWN_REFUSAL.test(error))) {
       return { error, ...(temporary && { failedWith: status }) };
     }
+    if (denied) throw httpDenial(status);
     if ("result" in body) return toAnswer(body.result);
-    const denied = status === 401 || status === 403;
-    const message = `HTTP status ${status} without a Redis reply: check the ${denied ? "token" : "address"}`;
-    const failure = denied ? ({ kind: "refused", permanent: true } as const) : ({ kind: "unknown" } as const);
-    throw new StoreError(failure, message, { kind: httpKind(status), code: `${status}` });
+    const message = `HTTP status ${status} without a Redis reply: check the address`;
+    throw new StoreError({ kind: "unknown" }, message, { kind: httpKind(status), code: `${status}` });
   }
 
   const connection = { send };
