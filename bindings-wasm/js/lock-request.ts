@@ -220,11 +220,11 @@ export class LockRequest implements Listed, Listener, Part, Queued {
         this.#withdraw();
       }
     }
-    if (
-      kind !== "release" &&
-      (error instanceof AccessDenied || (isPermanent(error) && this.#driver.isRefusedByMajority))
-    )
+    const isDenied = error instanceof AccessDenied || (isPermanent(error) && this.#driver.isRefusedByMajority);
+    // Without a watch, the waiter still polls.
+    if (isDenied && kind !== "release" && kind !== "watch") {
       this.cancel(new LeaseDeniedError(this.name, "failed", { cause: error }));
+    }
     // The machine retries a release until the lease has expired. The caller does not wait for that.
     if (kind === "release" && this.#state === "held" && this.#lease?.releasing) {
       if (++this.#failedReleases > (this.#store.quorum?.size ?? 1) / 2)

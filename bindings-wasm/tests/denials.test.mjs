@@ -102,7 +102,7 @@ describe("behind a proxy", { concurrency: true }, () => {
     });
   }
 
-  for (const path of ["/kv/txn", "/lease/keepalive", "/watch"]) {
+  for (const path of ["/kv/txn", "/lease/keepalive"]) {
     test(`etcd: a refusal of only ${path} ends a wait`, limit, async (t) => {
       const name = await heldName(t, STORES.etcd);
       const denies = (url) => url.endsWith(path);
@@ -110,6 +110,13 @@ describe("behind a proxy", { concurrency: true }, () => {
       await Promise.all(REFUSALS.map(([status, body]) => isDenied(wait(status, body), status)));
     });
   }
+
+  test("etcd: a waiter whose watch is forbidden polls", limit, async () => {
+    const lease = await new LockManager(STORES.etcd()).acquire(newName());
+    const store = STORES.etcd(proxy((url) => url.endsWith("/watch"), 403));
+    const locks = new LockManager(store, { onError: () => lease.release() });
+    assert.equal(await locks.request(lease.name, bounded(), () => "held"), "held");
+  });
 
   for (const step of ["HEAD", "comp=metadata"]) {
     test(`azure: a refusal of only ${step} ends a wait, and the blob's lease is released`, limit, async () => {
