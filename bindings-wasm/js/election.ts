@@ -60,6 +60,11 @@ export class Election implements AsyncDisposable {
     this.#locks = new LockManager(this.#store, this.#options);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "Election";
+  }
+
   /**
    * Waits to be elected, publishes `value` (at most 4,096 bytes), runs `callback`, resigns and returns the callback's
    * result. Rejects with `LeaseLostError` as soon as leadership is lost; `leadership.signal` has aborted by then.

@@ -44,6 +44,11 @@ export class Fence {
     this.#state = { highest };
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "Fence";
+  }
+
   /** The highest token seen. Store it with the data. */
   get highest(): Token | undefined {
     return this.#state.highest;
@@ -84,6 +89,11 @@ export class SharedFence {
   /** Restores a fence from what the resource has stored, if anything. */
   constructor(highest?: Token, note?: ReadNote) {
     this.#state = { highest, at: note?.at, written: note?.written };
+  }
+
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "SharedFence";
   }
 
   get highest(): Token | undefined {
@@ -128,6 +138,11 @@ export class FenceMap<Key> {
   readonly #fences = new Map<Key, Fence>();
 
   constructor(readonly capacity: number) {}
+
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "FenceMap";
+  }
 
   get size(): number {
     return this.#fences.size;

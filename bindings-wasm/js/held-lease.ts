@@ -40,6 +40,11 @@ export class HeldLease implements AsyncDisposable {
     this.#driver = driver;
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "HeldLease";
+  }
+
   /**
    * The fencing token. Send it with every write, for the resource to check. Reading it checks the clock, and throws
    * `LeaseLostError` if the lease is not held.

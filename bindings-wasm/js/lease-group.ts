@@ -28,6 +28,11 @@ export abstract class LeaseGroup implements AsyncDisposable {
     this.#leases = leasesOf(members);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "LeaseGroup";
+  }
+
   /** Aborts when the protected work must stop, as `HeldLease.signal` does. */
   get signal(): AbortSignal {
     // Reading a lease's signal checks its clock.
@@ -156,6 +161,11 @@ export class Holding {
     this.slot = parts.slot;
     this.#parts = parts;
     this.#group = group;
+  }
+
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "Holding";
   }
 
   /** The fencing token of the lock, or of a permit's slot. Throws a `TypeError` for a reader. */

@@ -76,5 +76,7 @@ export function lifetimeOf(owner: object | undefined): Lifetime | undefined {
 export function closable<Plain extends object>(store: Plain, disconnect?: () => void): Plain & Closable {
   const lifetime = new Lifetime(undefined, disconnect);
   const close = () => lifetime.close();
-  return Object.assign(store, { [LIFETIME]: lifetime, close, [Symbol.asyncDispose]: close }) as Plain & Closable;
+  // The tag keeps Vue from wrapping the store and its parts in proxies, which have no private fields.
+  const members = { [LIFETIME]: lifetime, close, [Symbol.asyncDispose]: close, [Symbol.toStringTag]: "Store" };
+  return Object.assign(store, members) as Plain & Closable;
 }

@@ -98,6 +98,11 @@ export class LockManager implements AsyncDisposable {
     this[LIFETIME] = new Lifetime(opened, opened === store ? undefined : (opened as Store & Closable).close);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "LockManager";
+  }
+
   get guarantees(): Guarantees {
     const { sharing, raiseFence } = this.#acquirer.store;
     return { sharing: sharing ? (sharing.turnstile ? "turnstile" : "queued") : "none", fences: Boolean(raiseFence) };

@@ -17,6 +17,11 @@ export abstract class Machine<Input, Output> {
     this.#instance.machines++;
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "Machine";
+  }
+
   /** Processes one input. `now` is the caller's clock reading, which must never go backwards. */
   handle(now: Instant, input: Input): void {
     try {

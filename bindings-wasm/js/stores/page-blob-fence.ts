@@ -22,6 +22,11 @@ export class PageBlobFence {
     this.#check = new SelfCheck(warner(options));
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "PageBlobFence";
+  }
+
   /**
    * Raises the fence to a new holder's token. Call it before the first read: writes do not raise the fence, so an older
    * holder can write until then. Throws `StaleTokenError`.

@@ -23,6 +23,11 @@ export class Ticket {
     this.#text = text.trim();
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "Ticket";
+  }
+
   /** Returns the text to pass to another process. Keep it out of logs, URLs and command lines. */
   expose(): string {
     return this.#text;

@@ -15,6 +15,11 @@ export class PostgresFence {
     this.#resource = checkResource(resource);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "PostgresFence";
+  }
+
   /**
    * Raises the fence to a new holder's token. Call it before the first read, on a pool or in a transaction. It waits
    * for admitted writes to commit. Throws `StaleTokenError`.

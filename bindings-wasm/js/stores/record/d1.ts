@@ -60,6 +60,11 @@ export class D1Fence<Statement extends D1Statement = D1Statement, Result = unkno
     this.#id = wasm().record_fence_id(resource);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "D1Fence";
+  }
+
   /** Raises the fence to a new holder's token. Call it before the first read. Throws `StaleTokenError`. */
   async install(token: Token): Promise<void> {
     const [highest] = Object.values((await first(this.#database, sql().admit, this.#id, toText(token)))!);

@@ -66,6 +66,11 @@ export class R2Fence {
     this.#key = key;
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "R2Fence";
+  }
+
   /** Raises the fence to a new holder's token, and returns the data. Call it first. Throws `StaleTokenError`. */
   install(token: Token): Promise<Uint8Array> {
     return this.change(token, (data) => data);

@@ -25,6 +25,11 @@ export class RedisFence {
     this.#server = serverOf(redis);
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "RedisFence";
+  }
+
   /** The full key that stores the highest token, for your own scripts. It is in the resource's hash slot. */
   get key(): string {
     return this.#server.fenceKey(this.#resource);
