@@ -28,6 +28,8 @@ export interface Part {
 export class Acquisition implements Member {
   /** Set once the work has ended, and its success is being recorded before the release. */
   isRecording = false;
+  /** Set once it has all its leases. Until then they protect no work, and each is taken again after a loss. */
+  isComplete = false;
   readonly #lifetime: Lifetime;
   readonly #name: string;
   readonly #caller: AbortSignal | undefined;
@@ -65,6 +67,7 @@ export class Acquisition implements Member {
       if (this.#lifetime.isClosed) throw closedError(this.#name);
       this.#controller?.signal.throwIfAborted();
       this.#state = "granted";
+      this.isComplete = true;
       return lease;
     } catch (error) {
       this.#state = "failed";

@@ -65,7 +65,7 @@ export class Driver implements Caller {
   readonly lock: string;
   readonly hint = () => this.handle({ kind: "hint" });
   readonly #protocol: Protocol;
-  readonly #listener: Listener;
+  #listener: Listener;
   readonly #machine: AnyMachine;
   readonly #alarm = new Alarm(() => this.#ring());
   readonly #flights = new Set<Flight>();
@@ -150,6 +150,12 @@ export class Driver implements Caller {
 
   handle(input: AnyInput): void {
     if (this.#accept(input)) this.#drain();
+  }
+
+  /** Gives up the wait. Everything from here on, such as the clean-up, is reported to `listener` instead. */
+  cancel(listener: Listener): void {
+    this.#listener = listener;
+    this.handle({ kind: "cancel" });
   }
 
   /** Leaves the lease in the store. `decided` is called before the listener hears of its end. */

@@ -3,6 +3,7 @@ import { Alarm } from "./alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError, abandonedError } from "./errors.js";
 import type { DetachStep } from "./generated/types.js";
+import { forgetReleased, stopWithPage } from "./released-leases.js";
 import type { Store } from "./store.js";
 import type { Event, Token } from "./vocabulary.js";
 
@@ -56,8 +57,8 @@ export class HeldLease implements AsyncDisposable {
 
   /**
    * Aborts when the protected work must stop: when the lease is lost, one grace period before it expires unrenewed,
-   * or before the release that follows a callback's failure. Any other release leaves it as it is, so that a response
-   * that was fetched with it can still be read.
+   * before the release that follows a callback's failure, or when a page that has called `release` is left. Any other
+   * release leaves it as it is, so that a response that was fetched with it can still be read.
    *
    * Reading this property checks the clock. Work that does not yield must read it at each step, because no timer runs.
    */
@@ -87,6 +88,7 @@ export class HeldLease implements AsyncDisposable {
     if (this.#state === "held") {
       this.#state = "released";
       this.#limitAlarm?.clear();
+      stopWithPage(this);
       this.#driver.handle({ kind: "release" });
     } else if (this.#state === "lost" && this.releaseRemains) {
       return this.releaseRemains().then(() => this.#released.promise);
@@ -97,6 +99,7 @@ export class HeldLease implements AsyncDisposable {
   /** Releases the lease. This does not throw after a loss: call `check()` at the end of the block to find out. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
+    this.workEnded();
   }
 
   /** @internal */
@@ -124,8 +127,7 @@ export class HeldLease implements AsyncDisposable {
         if (step.kind === "warn") {
           this.#abort(new TimeLimitError(this.name, atMost));
         } else {
-          this.#lose(new TimeLimitError(this.name, atMost));
-          this.#driver.handle({ kind: "release" });
+          this.revoke(new TimeLimitError(this.name, atMost));
         }
       }
     };
@@ -169,9 +171,21 @@ export class HeldLease implements AsyncDisposable {
     if (this.#error?.reason === "gone") throw this.#error;
   }
 
-  /** Tells the rest of the work to stop, because a part of it has failed. @internal */
+  /** Tells the rest of the work to stop, because a part of it has failed or its page was left. @internal */
   stopWork(cause: unknown): void {
     this.#abort(new LeaseLostError(this.name, "released", { cause }));
+  }
+
+  /** Call this after the release if no work is left to stop. @internal */
+  workEnded(): void {
+    forgetReleased(this);
+  }
+
+  /** Releases the lease, and reports that to its holder as a loss. @internal */
+  revoke(error: LeaseLostError): void {
+    if (this.#state !== "held") return;
+    this.#lose(error);
+    this.#driver.handle({ kind: "release" });
   }
 
   /** Ends the lease without a release, because its work may still be running. @internal */

@@ -63,6 +63,12 @@ export abstract class LeaseGroup implements AsyncDisposable {
   /** Releases everything. This does not throw after a loss: call `check()` at the end of the block to find out. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
+    this.workEnded();
+  }
+
+  /** @internal */
+  workEnded(): void {
+    for (const lease of this.#leases) lease.workEnded();
   }
 
   /** @internal */

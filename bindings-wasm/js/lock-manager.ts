@@ -329,6 +329,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
     throw error;
   }
   await ("done" in lease ? (lease as Turn).done() : lease.release());
+  lease.workEnded();
   lease.throwIfGone();
   return result;
 }

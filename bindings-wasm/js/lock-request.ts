@@ -9,6 +9,7 @@ import { LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./er
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
 import { LocalQueue, type Queued } from "./local-queue.js";
 import type { LockOptions, ManagerOptions } from "./options.js";
+import { type PageWatcher, isPageLeft, unwatchPage, watchPage } from "./page.js";
 import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import type { PermitStore, Store } from "./store.js";
 import type { TokenHistory } from "./token-history.js";
@@ -55,17 +56,19 @@ export interface Role {
   waited?(): void;
 }
 
-export class LockRequest implements Listed, Listener, Part, Queued {
+export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued {
   readonly name: string;
   readonly role: Role;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
   readonly #acquisition: Acquisition;
-  readonly #driver: Driver;
+  readonly #createDriver: () => Driver;
   readonly #resolve: (lease: HeldLease | null) => void;
   readonly #reject: (error: unknown) => void;
-  #state: "queued" | "waiting" | "held" | "over" = "queued";
+  #driver: Driver;
+  /** While its page is left, a wait is `suspended`: it is in no queue, neither here nor at the store. */
+  #state: "queued" | "waiting" | "suspended" | "held" | "over" = "queued";
   #lease: HeldLease | undefined;
   #tokenWentBack: TokenWentBack | undefined;
   #quorumWatch: AbortController | undefined;
@@ -92,7 +95,9 @@ export class LockRequest implements Listed, Listener, Part, Queued {
     this.#acquisition = options.acquisition;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#driver = new Driver(protocol, name, toTiming(options, shared.defaults), this);
+    const timing = toTiming(options, shared.defaults);
+    this.#createDriver = () => new Driver(protocol, name, timing, this);
+    this.#driver = this.#createDriver();
   }
 
   get isHeld(): boolean {
@@ -112,25 +117,35 @@ export class LockRequest implements Listed, Listener, Part, Queued {
   }
 
   enter(): void {
-    const { queues, requests } = this.#shared;
-    requests.add(this);
+    this.#shared.requests.add(this);
+    watchPage(this);
     this.#acquisition.add(this);
     this.#unlisten = whenAborted(this.#options.signal, this.#abort);
-    if (this.role.permit) return this.start();
-    const queue = queues.get(this.name) ?? new LocalQueue();
-    queues.set(this.name, queue);
-    if (this.role.mustWait && queue.head) this.role.mustWait();
-    const ahead = this.#options.ifAvailable ? queue.head : undefined;
-    if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
-    if (ahead.role.shared && this.role.shared) return queue.bypass(this);
-    // An earlier request proves that the lock is taken only while the store answers and its lease is valid.
-    if (ahead.#driver.lastError !== undefined || ahead.#hasExpired()) return queue.bypass(this);
-    this.#resolve(null);
-    this.#withdraw();
+    if (isPageLeft()) this.pageLeft();
+    else this.#joinQueue();
+  }
+
+  /** Gives up whatever protects no work, which would otherwise block others for a TTL. */
+  pageLeft(): void {
+    if (this.isHeld) {
+      if (!this.#acquisition.isComplete) this.#lease!.revoke(new LeaseLostError(this.name, "released"));
+      return;
+    }
+    const started = this.#state === "waiting";
+    this.#state = "suspended";
+    this.#leaveQueue();
+    if (started) this.#replaceDriver();
+  }
+
+  pageReturned(): void {
+    if (this.#state !== "suspended") return;
+    this.#state = "queued";
+    this.#joinQueue();
   }
 
   start(): void {
     if (this.#state !== "queued") return;
+    if (isPageLeft()) return this.pageLeft();
     this.#state = "waiting";
     const seen = this.#shared.tokens.highest(this.name);
     if (seen !== undefined) this.#driver.remember(seen);
@@ -147,7 +162,7 @@ export class LockRequest implements Listed, Listener, Part, Queued {
   }
 
   cancel(reason: unknown): void {
-    if (this.#state !== "queued" && this.#state !== "waiting") return;
+    if (this.isHeld || this.#state === "over") return;
     this.#reject(reason);
     this.#withdraw();
   }
@@ -234,6 +249,21 @@ export class LockRequest implements Listed, Listener, Part, Queued {
     return this.role.permit ? undefined : this.#shared.queues.get(this.name);
   }
 
+  #joinQueue(): void {
+    if (this.role.permit) return this.start();
+    const { queues } = this.#shared;
+    const queue = queues.get(this.name) ?? new LocalQueue();
+    queues.set(this.name, queue);
+    if (this.role.mustWait && queue.head) this.role.mustWait();
+    const ahead = this.#options.ifAvailable ? queue.head : undefined;
+    if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
+    if (ahead.role.shared && this.role.shared) return queue.bypass(this);
+    // An earlier request proves that the lock is taken only while the store answers and its lease is valid.
+    if (ahead.#driver.lastError !== undefined || ahead.#hasExpired()) return queue.bypass(this);
+    this.#resolve(null);
+    this.#withdraw();
+  }
+
   #hasExpired(): boolean {
     return this.#state === "held" && !this.#lease?.releasing && !this.#driver.held();
   }
@@ -261,6 +291,18 @@ export class LockRequest implements Listed, Listener, Part, Queued {
     else this.#driver.stop();
   }
 
+  /** Cancels the attempt at the store. The next one gets a new driver, so that it need not wait for the clean-up. */
+  #replaceDriver(): void {
+    const driver = this.#driver;
+    const cleanUp: Part = { lastError: undefined, cancel() {}, abandon: () => undefined, stop: () => driver.abandon() };
+    this.#driver = this.#createDriver();
+    this.#quorumWatch?.abort();
+    this.#quorumWatch = undefined;
+    this.#acquisition.add(cleanUp);
+    driver.unref();
+    driver.cancel({ event() {}, replied() {}, failed() {}, stopped: () => this.#acquisition.delete(cleanUp) });
+  }
+
   #stopWaiting(): void {
     this.#unlisten?.();
     this.#quorumWatch?.abort();
@@ -273,6 +315,11 @@ export class LockRequest implements Listed, Listener, Part, Queued {
     this.#state = "over";
     this.#driver.unref();
     this.#shared.requests.delete(this);
+    unwatchPage(this);
+    this.#leaveQueue();
+  }
+
+  #leaveQueue(): void {
     const queue = this.#queue;
     queue?.remove(this);
     if (queue?.isEmpty) this.#shared.queues.delete(this.name);

@@ -9,6 +9,7 @@ import type { HeldLease } from "./held-lease.js";
 import { type Parts, forwardAbort, leasesOf } from "./lease-group.js";
 import { wasm } from "./module.js";
 import type { LockMember } from "./options.js";
+import { isPageLeft } from "./page.js";
 import { acquirePermit } from "./permits.js";
 
 /** The longest pause before a multi-lock starts again, in ms. */
@@ -36,12 +37,13 @@ export async function acquireMembers(
       await release();
       return null;
     } catch (error) {
+      const wasLeft = isPageLeft();
       const released = release();
       // After an abort, the acquisition waits for it, within a bound.
       if (!options.signal?.aborted) await released;
       const wasLost = stop.signal.aborted && !options.signal?.aborted;
       if (!wasLost) throw error;
-      if (options.ifAvailable) throw new LeaseDeniedError(members[0]!.name, "tooLate", { cause: error });
+      if (options.ifAvailable && !wasLeft) throw new LeaseDeniedError(members[0]!.name, "tooLate", { cause: error });
     } finally {
       unlink();
     }

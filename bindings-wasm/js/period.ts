@@ -88,6 +88,7 @@ export class Period {
    */
   async begin<Lease extends Releasable>(lease: Lease, acquisition: Acquisition): Promise<Turn<Lease> | null> {
     const { signal } = (this.#acquisition = acquisition);
+    acquisition.isComplete = true;
     let turn: Turn<Lease> | null = null;
     try {
       if (!this.#isDue(await this.#drive())) return null;

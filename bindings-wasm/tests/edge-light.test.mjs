@@ -43,7 +43,7 @@ for (const entry of entries.map((path) => path.replace(".", "tenure"))) {
 for (const [entry, prepare] of Object.entries({
   tenure: "",
   "tenure/memory": "",
-  "tenure/slim": 'import compiled from "tenure/tenure.wasm?module"; tenure.init(compiled);',
+  "tenure/slim": 'import compiled from "tenure/tenure.wasm"; tenure.init(compiled);',
 })) {
   test(`${entry} takes a lock in the edge runtime`, async () => {
     const { script, modules } = await bundle(`import * as tenure from "${entry}"; ${prepare}
@@ -61,12 +61,9 @@ test("dates and errors from another realm are recognised", async () => {
   await assert.rejects(locks.request(date, Boolean), /name must be a string/);
   assert.equal(await locks.request("job", { oncePer: 3_600_000, due: date }, Boolean), true);
 
-  const reported = [];
-  const failing = new LockManager(
-    fromFunction(() => Promise.reject(error)),
-    { onError: (one) => reported.push(one) },
-  );
-  await assert.rejects(failing.acquire("job", { ifAvailable: true }), /offline/);
-  assert.equal(reported[0], error);
+  const stop = new AbortController();
+  const failing = new LockManager(fromFunction(() => Promise.reject(error)));
+  const waiting = failing.acquire("job", { signal: stop.signal, onError: (reported) => stop.abort(reported) });
+  await assert.rejects(waiting, (reason) => reason === error);
   await failing.close();
 });

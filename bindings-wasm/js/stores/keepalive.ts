@@ -1,4 +1,5 @@
 // Lets a release that a page has asked for reach the store although the page is closed or reloaded.
+import { isPageLeft, unwatchPage, watchPage } from "../page.js";
 import type { Call } from "../store.js";
 import type { Reply } from "../vocabulary.js";
 import type { HttpOptions } from "./post.js";
@@ -8,16 +9,7 @@ const BUDGET = 32_768;
 
 type Asking = Pick<Call, "signal"> & { request?: { kind: string } };
 
-/** What to do for each release in progress if the page is hidden. */
-const hurries = new Set<() => void>();
-let isLeaving = false;
 let inFlight = 0;
-
-if (globalThis.document) {
-  const leave = () => ((isLeaving = true), hurries.forEach((hurry) => hurry()));
-  globalThis.addEventListener?.("pagehide", leave, { capture: true });
-  globalThis.addEventListener?.("pageshow", () => (isLeaving = false), { capture: true });
-}
 
 export function isReleaseInPage({ request }: Asking): boolean {
   return request?.kind === "release" && globalThis.document !== undefined;
@@ -47,11 +39,17 @@ export function hurriedAtPageHide(
 ): Promise<Reply> {
   if (!isReleaseInPage(call)) return execute();
   const released: Reply = { kind: "released" };
-  if (isLeaving) return atOnce(call).then(() => released);
-  const hurry = () => void (hurries.delete(hurry), atOnce(call).catch(() => {}));
-  hurries.add(hurry);
+  if (isPageLeft()) return atOnce(call).then(() => released);
+  let wasHurried = false;
+  const watcher = {
+    pageLeft() {
+      wasHurried = true;
+      atOnce(call).catch(() => {});
+    },
+  };
+  watchPage(watcher);
   // If the page comes back, the first release may have found the lease gone because of the second.
   return execute()
-    .then((reply) => (hurries.has(hurry) ? reply : released))
-    .finally(() => hurries.delete(hurry));
+    .then((reply) => (wasHurried ? released : reply))
+    .finally(() => unwatchPage(watcher));
 }
