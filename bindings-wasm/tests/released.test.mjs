@@ -17,21 +17,22 @@ const require = createRequire(import.meta.url);
 const load = {
   import: async (entry) => apiNames(await import(entry)),
   require: (entry) => apiNames(require(entry)),
-  // Node cannot run these entry points, so only their exports are read. Their classes are the same.
-  async workerd(entry) {
-    const { metafile } = await build({
-      stdin: { contents: `export * from "${entry}"`, resolveDir: import.meta.dirname },
-      bundle: true,
-      format: "esm",
-      conditions: ["workerd"],
-      loader: { ".wasm": "empty" },
-      metafile: true,
-      write: false,
-    });
-    assert.ok(Object.keys(metafile.inputs).some((file) => file.endsWith("workerd.js")));
-    return Object.values(metafile.outputs)[0].exports;
-  },
 };
+
+/** Node cannot run the entry points of edge runtimes, so only their exports are read. Their classes are the same. */
+async function bundledExports(entry, condition) {
+  const { metafile } = await build({
+    stdin: { contents: `export * from "${entry}"`, resolveDir: import.meta.dirname },
+    bundle: true,
+    format: "esm",
+    conditions: [condition],
+    loader: { ".wasm": "empty" },
+    metafile: true,
+    write: false,
+  });
+  assert.ok(Object.keys(metafile.inputs).some((file) => file.endsWith(`${condition}.js`)));
+  return Object.values(metafile.outputs)[0].exports;
+}
 
 /** Compiles only if each value of `entry` can replace the released one, and each type keeps its members. */
 function typeCheck(entry, { declarations, plain, generic }) {
@@ -65,8 +66,8 @@ for (const release of readdirSync(releases).filter((name) => !name.includes(".")
     test(`${entry} keeps the exports of ${release}`, async () => {
       assert.ok(existsSync(new URL(import.meta.resolve(entry))));
       for (const condition of conditions) {
-        const present = await load[condition](entry);
-        const expected = names.filter((name) => condition !== "workerd" || !name.includes("."));
+        const present = await (load[condition]?.(entry) ?? bundledExports(entry, condition));
+        const expected = names.filter((name) => condition in load || !name.includes("."));
         const missing = expected.filter((name) => !present.includes(name));
         assert.deepEqual(missing, [], `missing with ${condition}`);
       }
