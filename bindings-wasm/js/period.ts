@@ -64,7 +64,10 @@ export class Period {
     // It is collected with its instance, like a machine that is not freed.
     current.machines++;
     if (!store.raiseFence) {
-      const advice = "use Redis, PostgreSQL, etcd, Durable Objects, D1 or R2";
+      const advice =
+        store.madeBy === "http"
+          ? "run the job on your server"
+          : "use Redis, PostgreSQL, etcd, Durable Objects, D1 or R2";
       throw new DOMException(`this store has no fences, in which periods are recorded: ${advice}`, "NotSupportedError");
     }
     const { start, end }: Bounds = check.bounds();

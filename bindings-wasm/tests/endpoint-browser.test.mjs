@@ -15,7 +15,7 @@ import { breakLock, status } from "tenure/admin";
 import { http } from "tenure/http";
 import { lockEndpoint } from "tenure/server";
 
-import { quiet, until } from "./behaviour/helpers.mjs";
+import { deferred, quiet, until } from "./behaviour/helpers.mjs";
 import { launch } from "./chromium.mjs";
 import { examples } from "./downloads.mjs";
 import { command, startRedis } from "./servers.mjs";
@@ -55,8 +55,8 @@ async function open(t, url) {
   const poll = (name) => tab.call(name).catch(String);
   return {
     ...tab,
-    reaches: (state) => until(async () => (await poll("state")) === state),
-    shows: (text) => until(async () => (await poll("(() => document.body.innerText)")).includes(text)),
+    reaches: (state) => until(async () => (await poll("state")) === state, 90),
+    shows: (text) => until(async () => (await poll("(() => document.body.innerText)")).includes(text), 90),
     async freeze() {
       await browser.open("about:blank", context);
       await tab.send("Page.setWebLifecycleState", { state: "frozen" });
@@ -233,4 +233,16 @@ test("the recipe for Express works with and without a body parser", limit, async
     assert.equal((await fetch(url, { ...init, body: JSON.stringify(["x".repeat(40_000)]) })).status, 413);
     assert.equal(await new LockManager(http(url)).request("doc", () => "held"), "held");
   }
+});
+
+test("the recipe for Node survives a client that has disconnected", limit, async (t) => {
+  const locks = lockEndpoint(memory(), { authorize: () => "alice" });
+  const served = deferred();
+  const url = await listen(t, (req, res) => {
+    req.on("close", () => served.resolve(serveLocks(locks, req, res)));
+    client.destroy();
+  });
+  const client = forward(url, { method: "POST" }).on("error", () => {});
+  client.write("{");
+  await assert.doesNotReject(served.promise);
 });

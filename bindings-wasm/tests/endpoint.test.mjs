@@ -158,3 +158,22 @@ test("the messages and hashes are those of the reference", async () => {
   assert.equal((await store.leaders.look(name)).leader.nonce, BigInt(`0x${stored}`));
   assert.equal((await post(endpoint, null, { name, kind: "observe" })).grant, hash(`14:tenure/1/grant32:${stored}`));
 });
+
+test("outside a page, as in server rendering, a relative URL fails only at a request", async () => {
+  const locks = new LockManager(http("/locks"), silent);
+  await assert.rejects(locks.acquire("doc"), { name: "LeaseDeniedError", message: /absolute URL/ });
+});
+
+test("headers can be a Headers object, and can repeat the content type", async () => {
+  const endpoint = lockEndpoint(memory(), { authorize });
+  const fetch = (...request) => endpoint(new Request(...request));
+  for (const headers of [new Headers({ User: "alice" }), { User: "alice", "content-type": "application/json" }]) {
+    assert.equal(await new LockManager(http(ENDPOINT, { headers, fetch })).request("doc", () => "held"), "held");
+  }
+});
+
+test("the connection of a partly read body is not used again", async () => {
+  const init = { method: "POST", headers: { "Content-Type": "application/json" }, body: " ".repeat(40_000) };
+  const response = await lockEndpoint(memory(), { authorize })(new Request(ENDPOINT, init));
+  assert.equal(response.headers.get("Connection"), "close");
+});

@@ -2,7 +2,7 @@ import { Election, http } from "tenure/http";
 
 const headers = { "X-User": location.search.slice(1) || "Alice" }; // a session cookie needs no header
 const store = http("/locks", { headers });
-const election = new Election(store, "doc:1", { ttl: 15_000 });
+const election = new Election(store, "lock:doc:1");
 const [heading, editor, save, output] = document.querySelectorAll("h2, textarea, button, output");
 const show = (text) => (output.value = text);
 
@@ -34,6 +34,10 @@ election
     show("You cannot edit now. Copy any unsaved text, and reload.");
   });
 
-for await (const leader of election.leaders()) {
-  heading.textContent = `${leader?.value ?? "Nobody"} is editing this document`;
+try {
+  for await (const leader of election.leaders()) {
+    heading.textContent = `${leader?.value ?? "Nobody"} is editing this document`;
+  }
+} catch (error) {
+  heading.textContent = error.message;
 }

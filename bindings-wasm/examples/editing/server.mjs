@@ -4,9 +4,9 @@ import { Hono } from "hono";
 import { Fence, LeaseLostError, StaleTokenError, memory } from "tenure/memory";
 import { lockEndpoint } from "tenure/server";
 
-function authorize(request, name) {
+async function authorize(request, name) {
   const user = request.headers.get("X-User"); // anyone can send this: read your own session instead
-  if (name !== "doc:1" || !["Alice", "Bob"].includes(user)) return null;
+  if (name !== "lock:doc:1" || !["Alice", "Bob"].includes(user)) return null;
   return { id: user, value: user }; // observers see `value`, whatever the page publishes
 }
 
@@ -29,7 +29,7 @@ app.post("/locks", (c) => locks(c.req.raw));
 app.post("/doc", async (c) => {
   const { proof, text } = await c.req.json();
   try {
-    doc.fence.admit(await locks.verify(authorize(c.req.raw, "doc:1"), "doc:1", proof));
+    doc.fence.admit(await locks.verify(await authorize(c.req.raw, "lock:doc:1"), "lock:doc:1", proof));
   } catch (error) {
     if (!(error instanceof LeaseLostError || error instanceof StaleTokenError)) throw error;
     return c.text("you are no longer the editor", 409);

@@ -103,7 +103,10 @@ async function authorized(authorize: () => Promise<EndpointUser>): Promise<User>
 }
 
 function respond(status: number, id: string | undefined, reply: WireReply | WireError): Response {
-  const headers = { "Cache-Control": "no-store", ...(status === 405 && { Allow: "POST" }) };
+  const headers = new Headers({ "Cache-Control": "no-store" });
+  if (status === 405) headers.set("Allow", "POST");
+  // On Node, the next request on this connection would wait behind the unread rest of the body.
+  if (status === 413) headers.set("Connection", "close");
   return Response.json({ tenure: VERSION, id, ...reply }, { status, headers });
 }
 

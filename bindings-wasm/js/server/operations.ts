@@ -1,6 +1,6 @@
 // Executes a checked request of an authorised user at the store.
-import { StoreError } from "../errors.js";
-import type { Store } from "../store.js";
+import { StoreError, isPermanent } from "../errors.js";
+import type { Leading, Store } from "../store.js";
 import type { WireReply, WireRequest } from "../stores/http/wire.js";
 import type { Micros, Reply } from "../vocabulary.js";
 import type { Holds } from "./backend.js";
@@ -26,13 +26,24 @@ export async function execute(request: WireRequest, context: Context): Promise<W
   }
   if (request.kind === "publish") {
     const leader = { nonce, token: BigInt(request.token), edition: request.edition };
-    await store.leaders!.proclaim(name, leader, user.value ?? request.value, signal);
-    return { kind: "published" };
+    return publish(leader, user.value ?? request.value, context);
   }
   const { kind } = request;
   const asked = kind === "release" ? { kind, nonce } : { kind, nonce, term: request.ttl * 1_000, block: false };
   // The page's next request may reach another instance, so the store must remember nothing for it.
   return toWire(await store.ask({ lock: name, request: asked, signal, hint() {}, finished: AbortSignal.abort() }));
+}
+
+async function publish(leader: Leading, value: string, { store, name, signal }: Context): Promise<WireReply> {
+  try {
+    await store.leaders!.proclaim(name, leader, value, signal);
+    return { kind: "published" };
+  } catch (error) {
+    // A request that a later edition has overtaken is no failure of the store.
+    const seen = isPermanent(error) && (await store.leaders!.look(name, signal).catch(() => undefined));
+    if (seen && seen.leader.edition > leader.edition) return { kind: "gone" };
+    throw error;
+  }
 }
 
 async function observe({ store, name, signal }: Context): Promise<WireReply> {

@@ -109,6 +109,7 @@ export const endpointCases = {
     async ({ as, refuses, token, publish }) => {
       for (const user of ["alice", "mallory"]) {
         assert.equal((await as(user, { ...publish, token: `${BigInt(token) + 1n}` })).kind, "gone");
+        assert.equal((await as(user, { ...publish, edition: 0 })).kind, "gone");
         for (const edition of [2 ** 32, 2 ** 53 - 1, -1, 1.5, "2"])
           await refuses("malformed", user, { ...publish, edition });
         await refuses("malformed", user, { ...publish, value: "ü".repeat(2_049) });

@@ -5,10 +5,10 @@ export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 /** Store options that drop the warnings about a test server's settings. */
 export const quiet = { onWarning() {} };
 
-/** Waits for a condition, for at most 30 s. */
-export async function until(condition) {
+/** Waits for a condition, for at most `seconds`. */
+export async function until(condition, seconds = 30) {
   for (let tries = 0; !(await condition()); tries++) {
-    if (tries === 1_500) throw new Error(`timed out: ${condition}`);
+    if (tries === seconds * 50) throw new Error(`timed out: ${condition}`);
     await sleep(20);
   }
 }

@@ -20,7 +20,7 @@ export async function exchange(
 ): Promise<WireReply> {
   const id = toHex(entropy());
   const body = JSON.stringify({ tenure: VERSION, id, name, ...request });
-  const headers = { "Content-Type": "application/json" };
+  const headers = { "content-type": "application/json" };
   const response = await send(url, { method: "POST", headers, body, signal, redirect: "manual" }, options);
   const reply: Received = Object(await response.json().catch(() => {}));
   if (reply.tenure === undefined) throw foreignError(response, request);

@@ -22,13 +22,17 @@ export interface HttpStore extends Store {
 /** A tab that both waits and observes stays below two requests a second. In µs. */
 const POLLING = { pollFloor: 1_000_000, pollCeiling: 1_250_000 };
 
+/** Stands in for the origin of a page while the options are checked. Nothing is sent to it. */
+const NO_PAGE = "https://tenure.invalid";
+
 /**
  * Returns a store for exclusive locks and elections that asks the `lockEndpoint()` of `tenure/server` at `url`. In a
  * page, the URL can be relative, and requests carry the page's cookies.
  */
 export function http(url: string | URL, options: HttpOptions = {}): HttpStore & Closable {
   storeWarner(options, ["headers", "fetch"]);
-  const { href } = httpAddress(absolute(url), options, ", or in a page with /");
+  const href = resolve(url, options);
+  const settings = { ...options, headers: Object.fromEntries(new Headers(options.headers)) };
   const grants = new Map<Nonce, { name: string; token: Token }>();
 
   /** Fails unless the reply is one of `kinds`. */
@@ -37,7 +41,8 @@ export function http(url: string | URL, options: HttpOptions = {}): HttpStore & 
     request: WireRequest,
     ...kinds: Kind[]
   ): Promise<WireReply & { kind: Kind }> {
-    const reply = await exchange(href, call.lock, request, call.signal, outlivingPage(call, options));
+    if (!href) throw permanent("invalid_address", "outside a page, http() needs an absolute URL");
+    const reply = await exchange(href, call.lock, request, call.signal, outlivingPage(call, settings));
     if (kinds.includes(reply.kind as Kind)) return reply as WireReply & { kind: Kind };
     throw new StoreError({ kind: "unknown" }, `the lock endpoint's reply does not answer "${request.kind}"`);
   }
@@ -80,7 +85,7 @@ export function http(url: string | URL, options: HttpOptions = {}): HttpStore & 
       async proclaim(lock, { nonce, token, edition }, value, signal) {
         const request = { kind: "publish", nonce: toHex(nonce), token: `${token}`, edition, value } as const;
         const { kind } = await ask({ lock, signal }, request, "published", "gone");
-        if (kind === "gone") throw permanent("other", "this client is not the leader");
+        if (kind === "gone") throw permanent("other", "another client leads, or a later value is published");
       },
       async look(lock, signal) {
         const reply = await ask({ lock, signal }, { kind: "observe" }, "leader", "nobody");
@@ -93,12 +98,16 @@ export function http(url: string | URL, options: HttpOptions = {}): HttpStore & 
   });
 }
 
-function absolute(url: string | URL): string {
+/** Returns `undefined` for a path outside a page. That is no error yet, because a server may be rendering the page. */
+function resolve(url: string | URL, options: HttpOptions): string | undefined {
   if (!url) throw new TypeError('http() takes the URL of a lock endpoint, such as "/locks"');
+  const base = globalThis.document?.baseURI ?? globalThis.location?.href;
+  let absolute = `${url}`;
   try {
-    return new URL(url, globalThis.document?.baseURI ?? globalThis.location?.href).href;
+    absolute = new URL(url, base ?? (absolute.startsWith("/") ? NO_PAGE : undefined)).href;
   } catch {
     // `httpAddress` says what is wrong, without quoting it.
-    return `${url}`;
   }
+  const { href, origin } = httpAddress(absolute, options, ", or in a page with /");
+  return origin === NO_PAGE ? undefined : href;
 }
