@@ -88,7 +88,7 @@ export class HeldLease implements AsyncDisposable {
     if (this.#state === "held") {
       this.#state = "released";
       this.#limitAlarm?.clear();
-      stopWithPage(this);
+      if (!this.#controller?.signal.aborted) stopWithPage(this);
       this.#driver.handle({ kind: "release" });
     } else if (this.#state === "lost" && this.releaseRemains) {
       return this.releaseRemains().then(() => this.#released.promise);

@@ -39,18 +39,25 @@ export function pollInTurn(store: Store, { limit, triesBeforeWaiting }: SlotPlan
   const step = store.wakesAtExpiry ? LONG_PAUSE : PAUSE;
   const slots = new Map<string, Polled>();
   let pause = FIRST_PAUSE;
+  let nextPoll = clock.now() + pause;
   const alarm = new Alarm(() => {
-    pause = Math.min(pause * 1.25, Math.max(step, LONG_PAUSE / (slots.size || 1)));
-    alarm.set(clock.now() + pause);
     const now = clock.now();
+    // A hidden tab's timer is late, so it makes up for the missed polls, by at most one round.
+    let polls = 0;
+    do {
+      pause = Math.min(pause * 1.25, Math.max(step, LONG_PAUSE / (slots.size || 1)));
+      nextPoll += pause;
+    } while (++polls < slots.size && nextPoll <= now);
+    if (nextPoll <= now) nextPoll = now + pause;
+    alarm.set(nextPoll);
     // A slot whose lease has ended moves up, but never ahead of one that was asked a whole round before that.
     const due = ({ asked, expires }: Polled) => Math.min(asked + limit * step, expires > now ? Infinity : expires);
-    const [next] = [...slots.values()].sort((a, b) => due(a) - due(b));
-    if (!next) return;
-    [next.asked, next.expires] = [now, Infinity];
-    next.hint(true);
+    for (const slot of [...slots.values()].sort((a, b) => due(a) - due(b)).slice(0, polls)) {
+      [slot.asked, slot.expires] = [now, Infinity];
+      slot.hint(true);
+    }
   });
-  alarm.set(clock.now() + pause);
+  alarm.set(nextPoll);
 
   const ask: Protocol["ask"] = (call, node) => {
     const { kind } = call.request;

@@ -191,3 +191,13 @@ test("a signal ends a wait that is withdrawn", limit, async (t) => {
   await expectOutcomes("AbortError");
   await untilEntries(1);
 });
+
+test("failed callbacks do not displace a released lease whose work goes on", limit, async (t) => {
+  const { page, name, leave, back } = await start(t, REDIS);
+  await page.call("hold", "plain", name);
+  await page.call("release");
+  await page.call("fail", 300);
+  await leave();
+  await back();
+  assert.deepEqual(await page.call("aborted"), ["plain"]);
+});

@@ -9,6 +9,8 @@ import { EdgeRuntime } from "edge-runtime";
 import { build } from "esbuild";
 import { LockManager, fromFunction, memory } from "tenure";
 
+import { startEtcd } from "./servers.mjs";
+
 const { exports } = JSON.parse(readFileSync(new URL("node_modules/tenure/package.json", import.meta.url)));
 const entries = Object.keys(exports).filter((path) => !/slim|\.wasm/.test(path));
 
@@ -26,6 +28,15 @@ async function bundle(contents, conditions = ["edge-light"]) {
   const plugins = [{ name: "wasm", setup }];
   const { outputFiles } = await build({ stdin, bundle: true, write: false, conditions, plugins });
   return { script: outputFiles[0].text, modules };
+}
+
+/** Runs `program` in the edge runtime, and returns its global `result`. */
+async function evaluate(program) {
+  const { script, modules } = await bundle(program);
+  const MODULES = modules.map(({ file }) => new WebAssembly.Module(readFileSync(file)));
+  const extend = (context) => Object.assign(context, { MODULES });
+  const runtime = new EdgeRuntime({ codeGeneration: { strings: false, wasm: false }, extend });
+  return runtime.evaluate(`${script}; result`);
 }
 
 for (const entry of entries.map((path) => path.replace(".", "tenure"))) {
@@ -46,14 +57,19 @@ for (const [entry, prepare] of Object.entries({
   "tenure/slim": 'import compiled from "tenure/tenure.wasm"; tenure.init(compiled);',
 })) {
   test(`${entry} takes a lock in the edge runtime`, async () => {
-    const { script, modules } = await bundle(`import * as tenure from "${entry}"; ${prepare}
-      globalThis.result = new tenure.LockManager(tenure.memory()).request("job", () => "held");`);
-    const MODULES = modules.map(({ file }) => new WebAssembly.Module(readFileSync(file)));
-    const extend = (context) => Object.assign(context, { MODULES });
-    const runtime = new EdgeRuntime({ codeGeneration: { strings: false, wasm: false }, extend });
-    assert.equal(await runtime.evaluate(`${script}; result`), "held");
+    const program = `import * as tenure from "${entry}"; ${prepare}
+      globalThis.result = new tenure.LockManager(tenure.memory()).request("job", () => "held");`;
+    assert.equal(await evaluate(program), "held");
   });
 }
+
+test("an etcd cluster works in the edge runtime, which has no AbortSignal.any", { timeout: 120_000 }, async () => {
+  const { host } = await startEtcd();
+  const program = `import { LockManager } from "tenure";
+    const locks = new LockManager("etcd://${host},${host}", { onWarning() {} });
+    globalThis.result = locks.request("job", { ifAvailable: true }, (lease) => lease.name);`;
+  assert.equal(await evaluate(program), "job");
+});
 
 test("dates and errors from another realm are recognised", async () => {
   const [date, error] = runInNewContext("[new Date(), new TypeError('offline')]");

@@ -136,3 +136,25 @@ test("the claims in a store's queue do not grow with the limit", async (t) => {
   await pass(32_000);
   assert.ok(claims > 0 && claims <= 32 * 8, `${claims} claims in 32 s`);
 });
+
+test("a waiter whose timers run once a second, as in a hidden tab, keeps its pace", async (t) => {
+  const scene = await waitAtFull(t, polled(), { limit: 32, slotsOnly: true });
+  await pass(5_000);
+  scene.sent = 0;
+  for (let second = 0; second < 10; second++) await setImmediate(clock.jump(1_000));
+  assert.ok(scene.sent >= 70 && scene.sent <= 85, `${scene.sent} polls in 10 s`);
+});
+
+test("watches are reopened soon after a long outage", async (t) => {
+  let [isDown, watches] = [false, 0];
+  await waitAtFull(t, objects(), { limit: 8 }, ({ kind }) => {
+    if (kind === "watch" && isDown) throw new Error("the object is restarting");
+    if (kind === "watch") watches++;
+  });
+  await pass(1_000);
+  isDown = true;
+  await pass(80_000);
+  [isDown, watches] = [false, 0];
+  await pass(16_000);
+  assert.equal(watches, 8);
+});

@@ -1,4 +1,5 @@
 // What an `etcd://` address adds to one member's gateway: several members, and a login.
+import { whenAborted } from "../abort.js";
 import { StoreError } from "../errors.js";
 import type { Store } from "../store.js";
 import { parsed } from "./address.js";
@@ -48,7 +49,9 @@ export function etcdCluster(addresses: string[], login: EtcdLogin | undefined, o
   /** Returns the first voting member that answers, from `current` on. A member that hangs still accepts connections. */
   async function choose(init: RequestInit): Promise<number> {
     const [first, done] = [current, new AbortController()];
-    const signal = AbortSignal.any([done.signal, ...(init.signal ? [init.signal] : [])]);
+    const { signal } = done;
+    // Vercel's edge runtime has no `AbortSignal.any`.
+    const unlisten = whenAborted(init.signal ?? undefined, () => done.abort(init.signal!.reason));
     const ask = async (_: string, turn: number) => {
       if (turn > 0) await new Promise((resolve) => setTimeout(resolve, turn * STAGGER));
       const index = (first + turn) % members.length;
@@ -71,6 +74,7 @@ export function etcdCluster(addresses: string[], login: EtcdLogin | undefined, o
       if (learner !== undefined) return learner;
       throw ofAllMembers(errors as StoreError[]);
     } finally {
+      unlisten();
       done.abort();
     }
   }

@@ -33,6 +33,10 @@ Object.assign(globalThis, {
   wait(kind, name, label = kind) {
     KINDS[kind](name, () => outcomes.push(label)).catch((error) => outcomes.push(error.name));
   },
+  async fail(times) {
+    const local = new tenure.LockManager(tenure.memory());
+    while (times-- > 0) await local.request("failing", () => Promise.reject(new Error("failed"))).catch(() => {});
+  },
   release,
   releaseAt: (event) => (event === "early" ? (globalThis.early = release) : addEventListener(event, release)),
   abortAt: (event) => addEventListener(event, () => stop.abort()),

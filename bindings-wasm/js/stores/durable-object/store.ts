@@ -13,8 +13,9 @@ export interface ObjectNamespace {
   get(id: any): { fetch(url: string, init?: any): Promise<any> };
 }
 
-/** How long after the end of its watch a waiter opens another, in ms. */
+/** How long after the end of its watch a waiter opens another, and at most after failures, in ms. */
 const RECONNECT = 100;
+const MAX_RECONNECT = 15_000;
 
 const DEPLOY = "deploy LockObject from a current version of Tenure";
 
@@ -67,7 +68,8 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
       while (!(await reader.read()).done) call.hint();
     };
     const reopen = (pause: number) => {
-      const timer = setTimeout(() => (unlisten(), watch(call).then(call.hint, () => reopen(pause * 4))), pause);
+      const longer = Math.min(pause * 4, MAX_RECONNECT);
+      const timer = setTimeout(() => (unlisten(), watch(call).then(call.hint, () => reopen(longer))), pause);
       const unlisten = whenAborted(signal, () => clearTimeout(timer));
     };
     // The object has ended the response, or was restarted. Until it is watched again, polls remain.
