@@ -39,7 +39,7 @@ impl AzureBlobStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the
-    /// service does not respond within 10 s, denies access, or has no such container (see
+    /// service does not respond in time, denies access, or has no such container (see
     /// [`init`](crate::init())).
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         Self::open(url, None).await

@@ -1,4 +1,4 @@
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, header::AUTHORIZATION};
@@ -21,6 +21,13 @@ impl Link {
     /// [`ConnectError::Invalid`], which does not repeat `host`.
     pub fn new(host: &str, secure: bool) -> Result<Self, ConnectError> {
         HttpClient::new(host, secure.then(tls::Settings::default).as_ref()).map(Self)
+    }
+
+    /// Applies the address's `connect_timeout`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_connect_timeout(self, limit: Duration) -> Self {
+        Self(self.0.with_connect_timeout(limit))
     }
 
     /// Returns the HTTP client.

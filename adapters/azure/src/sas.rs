@@ -1,6 +1,9 @@
-//! The query of a storage address: a shared access signature (SAS), and nothing else.
+//! The query of a storage address: a shared access signature (SAS), and `connect_timeout`.
 
-use tenure_store::{ConnectError, Finding, UrlOptions};
+use std::time::Duration;
+
+use tenure_store::{ConnectError, Finding, Secret, StoreUrl, UrlOptions};
+use tenure_support::connecting;
 
 const SUPPORTED: &str = "the fields of a shared access signature";
 
@@ -14,6 +17,19 @@ const SELECTORS: &str = "comp restype snapshot versionid container containername
                          account accountname accountkey endpoint endpointsuffix blobendpoint \
                          tableendpoint domain storage_domain protocol defaultendpointsprotocol \
                          http https";
+
+/// Removes `connect_timeout` from `url`, because the rest of the query is sent as it is written.
+pub(crate) fn split_connect_timeout(url: Secret) -> (Secret, Duration) {
+    let Some((place, query)) = url.expose().split_once('?') else {
+        return (url, connecting::TIMEOUT);
+    };
+    let (own, rest): (Vec<_>, Vec<_>) =
+        query.split('&').partition(|option| option.starts_with("connect_timeout="));
+    let own = StoreUrl::parse(&format!("azure://account?{}", own.join("&"))).ok();
+    let limit = own.and_then(|mut own| connecting::take_timeout(own.options()).ok());
+    let url = if rest.is_empty() { place.into() } else { format!("{place}?{}", rest.join("&")) };
+    (Secret::new(url), limit.unwrap_or(connecting::TIMEOUT))
+}
 
 /// Returns a warning for each unknown option. Those are still sent: Azure adds fields over time.
 pub(crate) fn check_options(options: &mut UrlOptions) -> Result<Vec<Finding>, ConnectError> {

@@ -109,7 +109,8 @@ impl Account {
             Service::Blob => ("azure-blob", "blob.core.windows.net"),
             Service::Table => ("azure-table", "table.core.windows.net"),
         };
-        let (mut url, password_file) = StoreAddress::resolve_rotating(scheme, url)?;
+        let (url, password_file) = StoreAddress::resolve_rotating(scheme, url)?;
+        let (mut url, connect_timeout) = sas::split_connect_timeout(url);
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let has_credentials = identity.is_some() || url.expose().contains(['@', '?']);
         let key_variable = variable("AZURE_STORAGE_KEY").filter(|_| !has_credentials);
@@ -170,6 +171,7 @@ impl Account {
             }
             None => Rotating::fixed(Arc::new(entry)),
         };
+        let link = link.with_connect_timeout(connect_timeout);
         let base = owner.map(|owner| format!("/{owner}")).unwrap_or_default();
         Ok((Self { service, name, link, base, entry, findings }, thing.to_owned()))
     }

@@ -8,6 +8,7 @@ use http::Request;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use tenure_azure::{Address, Answer, Identity, Key, Link, date, dated};
 use tenure_store::{ConnectError, Rotating, StoreAddress, StoreError};
+use tenure_support::connecting;
 
 use crate::session::Session;
 
@@ -49,7 +50,8 @@ impl Account {
         let (url, password_file) = StoreAddress::resolve_rotating("cosmos", url)?;
         let (Address { link, host, key, path, .. }, mut parsed) =
             Address::try_parse(url.expose(), "cosmos", domain).map_err(malformed)?;
-        parsed.options().refuse_rest("password_file").map_err(malformed)?;
+        let link = link.with_connect_timeout(connecting::take_timeout(parsed.options())?);
+        parsed.options().refuse_rest("password_file, connect_timeout").map_err(malformed)?;
         let [database, container] = *path else {
             return Err(malformed("the path must name a database and a container"));
         };

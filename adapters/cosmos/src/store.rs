@@ -26,7 +26,7 @@ impl RecordStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if the
-    /// service does not respond within 10 s, denies access, or has no such container or table (see
+    /// service does not respond in time, denies access, or has no such container or table (see
     /// [`init`](crate::init())); [`ConnectError::Unsafe`] if a Cosmos DB account has several write
     /// regions, or the container is not partitioned by `/id`.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {

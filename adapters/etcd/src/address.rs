@@ -3,7 +3,7 @@ use std::{env, fmt, time::Duration};
 use tenure_store::{
     AtAfterSlash, ConnectError, Host, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
 };
-use tenure_support::tls;
+use tenure_support::{connecting, tls};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 /// Where etcd listens for clients, unless it is told otherwise.
@@ -17,6 +17,7 @@ const PING: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Address {
     members: Vec<Member>,
+    pub(crate) connect_timeout: Duration,
     pub(crate) credentials: Option<Credentials>,
     /// Any credentials come from the environment, so a cluster without authentication needs none.
     pub(crate) login_is_optional: bool,
@@ -67,14 +68,18 @@ impl Address {
             Credentials { password: password_file.unwrap_or(login.password), ..login }
         });
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
-        url.options().refuse_rest("cacert, cert, key, password_file").map_err(invalid)?;
+        let connect_timeout =
+            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        url.options()
+            .refuse_rest("cacert, cert, key, password_file, connect_timeout")
+            .map_err(invalid)?;
         if !tls {
             files.refuse_without_tls("write etcds:// instead of etcd://")?;
         }
         let member = |host| Member::new(host, tls);
         let members: Vec<_> = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
         let tls = tls.then(|| rotating_tls(&files, members.clone())).transpose()?;
-        Ok(Self { members, credentials, login_is_optional: !has_login(&url), tls })
+        Ok(Self { members, connect_timeout, credentials, login_is_optional: !has_login(&url), tls })
     }
 
     /// Returns the endpoint of `member`, with the certificates that the files have now.
@@ -150,7 +155,6 @@ impl Member {
         let endpoint =
             Endpoint::from_shared(format!("{scheme}://{name}")).map_err(|_| malformed())?;
         let endpoint = endpoint
-            .tcp_nodelay(true)
             .http2_keep_alive_interval(PING)
             .keep_alive_timeout(PING)
             .user_agent(concat!("tenure/", env!("CARGO_PKG_VERSION")))

@@ -7,11 +7,13 @@ use std::{
 };
 
 use futures_util::{TryStreamExt as _, stream};
-use http::uri::PathAndQuery;
+use http::{Uri, uri::PathAndQuery};
+use hyper_util::rt::TokioIo;
 use prost::Message;
 use tenure_core::Failure;
 use tenure_dialects::etcd::{Bytes, LeaseId, Operation};
 use tenure_store::{ErrorKind, Secret, StoreError, Unanswered};
+use tenure_support::tcp;
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},
@@ -23,6 +25,7 @@ use tonic::{
     transport::Channel,
 };
 use tonic_prost::ProstCodec;
+use tower::service_fn;
 
 use crate::{
     address::{Address, Credentials, Member},
@@ -53,7 +56,11 @@ impl Connection {
         member: &Member,
         deadline: Instant,
     ) -> Result<Self, StoreError> {
-        let channel = timeout_at(deadline, address.endpoint(member).connect())
+        let tcp = service_fn(|uri: Uri| async move {
+            let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+            tcp::connect(host, uri.port_u16().unwrap_or_default()).await.map(TokioIo::new)
+        });
+        let channel = timeout_at(deadline, address.endpoint(member).connect_with_connector(tcp))
             .await
             .map_err(|_| StoreError::not_sent(format!("{member}: the connection timed out")))?
             .map_err(|error| from_transport(member, Failure::NotSent, &error))?;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{Connector, race_connect, timeouts};
+use tenure_support::{Connector, connecting, race_connect};
 use tokio::time::Instant;
 
 use crate::{
@@ -55,7 +55,8 @@ impl ClusterConnector {
         deadline: Instant,
     ) -> Result<Connection, StoreError> {
         let connection = Connection::open(&self.address, member, deadline).await?;
-        if self.address.members().len() > 1 {
+        // The self-check is the first answer of a single member's first connection.
+        if self.address.members().len() > 1 || self.pinned.get().is_some() {
             connection.wait_for_answer(deadline).await?;
         }
         if let Some(Pinned { cluster, checked }) = self.pinned.get()
@@ -77,7 +78,7 @@ impl Connector for ClusterConnector {
 
     async fn connect(&self) -> Result<Connection, StoreError> {
         // Before the caller's timeout, so that a silent member does not hide another one's error.
-        let deadline = Instant::now() + timeouts::before_sending(None);
+        let deadline = Instant::now() + connecting::just_within(self.address.connect_timeout);
         let members = self.address.members();
         let first = self.next_member.load(Ordering::Relaxed);
         let mut attempts = Vec::new();
@@ -89,6 +90,10 @@ impl Connector for ClusterConnector {
             });
         }
         race_connect(attempts, CONNECT_STAGGER).await.map_err(most_informative)
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.address.connect_timeout
     }
 
     fn is_healthy(connection: &Connection) -> bool {

@@ -6,7 +6,7 @@ use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
     Tenancy,
 };
-use tenure_support::{timeouts, tls};
+use tenure_support::{connecting, timeouts, tls};
 use tokio::time::Instant;
 
 use crate::{
@@ -20,16 +20,16 @@ use crate::{
 /// Checks that the cluster accepts this client and judges every member in the URL. Returns the
 /// guarantees and the scope.
 pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), ConnectError> {
-    let deadline = Instant::now() + timeouts::DEFAULT;
+    let (started, limit) = (Instant::now(), client.address().connect_timeout);
+    let deadline = started + limit;
     let connection = match readable(client, deadline).await {
         Ok(connection) => connection,
         Err(error) => {
             return Err(ConnectError::Unreachable(diagnose(client.address(), error).await));
         }
     };
+    let soon = Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4, limit);
     let named = join_all(client.address().members().iter().map(|member| async move {
-        // Those that are up answer soon.
-        let soon = deadline.min(Instant::now() + timeouts::DEFAULT / 4);
         let settings = match Connection::open(client.address(), member, soon).await {
             Ok(connection) => settings::read(&connection, soon).await,
             Err(_) => Settings::default(),

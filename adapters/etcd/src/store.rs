@@ -51,7 +51,7 @@ impl EtcdStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if no member
-    /// responds within 5 s, the login is refused or there is no quorum. [`ConnectError::Unsafe`] if
+    /// responds in time, the login is refused or there is no quorum. [`ConnectError::Unsafe`] if
     /// the members belong to different clusters, have corrupt data or are all learners.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         Self::connect_with(url, SystemClock::default()).await

@@ -43,7 +43,7 @@ impl Api {
             loaded.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))??;
         let server = config.cluster_url.clone();
         let host = server.authority().map_or("", |host| host.as_str());
-        let mut client = HttpClient::new(host, None)?;
+        let mut client = HttpClient::new(host, None)?.with_connect_timeout(source.connect_timeout);
         let first = Login::load(config.clone()).await.map_err(ConnectError::Unreachable)?;
         if let Some(tls) = &first.0.tls {
             client = client.with_tls_config(ClientConfig::clone(tls), config.tls_server_name);

@@ -1,13 +1,13 @@
 //! Finds the cluster and the credentials, as `kubectl` does. These functions block.
 
-use std::{env, path::PathBuf};
+use std::{env, path::PathBuf, time::Duration};
 
 use kube_client::{
     Config,
     config::{Kubeconfig, KubeconfigError},
 };
 use tenure_store::{ConnectError, StoreAddress, StoreUrl};
-use tenure_support::server_text;
+use tenure_support::{connecting, server_text};
 
 use crate::name::is_label;
 
@@ -18,6 +18,7 @@ const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
 pub(crate) struct Source {
     /// `None` selects the context's namespace, or the pod's.
     pub(crate) namespace: Option<String>,
+    pub(crate) connect_timeout: Duration,
     kubeconfig: Option<PathBuf>,
     context: Option<String>,
     /// Whether the pod's service account was chosen.
@@ -44,8 +45,15 @@ impl Source {
             _ => return invalid("a namespace has only lower-case letters, digits and -"),
         };
         let [kubeconfig, context] = ["kubeconfig", "context"].map(|name| url.options().take(name));
-        url.options().refuse_rest("kubeconfig, context")?;
-        Ok(Self { namespace, kubeconfig: kubeconfig.map(Into::into), context, is_pod: false })
+        let connect_timeout = connecting::take_timeout(url.options())?;
+        url.options().refuse_rest("kubeconfig, context, connect_timeout")?;
+        Ok(Self {
+            namespace,
+            connect_timeout,
+            kubeconfig: kubeconfig.map(Into::into),
+            context,
+            is_pod: false,
+        })
     }
 
     /// Reads the kubeconfig, or the pod's settings if there is none. A kubeconfig that is broken is

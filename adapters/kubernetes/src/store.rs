@@ -24,7 +24,7 @@ impl KubernetesStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] if the URL or the kubeconfig is unusable;
-    /// [`ConnectError::Unreachable`] if the API server does not respond within 10 s, denies access or
+    /// [`ConnectError::Unreachable`] if the API server does not respond in time, denies access or
     /// has no such namespace; [`ConnectError::Unsafe`] if it ignores `resourceVersion`.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let mut namespace = Namespace::new(Api::new(url).await?);

@@ -5,7 +5,10 @@ use std::{env, fmt, time::Duration};
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
 use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
-use tenure_support::tls::{self, install_default_provider};
+use tenure_support::{
+    connecting,
+    tls::{self, install_default_provider},
+};
 
 use self::option_files::Environment;
 
@@ -19,6 +22,7 @@ pub(crate) struct Address {
     password: Rotating<Option<String>>,
     tls: Option<Rotating<SslOpts>>,
     scheme: Scheme,
+    pub(crate) connect_timeout: Duration,
     /// `ssl-mode=preferred`.
     tls_is_optional: bool,
     /// The login that the URL gives, if the environment or an option file has added to it.
@@ -56,8 +60,11 @@ impl Address {
         let mode = url.options().take("ssl-mode");
         let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
         let socket = url.options().take("socket");
-        url.options()
-            .refuse_rest("ssl-mode, ssl-ca, ssl-cert, ssl-key, socket and password_file")?;
+        let connect_timeout =
+            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        url.options().refuse_rest(
+            "ssl-mode, ssl-ca, ssl-cert, ssl-key, socket, connect_timeout and password_file",
+        )?;
         let (host, port) = match url.hosts() {
             [host] if !host.name().is_empty() => (host.name(), host.port()),
             [] if socket.is_some() => ("localhost", None),
@@ -101,7 +108,15 @@ impl Address {
             .wait_timeout(Some(0))
             .connect_attribute("program_name", concat!("tenure/", env!("CARGO_PKG_VERSION")));
         let own_login = is_completed.then_some(OwnLogin { user: own_user });
-        let address = Self { opts: opts.into(), password, tls, scheme, tls_is_optional, own_login };
+        let address = Self {
+            opts: opts.into(),
+            password,
+            tls,
+            scheme,
+            connect_timeout,
+            tls_is_optional,
+            own_login,
+        };
         Ok(address.with_current_credentials())
     }
 

@@ -10,9 +10,8 @@ use tenure_store::{ConnectError, StoreError};
 use tenure_support::{
     race_connect,
     sql::{Channel, Client, Datum, Response, connection_lost, silence},
-    tls,
+    tcp, tls,
 };
-use tokio::net::lookup_host;
 
 use crate::{
     address::Address,
@@ -167,8 +166,8 @@ async fn connect(opts: Opts) -> Result<Conn, Error> {
     if opts.socket().is_some() {
         return Conn::new(opts).await;
     }
-    let found = lookup_host((opts.ip_or_hostname(), opts.tcp_port())).await?;
-    let ips: Vec<_> = found.map(|address| address.ip()).collect();
+    let found = tcp::resolve(opts.ip_or_hostname(), opts.tcp_port()).await?;
+    let ips: Vec<_> = found.into_iter().map(|address| address.ip()).collect();
     connect_to_any(&opts, ips).await
 }
 

@@ -1,6 +1,6 @@
 //! The connections and statements that both stores share.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use tenure_core::{Leader, ReadToken, Token};
 use tenure_dialects::{
@@ -69,6 +69,10 @@ impl Database {
 }
 
 impl SessionConnector for Target {
+    fn connect_timeout(&self) -> Duration {
+        self.address.connect_timeout
+    }
+
     async fn open(&self) -> Result<Session, ConnectError> {
         let statements: &[_] = if self.kind == Kind::Lease { &lease::STATEMENTS } else { &[] };
         let (connection, _) = open_checked(&self.address, Tenancy::Term, statements).await?;

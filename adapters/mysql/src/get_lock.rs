@@ -13,10 +13,10 @@ use tenure_store::{
     ConnectError, ErrorKind, Finding, Guarantees, Inspection, LockName, StoreError, Tenancy,
 };
 use tenure_support::{
-    delegate_sql_store,
+    connecting, delegate_sql_store,
     sql::{
-        Channel as _, LockSession, Response, Session, SessionLockBackend, SessionLockStore,
-        connect_in_time, run, unknown_state,
+        Channel as _, LockSession, Response, Session, SessionLockBackend, SessionLockStore, run,
+        unknown_state,
     },
 };
 use tokio::time::Instant;
@@ -57,11 +57,12 @@ impl MySqlGetLockStore {
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         let connecting = async {
-            let (locks, guarantees) = UserLocks::open(&address).await?;
+            let (locks, guarantees) = connecting::hedged(|| UserLocks::open(&address)).await?;
             let described = describe(&address, &locks.session, guarantees).await;
             Ok((locks, described.map_err(ConnectError::Unreachable)?))
         };
-        let (locks, (guarantees, scope)) = connect_in_time(&address, connecting).await?;
+        let (locks, (guarantees, scope)) =
+            connecting::within(&address, address.connect_timeout, connecting).await?;
         let database = Database::new(address, Kind::GetLock, None);
         Ok(Self(SessionLockStore::new(database, locks, guarantees, scope)))
     }
@@ -96,6 +97,10 @@ impl SessionLockBackend for Database {
     type Session = UserLocks;
 
     const ELECTIONS: bool = true;
+
+    fn connect_timeout(&self) -> Duration {
+        self.pool.connector().address.connect_timeout
+    }
 
     async fn open(&self) -> Result<UserLocks, ConnectError> {
         Ok(UserLocks::open(&self.pool.connector().address).await?.0)

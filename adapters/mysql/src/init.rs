@@ -1,6 +1,6 @@
 use tenure_dialects::mysql::SCHEMA;
 use tenure_store::ConnectError;
-use tenure_support::sql::connect_in_time;
+use tenure_support::connecting;
 
 use crate::{address::Address, client::Connection, counters::Counters};
 
@@ -17,12 +17,12 @@ pub fn schema_sql() -> String {
 /// # Errors
 ///
 /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server does
-/// not answer within 5 s or refuses, for example because the user may not create tables.
+/// not answer in time or refuses, for example because the user may not create tables.
 /// [`ConnectError::Unsafe`] if a `mysql+getlock://` URL would create a token counter while another
 /// database on the server has one in use.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
-    connect_in_time(&address, async {
+    connecting::within(&address, address.connect_timeout, async {
         let mut connection = Connection::open(&address).await?;
         if address.is_get_lock() {
             refuse_second_counter(&mut connection).await?;

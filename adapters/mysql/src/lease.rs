@@ -10,8 +10,8 @@ use tenure_store::{
     BreakOutcome, Call, ConnectError, LockName, Profile, Sharing, StoreError, Tenancy, TicketScope,
 };
 use tenure_support::{
-    delegate_sql_store,
-    sql::{LeaseBackend, LeaseStore, Session, connect_in_time, of_trouble},
+    connecting, delegate_sql_store,
+    sql::{LeaseBackend, LeaseStore, Session, of_trouble},
 };
 
 use crate::{
@@ -41,13 +41,15 @@ impl MySqlStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server
-    /// does not answer within 5 s, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
+    /// does not answer in time, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
     /// if it is a replica, is read-only, has a table that is not InnoDB, or is older than MariaDB
     /// 10.3 or MySQL 5.7.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        let opening = open_checked(&address, Tenancy::Term, &lease::STATEMENTS);
-        let (connection, guarantees) = connect_in_time(&address, opening).await?;
+        let opening =
+            connecting::hedged(|| open_checked(&address, Tenancy::Term, &lease::STATEMENTS));
+        let (connection, guarantees) =
+            connecting::within(&address, address.connect_timeout, opening).await?;
         let scope = format!("database {} on {address}", quoted(address.database()));
         let tickets = TicketScope {
             kind: "mysql",

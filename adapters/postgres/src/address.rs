@@ -12,6 +12,7 @@ use std::{
 };
 
 use tenure_store::{AtAfterSlash, ConnectError, Rotating, StoreAddress, StoreUrl, UrlError};
+use tenure_support::{connecting, timeouts};
 use tokio_postgres::config::{Config, Host, TargetSessionAttrs};
 
 use self::pgpass::PasswordFile;
@@ -25,13 +26,12 @@ const EXPECTED: &str = "postgres://user:password@host:5432/database, with ?sslmo
                         for TLS, or postgres+advisory://... for advisory locks";
 
 /// The options whose values the client library parses.
-const LIBRARY_OPTIONS: [&str; 15] = [
+const LIBRARY_OPTIONS: [&str; 14] = [
     "user",
     "dbname",
     "options",
     "application_name",
     "hostaddr",
-    "connect_timeout",
     "tcp_user_timeout",
     "keepalives",
     "keepalives_idle",
@@ -42,9 +42,6 @@ const LIBRARY_OPTIONS: [&str; 15] = [
     "channel_binding",
     "sslnegotiation",
 ];
-
-/// How long it may take to reach one address of a host's name. There may be several, and the first one dark.
-const REACH: Duration = Duration::from_millis(1250);
 
 /// Where the server is and who we are there. Shows no secret.
 #[derive(Clone)]
@@ -57,6 +54,8 @@ pub(crate) struct Address {
     /// The place of the one that answered last.
     answered: Arc<AtomicUsize>,
     pub(crate) tls: Tls,
+    /// For each host's look-up and login, as in libpq.
+    pub(crate) connect_timeout: Duration,
     /// The scheme ends in `+advisory`.
     pub(crate) advisory: bool,
 }
@@ -95,6 +94,7 @@ impl Address {
             environment::refuse_unless("PGREQUIREAUTH", &[], env)?;
         }
         let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
+        let connect_timeout = connecting::take_timeout(url.options())?;
         let mut without_ips = url.clone();
         without_ips.options().take_all("hostaddr");
         let mut one_host = common_config(&mut without_ips, &tls_env)?;
@@ -111,7 +111,7 @@ impl Address {
         let all = LIBRARY_OPTIONS.join(", ");
         url.options().refuse_rest(&format!(
             "host, port, password, password_file, passfile, schema, sslmode, sslrootcert, sslcert, \
-             sslkey, {all}"
+             sslkey, connect_timeout, {all}"
         ))?;
         environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
 
@@ -167,7 +167,21 @@ impl Address {
                 (None, None) => Ok(Rotating::fixed(password.clone())),
             };
         let passwords = names.iter().enumerate().map(password_for).collect::<Result<_, _>>()?;
-        Ok(Self { config, hosts, passwords, answered: Arc::default(), tls, advisory })
+        Ok(Self {
+            config,
+            hosts,
+            passwords,
+            answered: Arc::default(),
+            tls,
+            connect_timeout,
+            advisory,
+        })
+    }
+
+    /// Returns the timeout of a whole connect. A short `connect_timeout` is chosen for libpq's one
+    /// login, and must leave time for the other hosts and the self-check.
+    pub(crate) fn total_timeout(&self) -> Duration {
+        self.connect_timeout.max(timeouts::DEFAULT)
     }
 
     /// Returns this address with the passwords that its files have now.
@@ -251,9 +265,6 @@ fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, Con
         .keepalives_retries(3);
     if config.get_tcp_user_timeout().is_none() {
         config.tcp_user_timeout(Duration::from_secs(30));
-    }
-    if config.get_connect_timeout().is_none() {
-        config.connect_timeout(REACH);
     }
     if config.get_application_name().is_none() {
         config.application_name(concat!("tenure/", env!("CARGO_PKG_VERSION")));

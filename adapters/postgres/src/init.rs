@@ -1,7 +1,7 @@
 use tenure_core::Failure;
 use tenure_dialects::postgres::{SCHEMA, settings::Concern};
 use tenure_store::{ConnectError, ErrorKind};
-use tenure_support::sql::connect_in_time;
+use tenure_support::connecting;
 use tokio_postgres::error::SqlState;
 
 use crate::{
@@ -34,11 +34,11 @@ pub fn schema(advisory: bool) -> String {
 /// # Errors
 ///
 /// [`ConnectError::Invalid`] for an invalid URL. [`ConnectError::Unreachable`] if the server does
-/// not respond within 5 s or refuses, for example because the user may not create tables.
+/// not respond in time or refuses, for example because the user may not create tables.
 /// [`ConnectError::Unsafe`] for a `postgres+advisory://` URL if another schema has a token counter.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
-    connect_in_time(&address, async {
+    connecting::within(&address, address.total_timeout(), async {
         let session = Session::open(&address, ()).await.map_err(ConnectError::Unreachable)?;
         if address.advisory {
             let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;

@@ -1,8 +1,14 @@
 //! Logs in to one host.
 
-use std::{future::poll_fn, io, pin::pin, task::Poll};
+use std::{future::poll_fn, io, pin::pin, sync::Mutex, task::Poll, time::Duration};
 
+use futures_util::future::{Either, select};
 use tenure_store::StoreError;
+use tenure_support::{locked, race_connect};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 use tokio_postgres::{
     CancelToken, Client, Error, SimpleQueryMessage,
     config::{Config, Host, TargetSessionAttrs},
@@ -15,6 +21,9 @@ use crate::{
     errors::{not_connected, unreachable, wrong_kind_of_host},
     socket::{Peer, Socket, UserTimeout},
 };
+
+/// How long a host, or one of its addresses, may be silent before the next one is tried as well.
+pub(crate) const CONNECT_STAGGER: Duration = Duration::from_secs(1);
 
 pub(crate) type Connection =
     tokio_postgres::Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>;
@@ -53,16 +62,33 @@ impl LoginError {
     }
 }
 
-/// Tries the addresses of `host` in turn, and returns the first login or the last error.
+/// Races the addresses of `host`, and returns the first login or the most specific error.
 pub(crate) async fn log_in(host: &Config, tls: &MakeRustlsConnect) -> Result<Login, LoginError> {
-    let mut error = LoginError::Unreachable(io::Error::other("could not resolve any addresses"));
-    for peer in Peer::resolve(host).await.map_err(LoginError::Unreachable)? {
-        match (Server { host: host.clone(), peer }).log_in(tls.clone()).await {
-            Ok(login) => return Ok(login),
-            Err(latest) => error = latest,
-        }
+    let peers = Peer::resolve(host).await.map_err(LoginError::Unreachable)?;
+    let (started, answer, answered) = (Instant::now(), Mutex::new(None), Notify::new());
+    let staggers = CONNECT_STAGGER * u32::try_from(peers.len()).unwrap_or(1);
+    let attempt = |peer| async {
+        Server { host: host.clone(), peer }.log_in(tls.clone()).await.map_err(|error| {
+            if matches!(error, LoginError::Unreachable(_)) {
+                locked(&answer).get_or_insert(error);
+            } else {
+                *locked(&answer) = Some(error);
+                answered.notify_one();
+            }
+        })
+    };
+    let attempts: Vec<_> = peers.into_iter().map(attempt).collect();
+    // A silent address must not hide another one's answer, such as a refused password.
+    let others_are_silent = pin!(async {
+        answered.notified().await;
+        sleep(started.elapsed() + staggers).await;
+    });
+    let race = pin!(race_connect(attempts, CONNECT_STAGGER));
+    if let Either::Left((Ok(login), _)) = select(race, others_are_silent).await {
+        return Ok(login);
     }
-    Err(error)
+    let none = || LoginError::Unreachable(io::Error::other("could not resolve any addresses"));
+    Err(locked(&answer).take().unwrap_or_else(none))
 }
 
 impl Server {

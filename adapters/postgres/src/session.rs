@@ -16,7 +16,7 @@ use tenure_dialects::{
 };
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
-    race_connect,
+    connecting, race_connect,
     sql::{Datum, Rows},
     timeouts,
 };
@@ -31,7 +31,7 @@ use crate::{
     address::Address,
     converse::{Channel, converse},
     errors::{not_connected, statement_failed, unreplicated},
-    login::{Login, LoginError, Server, log_in},
+    login::{CONNECT_STAGGER, Login, LoginError, Server, log_in},
     notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
     socket::UserTimeout,
@@ -41,9 +41,6 @@ pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
 
 /// A table has changed, and the prepared statements no longer fit it.
 const STALE_PLAN: SqlState = SqlState::FEATURE_NOT_SUPPORTED;
-
-/// How long a host may be silent before the next one is tried as well.
-const CONNECT_STAGGER: Duration = Duration::from_secs(1);
 
 /// How long a read-only server is kept. Its name may lead to the primary by then, and reconnecting
 /// sooner would make every retry open a connection.
@@ -288,19 +285,14 @@ impl Channel for Session {
 /// Connects to the first host that accepts.
 async fn connect(address: &Address) -> Result<Login, StoreError> {
     let tls = address.tls.connector();
-    // With several hosts, it ends before the caller's timeout, which could not name the silent ones.
-    let limit = (address.hosts().count() > 1).then(|| timeouts::before_sending(None));
-    let deadline = limit.map(|limit| Instant::now() + limit);
+    // It ends before the caller's timeout, which could not name the silent hosts.
+    let deadline = Instant::now() + connecting::just_within(address.total_timeout());
     let mut attempts = Vec::new();
     for (place, host) in address.hosts() {
         let connecting = log_in(host, &tls);
         attempts.push(async move {
-            let connected = match deadline {
-                Some(deadline) => {
-                    timeout_at(deadline, connecting).await.map_err(|_| (host, None))?
-                }
-                None => connecting.await,
-            };
+            let deadline = deadline.min(Instant::now() + address.connect_timeout);
+            let connected = timeout_at(deadline, connecting).await.map_err(|_| (host, None))?;
             connected.inspect(|_| address.answered(place)).map_err(|error| (host, Some(error)))
         });
     }
@@ -309,12 +301,17 @@ async fn connect(address: &Address) -> Result<Login, StoreError> {
         Err(errors) => errors,
     };
     if errors.iter().any(|(_, error)| matches!(error, Some(LoginError::WrongKind { .. }))) {
-        let pause = sleep(MIN_RECONNECT_INTERVAL);
-        let _ = timeout_at(deadline.unwrap_or_else(|| pause.deadline()), pause).await;
+        let _ = timeout_at(deadline, sleep(MIN_RECONNECT_INTERVAL)).await;
     }
     let errors = errors.iter().map(|(host, error)| {
         let host = address.shown_as(host);
-        let silent = || StoreError::not_sent(format!("{host}: no answer to the login"));
+        let silent = || {
+            StoreError::not_sent(format!(
+                "{host}: no answer within {:?}; check the host, the port and any firewall, or \
+                 raise connect_timeout",
+                address.connect_timeout
+            ))
+        };
         error.as_ref().map_or_else(silent, |error| error.explain(&host))
     });
     Err(of_all_hosts(&errors.collect::<Vec<_>>()))

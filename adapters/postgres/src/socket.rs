@@ -15,10 +15,10 @@ use std::{
 };
 
 use socket2::{SockRef, TcpKeepalive};
+use tenure_support::tcp;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpStream, lookup_host},
-    time::timeout,
+    net::TcpStream,
 };
 use tokio_postgres::config::{Config, Host, LoadBalanceHosts};
 
@@ -36,7 +36,7 @@ impl Peer {
         match (config.get_hosts(), config.get_hostaddrs()) {
             ([_], [ip]) => Ok(vec![Self::Tcp((*ip, port).into())]),
             ([Host::Tcp(name)], []) => {
-                let mut addresses: Vec<_> = lookup_host((name.as_str(), port)).await?.collect();
+                let mut addresses = tcp::resolve(name, port).await?;
                 if config.get_load_balance_hosts() == LoadBalanceHosts::Random {
                     let random = RandomState::new();
                     addresses.sort_by_key(|address| random.hash_one(address));
@@ -55,21 +55,14 @@ impl Peer {
         }
     }
 
-    /// Connects, with the timeouts and keepalive settings of `config`.
+    /// Connects, with the keepalive settings of `config`.
     pub(crate) async fn connect(&self, config: &Config) -> io::Result<Socket> {
-        let connecting = async {
-            let stream: Box<dyn Stream> = match self {
-                Self::Tcp(address) => {
-                    Box::new(configured(TcpStream::connect(address).await?, config)?)
-                }
-                #[cfg(unix)]
-                Self::Unix(path) => Box::new(tokio::net::UnixStream::connect(path).await?),
-            };
-            Ok(Socket { stream, process: process::id(), user_timeout: UserTimeout::default() })
+        let stream: Box<dyn Stream> = match self {
+            Self::Tcp(address) => Box::new(configured(TcpStream::connect(address).await?, config)?),
+            #[cfg(unix)]
+            Self::Unix(path) => Box::new(tokio::net::UnixStream::connect(path).await?),
         };
-        let limit = config.get_connect_timeout().copied().unwrap_or(Duration::MAX);
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connection timed out");
-        timeout(limit, connecting).await.map_err(timed_out)?
+        Ok(Socket { stream, process: process::id(), user_timeout: UserTimeout::default() })
     }
 }
 

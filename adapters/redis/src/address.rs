@@ -1,4 +1,4 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use rustls::ClientConfig;
 use tenure_store::{Rotating, Secret};
@@ -12,6 +12,7 @@ pub(crate) struct Address {
     /// Tried if the server rejects `login`.
     pub(crate) second_login: Option<Login>,
     pub(crate) database: i64,
+    pub(crate) connect_timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

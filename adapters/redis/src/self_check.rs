@@ -16,9 +16,6 @@ use crate::{
     settings::Report,
 };
 
-/// The timeout for the other nodes of a cluster, so that one that is down does not prevent connecting.
-const NODE_TIMEOUT: Duration = Duration::from_secs(2);
-
 pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
     let concern = connection.report.settings.concerns().find(|concern| concern.is_unsafe());
     let refuse = if concern == Some(Concern::Replica) {
@@ -42,7 +39,7 @@ pub(crate) async fn check(
     server: &Server,
     limit: Duration,
 ) -> Result<(Arc<Connection>, Guarantees), ConnectError> {
-    let connection = server.get(Some(limit)).await.map_err(connect_error)?;
+    let connection = server.get_within(limit).await.map_err(connect_error)?;
     let guarantees = guarantees_of(&connection)?;
     Ok((connection, guarantees))
 }
@@ -50,6 +47,7 @@ pub(crate) async fn check(
 /// Lowers `all` to the guarantees of the weakest of `nodes`. Replicas count, since they may take over.
 pub(crate) async fn check_cluster(
     nodes: &[Arc<Server>],
+    limit: Duration,
     all: &mut Guarantees,
 ) -> Result<(), ConnectError> {
     if nodes.is_empty() {
@@ -58,7 +56,7 @@ pub(crate) async fn check_cluster(
                     +cluster|slots if tokens must never go back";
         all.findings.push(Finding::new(text));
     }
-    let checks = join_all(nodes.iter().map(|node| check(node, NODE_TIMEOUT))).await;
+    let checks = join_all(nodes.iter().map(|node| check(node, limit))).await;
     for (node, checked) in nodes.iter().zip(checks) {
         lower(all, node.address(), checked.map(|(_, guarantees)| guarantees))?;
     }

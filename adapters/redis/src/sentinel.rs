@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use redis::{Pipeline, Value};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{Connector, Reconnecting};
+use tenure_support::{Connector, Reconnecting, connecting::just_within};
 use tokio::{sync::Notify, time::timeout};
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
     settings::{pairs, text},
 };
 
-/// The timeout for one Sentinel, which leaves time to connect to the primary.
+/// The timeout for one Sentinel's reply, which leaves time to connect to the primary.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the other Sentinels may take after the first has answered.
 const GRACE: Duration = Duration::from_millis(200);
@@ -100,7 +100,9 @@ impl Sentinels {
         let mut queries = Pipeline::new();
         queries.cmd("SENTINEL").arg("MASTER").arg(name);
         queries.cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name);
-        let session = sentinel.get_within(TIMEOUT).await?;
+        // Before the timeout for the primary, which is itself just within that of the store.
+        let session =
+            sentinel.get_within(just_within(just_within(address.connect_timeout))).await?;
         let replies = timeout(TIMEOUT, session.send_all(&queries, Some(TIMEOUT))).await;
         let replies = replies.unwrap_or_else(|_| Err(timed_out(address, TIMEOUT)));
         let replies = replies.map_err(before_request)?;
@@ -150,6 +152,10 @@ impl Connector for Sentinel {
         // Polling covers a user who may not subscribe.
         let _ = session.subscribe(b"+switch-master").await;
         Ok(session)
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.address.connect_timeout
     }
 
     fn is_healthy(session: &Session) -> bool {

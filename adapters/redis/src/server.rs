@@ -124,6 +124,10 @@ impl Connector for ServerConnector {
         Ok(connection)
     }
 
+    fn connect_timeout(&self) -> Duration {
+        self.address.connect_timeout
+    }
+
     fn is_healthy(connection: &Connection) -> bool {
         connection.session.is_healthy()
     }

@@ -6,8 +6,8 @@ use tenure_store::{
     Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
     Leaders, LockName, Permits, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
 };
-use tenure_support::{race_connect, timeouts};
-use tokio::time::timeout;
+use tenure_support::{connecting, race_connect};
+use tokio::time::Instant;
 
 use crate::{
     address::Endpoint,
@@ -38,6 +38,9 @@ const SCRIPTS: &[Script] = &[
 
 /// The delay before the next of several cluster nodes in a URL is tried as well.
 const CONNECT_STAGGER: Duration = Duration::from_millis(250);
+
+/// The least time that the other nodes of a cluster have for their self-check.
+const NODE_TIMEOUT: Duration = Duration::from_millis(1_800);
 
 /// A store on one Redis or Valkey server, on the primary that Sentinels name, or on a cluster. Clones
 /// share their connections.
@@ -71,20 +74,18 @@ impl RedisStore {
     ///
     /// - [`ConnectError::Invalid`] if the URL is malformed, or has an unsupported option that
     ///   concerns encryption or which lock is taken.
-    /// - [`ConnectError::Unreachable`] if the server refuses the login or does not answer in 5 s.
+    /// - [`ConnectError::Unreachable`] if the server refuses the login or does not answer in time.
     /// - [`ConnectError::Unsafe`] if it or another node of its cluster may evict the token
     ///   counter, or if a `redis://` URL names a Sentinel, or a replica outside a cluster.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let url = Url::parse(url)?;
         let shown = url.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let limit = timeouts::DEFAULT;
-        timeout(limit, Self::connect_to(url)).await.unwrap_or_else(|_| {
-            let error = StoreError::not_sent(format!("{shown}: no reply within {limit:?}"));
-            Err(ConnectError::Unreachable(error))
-        })
+        let limit = url.servers.first().map_or(connecting::TIMEOUT, |it| it.connect_timeout);
+        connecting::within(&shown, limit, Self::connect_to(url, limit)).await
     }
 
-    async fn connect_to(url: Url) -> Result<Self, ConnectError> {
+    async fn connect_to(url: Url, limit: Duration) -> Result<Self, ConnectError> {
+        let started = Instant::now();
         let Url { servers, sentinels, keys, fair, findings } = url;
         let queue_id = fair.then(queue::new_id).transpose()?;
         let wakeups = Arc::new(Wakeups::new(keys.clone(), queue_id));
@@ -95,7 +96,10 @@ impl RedisStore {
                 connector = connector.through(Sentinels::new(name, sentinels.clone()));
             }
             let server = Arc::new(Server::new(connector));
-            async move { server.get(None).await.map(|connection| (server, connection)) }
+            async move {
+                let connected = server.get_within(connecting::just_within(limit)).await;
+                connected.map(|connection| (server, connection))
+            }
         });
         let connected = race_connect(attempts.collect::<Vec<_>>(), CONNECT_STAGGER).await;
         let (server, connection) = connected.map_err(|errors| connect_error(combine(&errors)))?;
@@ -114,7 +118,8 @@ impl RedisStore {
         let mut place = server.address().scope();
         if layout == Layout::Cluster {
             let known = nodes.join_cluster(&connection).await.map_err(ConnectError::Unreachable)?;
-            self_check::check_cluster(&known, &mut guarantees).await?;
+            let limit = connecting::time_for_others(started, NODE_TIMEOUT, limit);
+            self_check::check_cluster(&known, limit, &mut guarantees).await?;
             place = format!("the cluster of {}", server.address());
         }
         if !sentinels.is_empty() {

@@ -2,14 +2,16 @@
 
 use std::{future::pending, io, pin::pin, sync::Arc, time::Duration};
 
-use futures_util::future::{select, select_ok};
-use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
+use futures_util::future::select;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::tls::{self, Settings, Verify};
+use tenure_support::{
+    tcp,
+    tls::{self, Settings, Verify},
+};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
-    net::{TcpStream, lookup_host},
+    net::TcpStream,
     time::{sleep, timeout},
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
@@ -45,7 +47,7 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
         Endpoint::Unix(_) => return Err(unreachable(io::ErrorKind::Unsupported.into())),
         Endpoint::Primary(_) => return Err(unreachable(io::ErrorKind::NotFound.into())),
     };
-    let stream = tcp(host, port).await.map_err(unreachable)?;
+    let stream = tcp::connect(host, port).await.map_err(unreachable)?;
     let Some(config) = &address.tls else { return Ok(Stream::Tcp(stream)) };
 
     let tls_error = |text| StoreError::not_sent(text).with_kind(ErrorKind::Tls);
@@ -80,7 +82,7 @@ pub(crate) async fn expects_tls(address: &Address) -> bool {
     let Ok(config) = Settings::default().with_verify(Verify::Nothing).client_config() else {
         return false;
     };
-    let probe = async { handshake(Arc::new(config), host, tcp(host, *port).await?).await };
+    let probe = async { handshake(Arc::new(config), host, tcp::connect(host, *port).await?).await };
     match timeout(PROBE_DELAY, probe).await {
         Ok(Ok(_)) => true,
         Ok(Err(error)) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
@@ -89,7 +91,7 @@ pub(crate) async fn expects_tls(address: &Address) -> bool {
 }
 
 async fn answers_in_plain_text(host: &str, port: u16) -> io::Result<bool> {
-    let mut stream = tcp(host, port).await?;
+    let mut stream = tcp::connect(host, port).await?;
     stream.write_all(b"*1\r\n$4\r\nPING\r\n").await?;
     Ok(matches!(stream.read_u8().await?, b'+' | b'-'))
 }
@@ -101,22 +103,4 @@ async fn handshake(
 ) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     TlsConnector::from(config).connect(name, stream).await
-}
-
-/// Connects to all addresses of the host at once, since one may be silent.
-async fn tcp(host: &str, port: u16) -> io::Result<TcpStream> {
-    let addresses = lookup_host((host, port)).await?;
-    let attempts: Vec<_> = addresses.map(|address| Box::pin(TcpStream::connect(address))).collect();
-    if attempts.is_empty() {
-        return Err(io::Error::new(io::ErrorKind::NotFound, "the host has no address"));
-    }
-    let (stream, _) = select_ok(attempts).await?;
-    stream.set_nodelay(true)?;
-    // Detects a dead peer on a connection that only waits for wake-ups.
-    let (idle, interval) = (Duration::from_secs(15), Duration::from_secs(5));
-    let socket = SockRef::from(&stream);
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(idle).with_interval(interval))?;
-    #[cfg(any(target_os = "android", target_os = "linux"))]
-    socket.set_tcp_user_timeout(Some(Duration::from_secs(30)))?;
-    Ok(stream)
 }

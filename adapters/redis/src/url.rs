@@ -5,6 +5,7 @@ use std::fmt;
 use tenure_store::{
     ConnectError, Finding, Rotating, Secret, StoreAddress, StoreUrl, UrlError, UrlOptions,
 };
+use tenure_support::connecting;
 
 use crate::{
     address::{Address, Endpoint, Login},
@@ -85,18 +86,26 @@ impl Url {
             form == Form::Sentinel && url_options::flag(options, "sentinel_tls")?.unwrap_or(tls);
         let config = url_options::tls_config(options, tls || sentinel_tls, &mut findings)?;
 
+        let connect_timeout = connecting::take_timeout(options).unwrap_or(connecting::TIMEOUT);
         let mut sentinels = Vec::new();
         if form == Form::Sentinel {
             let (login, second_login) = url_options::sentinel_logins(options, &login)?;
             sentinels.extend(hosts(&url, form, 26379)?.into_iter().map(|endpoint| {
                 let (login, second_login) = (login.clone(), second_login.clone());
                 let tls = config.clone().filter(|_| sentinel_tls);
-                Address { endpoint, tls, login, second_login, database: 0 }
+                Address { endpoint, tls, login, second_login, database: 0, connect_timeout }
             }));
         }
         let server = |endpoint| {
             let (login, second_login) = (login.clone(), second_login.clone());
-            Address { endpoint, tls: config.clone().filter(|_| tls), login, second_login, database }
+            Address {
+                endpoint,
+                tls: config.clone().filter(|_| tls),
+                login,
+                second_login,
+                database,
+                connect_timeout,
+            }
         };
         let servers = endpoints.into_iter().map(server).collect();
 

@@ -9,9 +9,9 @@ use tenure_support::tls::{self, Settings, Verify};
 
 use crate::{address::Login, key_options::KeyOptions};
 
-pub(crate) const SUPPORTED: &str = "prefix, tokens=clock, queue=fair, password_file; cacert, cert \
-    and key with TLS; sentinel_username, sentinel_password and sentinel_tls with Sentinel; db, \
-    user and pass with unix://";
+pub(crate) const SUPPORTED: &str = "prefix, tokens=clock, queue=fair, connect_timeout, \
+    password_file; cacert, cert and key with TLS; sentinel_username, sentinel_password and \
+    sentinel_tls with Sentinel; db, user and pass with unix://";
 
 /// Options of redis-py, go-redis, ioredis, Lettuce, Jedis and StackExchange.Redis that tune the
 /// client and cannot affect a lock.

@@ -1,17 +1,17 @@
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use http::Uri;
 use reqsign_aws_v4::{Credential, SharedConfig};
 use reqsign_core::Context;
 use rustls::ClientConfig;
 use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFiles};
-use tenure_support::tls;
+use tenure_support::{connecting, tls};
 
 use crate::services;
 
 const EXPECTED: &str = "s3://[KEY_ID:SECRET@]BUCKET/PREFIX?region=REGION&endpoint=https://HOST";
-const OPTIONS: &str =
-    "endpoint, region, profile, path_style, session_token, password_file, cacert, cert, key";
+const OPTIONS: &str = "endpoint, region, profile, path_style, session_token, password_file, \
+    cacert, cert, key, connect_timeout";
 
 /// Where the objects are, and who asks for them.
 pub(crate) struct Address {
@@ -22,6 +22,7 @@ pub(crate) struct Address {
     /// With the port, and with the bucket unless that is in the path.
     pub(crate) host: String,
     pub(crate) path_style: bool,
+    pub(crate) connect_timeout: Duration,
     pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
     pub(crate) profile: Option<String>,
     /// `None` selects the AWS credential chain.
@@ -43,6 +44,7 @@ impl Address {
         let [mut endpoint, mut region, profile, path_style, session_token] =
             ["endpoint", "region", "profile", "path_style", "session_token"]
                 .map(|name| url.options().take(name));
+        let connect_timeout = connecting::take_timeout(url.options())?;
         url.options().refuse_rest(OPTIONS)?;
         let credentials = match (url.user(), url.password(), session_token) {
             (Some(id), Some(secret), session_token) if !secret.expose().is_empty() => {
@@ -103,6 +105,7 @@ impl Address {
             region,
             host,
             path_style,
+            connect_timeout,
             tls,
             profile,
             credentials,

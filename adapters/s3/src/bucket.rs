@@ -60,7 +60,8 @@ impl Bucket {
     pub(crate) async fn new(url: &str) -> Result<Self, ConnectError> {
         let context = context();
         let address = Address::resolve(url, &context).await?;
-        let mut client = HttpClient::new(&address.host, None)?;
+        let mut client =
+            HttpClient::new(&address.host, None)?.with_connect_timeout(address.connect_timeout);
         if let Some(tls) = &address.tls {
             client = client.with_tls_config(Arc::unwrap_or_clone(tls.current()), None);
         }

@@ -12,7 +12,7 @@ use reqsign_core::{
     crypto::CryptoProvider,
 };
 use ring::{digest, hmac};
-use tenure_support::{http::HttpClient, tls};
+use tenure_support::{connecting, http::HttpClient, tls};
 use tokio::task::spawn_blocking;
 
 pub(crate) fn context() -> Context {
@@ -39,7 +39,11 @@ impl HttpSend for Host {
         let uri = request.uri().clone();
         let tls = (uri.scheme() != Some(&Scheme::HTTP)).then(tls::Settings::default);
         let host = uri.authority().map_or("", |host| host.as_str());
-        let client = HttpClient::new(host, tls.as_ref()).map_err(failed)?;
+        let mut client = HttpClient::new(host, tls.as_ref()).map_err(failed)?;
+        // A service without TLS is on this host or link, or absent.
+        if tls.is_some() {
+            client = client.with_connect_timeout(connecting::TIMEOUT);
+        }
         *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
         let answer = client.background_with_timeout(client.send(request)).await.map_err(failed)?;
         let headers = answer.headers.lines().filter_map(|line| line.split_once(": "));

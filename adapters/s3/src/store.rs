@@ -26,7 +26,7 @@ impl S3Store {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] if the URL is malformed; [`ConnectError::Unreachable`] if there are
-    /// no credentials, or the server does not respond within 10 s, denies access or has no such
+    /// no credentials, or the server does not respond in time, denies access or has no such
     /// bucket (see [`init`]); [`ConnectError::Unsafe`] if it ignores conditions, or refuses true ones.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let bucket = Bucket::new(url).await?;

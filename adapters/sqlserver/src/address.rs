@@ -1,4 +1,4 @@
-use std::{env, fmt, path};
+use std::{env, fmt, path, time::Duration};
 
 use mssql_tds::{
     connection::client_context::ClientContext,
@@ -8,7 +8,7 @@ use tenure_store::{
     ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TicketScope, TlsFiles, UrlError,
     UrlOptions,
 };
-use tenure_support::timeouts;
+use tenure_support::connecting;
 
 /// Where SQL Server listens, unless it is told otherwise.
 const PORT: u16 = 1433;
@@ -23,6 +23,7 @@ pub(crate) struct Address {
     password_file: Option<Rotating<Secret>>,
     database: String,
     encryption: EncryptionOptions,
+    pub(crate) connect_timeout: Duration,
 }
 
 impl Address {
@@ -35,6 +36,8 @@ impl Address {
         if !["sqlserver", "sqlserver+applock"].contains(&url.scheme()) {
             return Err(invalid(UrlError::Scheme));
         }
+        let connect_timeout =
+            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
         let encryption = encryption(url.options())?;
         let [host] = url.hosts() else { return Err(invalid("it must name exactly one host")) };
         let (host, port) = (host.name().to_owned(), host.port().unwrap_or(PORT));
@@ -51,7 +54,16 @@ impl Address {
         let password = password.unwrap_or_default();
         let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
         let database = database.ok_or_else(|| invalid("the database is missing"))?.to_owned();
-        Ok(Self { host, port, user, password, password_file, database, encryption })
+        Ok(Self {
+            host,
+            port,
+            user,
+            password,
+            password_file,
+            database,
+            encryption,
+            connect_timeout,
+        })
     }
 
     /// Returns this address with the password that its file has now.
@@ -93,7 +105,11 @@ impl Address {
         context.application_name = concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned();
         // A session that was made anew behind our back has none of our locks.
         context.connect_retry_count = 0;
-        context.connect_timeout = u32::try_from(timeouts::DEFAULT.as_secs()).unwrap_or(u32::MAX);
+        // Rounded up, because the caller applies the exact timeout.
+        context.connect_timeout =
+            u32::try_from(self.connect_timeout.as_secs() + 1).unwrap_or(u32::MAX);
+        // Races the addresses of the name.
+        context.multi_subnet_failover = Some(true);
         // We then hear of a server that is gone.
         context.keep_alive_in_ms = 15_000;
         context
@@ -120,7 +136,8 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
     // The client library has no client certificates, so all three names are the same.
     let files = TlsFiles::take(options, ["servercertificate"; 3]);
     options.refuse_rest(
-        "encrypt, trustServerCertificate, hostNameInCertificate, serverCertificate and password_file",
+        "encrypt, trustServerCertificate, hostNameInCertificate, serverCertificate, \
+         connect_timeout and password_file",
     )?;
     files.ca()?;
     let [certificate, ..] = files.paths();

@@ -4,11 +4,8 @@ use tenure_core::{Failure, Nonce, Reply, RequestKind};
 use tenure_dialects::sqlserver::applock::{self, Sight};
 use tenure_store::{ConnectError, Inspection, LockName, StoreError, Tenancy};
 use tenure_support::{
-    delegate_sql_store,
-    sql::{
-        LockSession, Session, SessionLockBackend, SessionLockStore, connect_in_time, run,
-        unknown_state,
-    },
+    connecting, delegate_sql_store,
+    sql::{LockSession, Session, SessionLockBackend, SessionLockStore, run, unknown_state},
 };
 use tokio::time::Instant;
 
@@ -35,7 +32,7 @@ impl SqlServerAppLockStore {
     /// Those of [`SqlServerStore::connect`](crate::SqlServerStore::connect).
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        connect_in_time(&address, async {
+        connecting::within(&address, address.connect_timeout, async {
             let (database, guarantees) = Database::connect(&address, Tenancy::Session).await?;
             let locks = database.open().await?;
             Ok(Self(SessionLockStore::new(database, locks, guarantees, address.scope())))
@@ -49,6 +46,10 @@ impl SessionLockBackend for Database {
 
     /// Seeing who holds an application lock needs `VIEW SERVER STATE`.
     const ELECTIONS: bool = false;
+
+    fn connect_timeout(&self) -> Duration {
+        self.pool.connector().connect_timeout
+    }
 
     async fn open(&self) -> Result<AppLocks, ConnectError> {
         let mut connection = Connection::open(self.pool.connector()).await?;

@@ -1,6 +1,6 @@
 //! The connections and statements that both stores share.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use tenure_core::{Leader, ReadToken, Token};
 use tenure_dialects::{
@@ -12,7 +12,10 @@ use tenure_dialects::{
     },
 };
 use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
-use tenure_support::sql::{PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables};
+use tenure_support::{
+    connecting,
+    sql::{PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables},
+};
 
 use crate::{address::Address, client::Connection, self_check::self_check};
 
@@ -28,7 +31,7 @@ impl Database {
         address: &Address,
         tenancy: Tenancy,
     ) -> Result<(Self, Guarantees), ConnectError> {
-        let mut connection = Connection::open(address).await?;
+        let mut connection = connecting::hedged(|| Connection::open(address)).await?;
         let guarantees = self_check(&mut connection, tenancy).await?;
         let pool = SessionPool::new(address.clone(), Some(Session::start(connection)));
         Ok((Self { pool, tenancy }, guarantees))
@@ -49,6 +52,10 @@ fn owned(key: Key, name: &[u8]) -> (Key, Vec<u8>) {
 }
 
 impl SessionConnector for Address {
+    fn connect_timeout(&self) -> Duration {
+        self.connect_timeout
+    }
+
     async fn open(&self) -> Result<Session, ConnectError> {
         Connection::open(self).await.map(Session::start)
     }

@@ -1,6 +1,6 @@
 use tenure_dialects::sqlserver::{SCHEMA, SCHEMA_END};
 use tenure_store::ConnectError;
-use tenure_support::sql::connect_in_time;
+use tenure_support::connecting;
 
 use crate::{address::Address, client::Connection};
 
@@ -18,10 +18,10 @@ pub fn schema_sql() -> String {
 /// # Errors
 ///
 /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server does
-/// not answer within 5 s or refuses, for example because the user may not create tables.
+/// not answer in time or refuses, for example because the user may not create tables.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
-    connect_in_time(&address, async {
+    connecting::within(&address, address.connect_timeout, async {
         let mut connection = Connection::open(&address).await?;
         for batch in batches() {
             connection.run_batch(batch).await?;

@@ -8,8 +8,8 @@ use tenure_dialects::{
 };
 use tenure_store::{Call, ConnectError, LockName, Profile, StoreError, Tenancy};
 use tenure_support::{
-    delegate_sql_store,
-    sql::{LeaseBackend, LeaseStore, connect_in_time},
+    connecting, delegate_sql_store,
+    sql::{LeaseBackend, LeaseStore},
 };
 
 use crate::{address::Address, database::Database};
@@ -31,12 +31,13 @@ impl SqlServerStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if the server
-    /// does not answer within 5 s, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
+    /// does not answer in time, rejects the login, or lacks the tables. [`ConnectError::Unsafe`]
     /// if the database is read-only or `tempdb`, or the server is older than 2016.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
         let connecting = Database::connect(&address, Tenancy::Term);
-        let (database, guarantees) = connect_in_time(&address, connecting).await?;
+        let (database, guarantees) =
+            connecting::within(&address, address.connect_timeout, connecting).await?;
         Ok(Self(LeaseStore::with_tickets(
             database,
             guarantees,

@@ -1,25 +1,26 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_store::StoreError;
-use tokio::{runtime::Handle, sync::Mutex};
+use tokio::{runtime::Handle, sync::Mutex, task::AbortHandle};
 
-use crate::timeouts;
+use crate::{mutex::locked, timeouts};
 
 /// Opens connections one at a time, for a pool or for a single shared connection.
 ///
 /// A connection is opened in a task of its own, so it is ready for the next request even if the
-/// request that needed it has timed out.
+/// request that needed it has timed out. Dropping the gate ends that task.
 #[derive(Debug, Default)]
 pub struct ConnectGate {
     turn: Arc<Mutex<()>>,
     runtime: Option<Handle>,
+    latest: std::sync::Mutex<Option<AbortHandle>>,
 }
 
 impl ConnectGate {
     /// Creates a gate that opens connections on `runtime`. The default is the caller's runtime.
     #[must_use]
     pub fn on(runtime: Handle) -> Self {
-        Self { turn: Arc::default(), runtime: Some(runtime) }
+        Self { turn: Arc::default(), runtime: Some(runtime), latest: None.into() }
     }
 
     /// Returns the connection that `existing` finds, or waits up to `limit` for a new one.
@@ -54,6 +55,7 @@ impl ConnectGate {
                 let _turn = turn;
                 opening.await
             });
+            *locked(&self.latest) = Some(task.abort_handle());
             task.await.unwrap_or_else(|_| {
                 Err(StoreError::not_sent(format!("{server}: the async runtime has shut down")))
             })
@@ -66,5 +68,11 @@ impl ConnectGate {
     #[must_use]
     pub fn is_opening(&self) -> bool {
         self.turn.try_lock().is_err()
+    }
+}
+
+impl Drop for ConnectGate {
+    fn drop(&mut self) {
+        locked(&self.latest).iter().for_each(AbortHandle::abort);
     }
 }

@@ -3,6 +3,8 @@
 pub mod admission;
 mod attempts;
 mod connect_gate;
+#[doc(hidden)]
+pub mod connecting;
 #[cfg(feature = "events")]
 pub mod events;
 mod fork;
@@ -19,6 +21,9 @@ mod server_text;
 mod signals;
 #[cfg(feature = "sql")]
 pub mod sql;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod tcp;
 pub mod timeouts;
 #[cfg(feature = "tls")]
 pub mod tls;

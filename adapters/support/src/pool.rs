@@ -6,7 +6,12 @@ use std::{
 
 use tenure_store::StoreError;
 
-use crate::{connect_gate::ConnectGate, mutex::locked, reconnect::Connector, timeouts};
+use crate::{
+    connect_gate::ConnectGate,
+    mutex::locked,
+    reconnect::{self, Connector},
+    timeouts,
+};
 
 const MAX_CONNECTIONS: usize = 4;
 
@@ -72,9 +77,7 @@ impl<C: PoolConnector> Pool<C> {
 
 impl<C: Connector> Shared<C> {
     async fn open(self: Arc<Self>) -> Result<Arc<C::Connection>, StoreError> {
-        let connecting = self.connector.connect();
-        let connection =
-            Arc::new(timeouts::connection(&self.connector, timeouts::DEFAULT, connecting).await?);
+        let connection = reconnect::open(&self.connector).await?;
         locked(&self.connections).push(Arc::clone(&connection));
         Ok(connection)
     }

@@ -6,14 +6,15 @@ use std::{
 
 use tenure_store::StoreError;
 
-use crate::{ConnectGate, locked, timeouts};
+use crate::{ConnectGate, connecting, locked, timeouts};
 
 /// Opens connections to one store. It displays as the server's address, without secrets.
 pub trait Connector: fmt::Display + Send + Sync + 'static {
     /// An open connection, which many requests share.
     type Connection: Send + Sync + 'static;
 
-    /// Opens and prepares a connection. The caller applies [`timeouts::DEFAULT`].
+    /// Opens and prepares a connection. The caller applies a timeout, and calls this again beside a
+    /// call that has had no result for some seconds.
     ///
     /// # Errors
     ///
@@ -22,6 +23,18 @@ pub trait Connector: fmt::Display + Send + Sync + 'static {
 
     /// Returns whether `connection` may be used for another request. It must not block.
     fn is_healthy(connection: &Self::Connection) -> bool;
+
+    /// Returns the address's `connect_timeout`.
+    #[doc(hidden)]
+    fn connect_timeout(&self) -> Duration {
+        connecting::TIMEOUT
+    }
+}
+
+/// Opens a connection within the connector's timeout.
+pub(crate) async fn open<C: Connector>(connector: &C) -> Result<Arc<C::Connection>, StoreError> {
+    let connecting = connecting::hedged(|| connector.connect());
+    timeouts::connection(connector, connector.connect_timeout(), connecting).await.map(Arc::new)
 }
 
 /// One shared connection, opened when it is first needed and again after it has failed.
@@ -92,9 +105,7 @@ impl<C: Connector> Reconnecting<C> {
 
 impl<C: Connector> Shared<C> {
     async fn open(self: Arc<Self>) -> Result<Arc<C::Connection>, StoreError> {
-        let connecting = self.connector.connect();
-        let connection =
-            Arc::new(timeouts::connection(&self.connector, timeouts::DEFAULT, connecting).await?);
+        let connection = open(&self.connector).await?;
         // The failed connection is dropped after the mutex is unlocked.
         let _failed = locked(&self.connection).replace(Arc::clone(&connection));
         Ok(connection)

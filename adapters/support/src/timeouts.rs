@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use tenure_store::StoreError;
 use tokio::time::timeout;
 
-/// The timeout for opening a connection, and for a request that has none of its own.
+/// The timeout for a request that has none of its own.
 pub const DEFAULT: Duration = Duration::from_secs(5);
 
 /// Returns how long a request with `time_left` may wait before it is sent: 90% of that time, so that

@@ -16,7 +16,7 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
 };
 use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError, TlsFiles};
-use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
+use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
 
 /// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
@@ -237,7 +237,7 @@ pub async fn diagnose(
     let connector = TlsConnector::from(Arc::new(settings.client_config().ok()?));
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let handshake = async {
-        let mut stream = connector.connect(name, TcpStream::connect((host, port)).await?).await?;
+        let mut stream = connector.connect(name, crate::tcp::connect(host, port).await?).await?;
         // With TLS 1.3 a client certificate is rejected only after the handshake.
         stream.read_u8().await
     };

@@ -1,8 +1,8 @@
-use std::{fmt, time::Duration};
+use std::{fmt, net::SocketAddr, time::Duration};
 
 use tenure_dialects::zookeeper::Layout;
 use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
-use tenure_support::tls;
+use tenure_support::{connecting, tls};
 use zookeeper_client::{Acls, Client, Connector, Error, SaslOptions};
 
 use crate::certificates::Certificates;
@@ -24,6 +24,9 @@ pub(crate) struct Address {
     pub(crate) acls: Acls<'static>,
     /// The servers' `tickTime`, if the address says it.
     pub(crate) tick: Option<Duration>,
+    pub(crate) connect_timeout: Duration,
+    /// The client library's limit for a connection and for any later silence.
+    silence: Duration,
 }
 
 #[derive(Clone)]
@@ -74,19 +77,44 @@ impl Address {
         });
         let tick = tick.transpose()?;
         let files = TlsFiles::take(url.options(), ["ca", "cert", "key"]);
+        let connect_timeout =
+            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
         url.options()
-            .refuse_rest("layout, auth, acl, tickTime, ca, cert, key, password_file")
+            .refuse_rest(
+                "layout, auth, acl, tickTime, ca, cert, key, password_file, connect_timeout",
+            )
             .map_err(invalid)?;
         if !tls {
             files.refuse_without_tls("write zookeepers:// instead of zookeeper://")?;
         }
         let tls = tls.then(|| Certificates::load(&files)).transpose()?;
-        Ok(Self { servers: servers.join(","), chroot, login, tls, layout, acls, tick })
+        Ok(Self {
+            servers: servers.join(","),
+            chroot,
+            login,
+            tls,
+            layout,
+            acls,
+            tick,
+            connect_timeout,
+            silence: SILENCE,
+        })
     }
 
     /// Returns one address for each server.
     pub(crate) fn each_server(&self) -> impl Iterator<Item = Self> {
         self.servers.split(',').map(|server| Self { servers: server.to_owned(), ..self.clone() })
+    }
+
+    /// Returns this address with more ways to reach its servers.
+    pub(crate) fn with_ips(&self, ips: &[SocketAddr]) -> Self {
+        let ips: String = ips.iter().map(|ip| format!("{ip},")).collect();
+        Self { servers: ips + &self.servers, ..self.clone() }
+    }
+
+    /// Returns this address with the client library's own limit, 2/5 of the session's timeout.
+    pub(crate) fn for_slow_link(&self) -> Self {
+        Self { silence: Duration::ZERO, ..self.clone() }
     }
 
     pub(crate) fn scope(&self) -> String {
@@ -111,7 +139,7 @@ impl Address {
     }
 
     async fn connect(&self, connector: Connector) -> Result<Client, Error> {
-        let mut connector = connector.with_connection_timeout(SILENCE);
+        let mut connector = connector.with_connection_timeout(self.silence);
         connector = match &self.login {
             Some(Login { user, password, sasl: true }) => connector.with_sasl(
                 SaslOptions::digest_md5(user.clone(), password.current().expose().to_owned()),

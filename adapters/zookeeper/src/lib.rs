@@ -12,6 +12,7 @@ mod leaders;
 mod listing;
 mod nested;
 mod open;
+mod reach;
 mod read_fence;
 mod resume;
 mod self_check;

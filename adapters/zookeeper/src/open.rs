@@ -8,15 +8,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tenure_core::Instant;
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::tls;
+use tenure_support::{tcp, timeouts, tls};
 use tokio::{
-    net::TcpStream,
     select,
     time::{sleep, timeout},
 };
-use zookeeper_client::{Client, Error};
+use zookeeper_client::Client;
 
-use crate::{address::Address, connection::now, failure::not_connected};
+use crate::{address::Address, connection::now, failure::not_connected, reach::reach};
 
 /// How long an attempt may take before it is diagnosed, and how long each probe may take.
 const PROBE_TIME: Duration = Duration::from_secs(1);
@@ -27,35 +26,34 @@ pub(crate) async fn open(
     ttl: Duration,
     limit: Duration,
 ) -> Result<(Client, Instant), StoreError> {
-    let opening = async {
-        loop {
-            let started = now();
-            match address.open(ttl).await {
-                Ok(client) => return Ok((client, started)),
-                // The library allows only the session's timeout, which may be less than `limit`.
-                Err(Error::Timeout) => {}
-                Err(error) => return Err(not_connected(address, &error)),
-            }
-        }
-    };
+    let started = now();
     let mut causes = Vec::new();
     let diagnosing = async {
         sleep(PROBE_TIME).await;
         causes = join_all(address.hosts().map(|(host, port)| probe(address, host, port))).await;
         // A server that is down may start in time, but a certificate will not change.
-        if !causes.iter().all(|cause| cause.kind() == ErrorKind::Tls) {
+        if causes.iter().all(|cause| cause.kind() == ErrorKind::Tls) {
+            return;
+        }
+        // The rest of the timeout is for slow servers, not for closed ports.
+        sleep(timeouts::DEFAULT.saturating_sub(now().saturating_since(started))).await;
+        let ports = address
+            .hosts()
+            .map(|(host, port)| async move { tcp::connect(&host, port).await.is_ok() });
+        if join_all(ports).await.contains(&true) {
             std::future::pending::<()>().await;
         }
     };
     select! {
         biased;
-        opened = opening => return opened,
+        opened = reach(address, ttl) => return opened.map_err(|error| not_connected(address, &error)),
         _ = timeout(limit, diagnosing) => {}
     }
     if let Some(index) = causes.iter().position(|cause| cause.kind() == ErrorKind::Tls) {
         return Err(causes.swap_remove(index));
     }
     let causes: String = causes.iter().map(|cause| format!("; {cause}")).collect();
+    let limit = limit.min(now().saturating_since(started));
     Err(StoreError::not_sent(format!("{address}: no session within {limit:.1?}{causes}")))
 }
 
@@ -63,7 +61,7 @@ pub(crate) async fn open(
 async fn probe(address: &Address, host: String, port: u16) -> StoreError {
     let server =
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    match timeout(PROBE_TIME, TcpStream::connect((&*host, port))).await {
+    match timeout(PROBE_TIME, tcp::connect(&host, port)).await {
         Ok(Ok(_)) => {}
         Ok(Err(error)) => return StoreError::not_sent(format!("{server}: {error}")),
         Err(_) => return StoreError::not_sent(format!("{server}: the connection timed out")),

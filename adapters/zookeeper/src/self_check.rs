@@ -78,6 +78,7 @@ fn refused(chroot: &str, error: &Error) -> ConnectError {
 pub(crate) async fn check_one_server(
     client: &Client,
     address: &Address,
+    limit: Duration,
 ) -> Result<(), ConnectError> {
     if address.hosts().count() < 2 {
         return Ok(());
@@ -89,8 +90,15 @@ pub(crate) async fn check_one_server(
     client.create(&node, b"", &options).await.map_err(unreachable)?;
     let lookups = address.each_server().map(|server| {
         let node = node.clone();
-        timeout(Duration::from_secs(1), async move {
-            let found = server.open_probe(DEFAULT_TERM).await.ok()?.check_stat(&node).await.ok()?;
+        timeout(limit, async move {
+            let found = server
+                .for_slow_link()
+                .open_probe(DEFAULT_TERM)
+                .await
+                .ok()?
+                .check_stat(&node)
+                .await
+                .ok()?;
             found.is_none().then_some(server)
         })
     });

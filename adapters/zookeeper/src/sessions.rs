@@ -7,7 +7,7 @@ use std::{
 use tenure_core::Instant;
 use tenure_dialects::zookeeper::Pulse;
 use tenure_store::StoreError;
-use tenure_support::{ConnectGate, locked, timeouts};
+use tenure_support::{ConnectGate, locked};
 use tokio::runtime::Handle;
 use zookeeper_client::Client;
 
@@ -64,7 +64,7 @@ impl Sessions {
             let sessions = Arc::clone(self);
             async move {
                 // It continues after the caller's timeout, so that the next request finds the session.
-                let limit = limit.max(timeouts::DEFAULT);
+                let limit = sessions.address.connect_timeout;
                 let (client, started) = open(&sessions.address, term, limit).await?;
                 Ok(sessions.insert(term, client, started))
             }

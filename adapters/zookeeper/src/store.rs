@@ -6,8 +6,7 @@ use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
 };
-use tenure_support::{race_connect, timeouts};
-use tokio::time::timeout;
+use tenure_support::{connecting, race_connect, timeouts};
 use zookeeper_client::{Client, Error};
 
 use crate::{
@@ -25,6 +24,9 @@ use crate::{
 
 /// How long a server may be silent before the next one is asked for its settings as well.
 const SURVEY_STAGGER: Duration = Duration::from_millis(250);
+
+/// The least time that the self-check allows each of its further connections.
+const PROBE_TIME: Duration = Duration::from_secs(1);
 
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
@@ -60,32 +62,35 @@ impl ZooKeeperStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for a malformed URL. [`ConnectError::Unreachable`] if no server
-    /// responds within 5 s or the login is refused. [`ConnectError::Unsafe`] if no lock can be
+    /// responds in time or the login is refused. [`ConnectError::Unsafe`] if no lock can be
     /// taken there, or the URL names several standalone servers.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        let opened = open(&address, DEFAULT_TERM, timeouts::DEFAULT).await;
-        let (client, started) = opened.map_err(ConnectError::Unreachable)?;
+        let (begun, limit) = (tokio::time::Instant::now(), address.connect_timeout);
         let server = address.to_string();
-        let checked = timeout(timeouts::DEFAULT, Self::check(address, client, started)).await;
-        checked.unwrap_or_else(|_| {
-            let text = format!("{server}: no reply within {:?}", timeouts::DEFAULT);
-            Err(ConnectError::Unreachable(StoreError::not_sent(text)))
+        connecting::within(&server, limit, async {
+            let opened = open(&address, DEFAULT_TERM, connecting::just_within(limit)).await;
+            let (client, started) = opened.map_err(ConnectError::Unreachable)?;
+            let probe_time = || connecting::time_for_others(begun, PROBE_TIME, limit);
+            Self::check(address, client, started, probe_time).await
         })
+        .await
     }
 
     async fn check(
         address: Address,
         client: Client,
         started: Instant,
+        probe_time: impl Fn() -> Duration,
     ) -> Result<Self, ConnectError> {
         check_rights(&client, address.acls).await?;
         let voters = count_voters(&client).await?;
         if voters == Some(0) {
-            check_one_server(&client, &address).await?;
+            check_one_server(&client, &address, probe_time()).await?;
         }
         let scope = address.scope();
-        let SetUp { guarantees, tick } = assess(survey(&address).await, address.tick, voters);
+        let survey = survey(&address, probe_time()).await;
+        let SetUp { guarantees, tick } = assess(survey, address.tick, voters);
 
         let attempts = Arc::<Attempts>::default();
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
@@ -100,12 +105,14 @@ impl ZooKeeperStore {
 }
 
 /// What the first server says that can be reached.
-async fn survey(address: &Address) -> Survey {
+async fn survey(address: &Address, limit: Duration) -> Survey {
     if address.is_tls() {
         return Survey::default();
     }
     let surveys = address.hosts().map(|(host, port)| async move {
-        Some(Survey::of(&host, port).await).filter(|survey| *survey != Survey::default()).ok_or(())
+        Some(Survey::of(&host, port, limit).await)
+            .filter(|survey| *survey != Survey::default())
+            .ok_or(())
     });
     race_connect(surveys.collect::<Vec<_>>(), SURVEY_STAGGER).await.unwrap_or_default()
 }

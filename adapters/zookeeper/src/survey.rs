@@ -1,15 +1,12 @@
 use std::time::Duration;
 
 use tenure_dialects::zookeeper::survey::{self, CONF, SRVR};
+use tenure_support::tcp;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
     spawn,
     time::timeout,
 };
-
-/// How long a server may take to tell about itself. It is not needed for a lock.
-const PATIENCE: Duration = Duration::from_secs(1);
 
 /// How long a session is waited for, only to be closed.
 const LINGER: Duration = Duration::from_secs(30);
@@ -28,12 +25,12 @@ pub(crate) struct Survey {
 
 impl Survey {
     /// Asks the server at `host`, which must not speak TLS.
-    pub(crate) async fn of(host: &str, port: u16) -> Self {
+    pub(crate) async fn of(host: &str, port: u16, limit: Duration) -> Self {
         let (srvr, conf, shortest, longest) = tokio::join!(
-            text(host, port, SRVR),
-            text(host, port, CONF),
-            granted(host, port, 1),
-            granted(host, port, i32::MAX),
+            text(host, port, SRVR, limit),
+            text(host, port, CONF, limit),
+            granted(host, port, 1, limit),
+            granted(host, port, i32::MAX, limit),
         );
         Self {
             version: srvr.as_deref().and_then(survey::version),
@@ -44,22 +41,22 @@ impl Survey {
     }
 }
 
-async fn text(host: &str, port: u16, question: &[u8]) -> Option<String> {
+async fn text(host: &str, port: u16, question: &[u8], limit: Duration) -> Option<String> {
     let asked = async {
-        let mut stream = TcpStream::connect((host, port)).await.ok()?;
+        let mut stream = tcp::connect(host, port).await.ok()?;
         stream.write_all(question).await.ok()?;
         let mut answer = String::new();
         stream.take(LONGEST).read_to_string(&mut answer).await.ok()?;
         Some(answer)
     };
-    timeout(PATIENCE, asked).await.ok().flatten()
+    timeout(limit, asked).await.ok().flatten()
 }
 
 /// The timeout that a session gets which asks for `millis`; the session is closed again.
-async fn granted(host: &str, port: u16, millis: i32) -> Option<Duration> {
-    let server = (host.to_owned(), port);
+async fn granted(host: &str, port: u16, millis: i32, limit: Duration) -> Option<Duration> {
+    let host = host.to_owned();
     let asked = async move {
-        let mut stream = timeout(PATIENCE, TcpStream::connect(server)).await.ok()?.ok()?;
+        let mut stream = timeout(limit, tcp::connect(&host, port)).await.ok()?.ok()?;
         stream.write_all(&survey::open(millis)).await.ok()?;
         let mut answer = [0; 64];
         let mut length = 0;
@@ -79,7 +76,7 @@ async fn granted(host: &str, port: u16, millis: i32) -> Option<Duration> {
     };
     // It goes on when it is not waited for any more. Broken off, it would leave a session of the longest timeout.
     let asking = spawn(timeout(LINGER, asked));
-    timeout(PATIENCE, asking).await.ok()?.ok()?.ok()?
+    timeout(limit, asking).await.ok()?.ok()?.ok()?
 }
 
 #[cfg(test)]
@@ -92,7 +89,7 @@ mod tests {
     async fn a_session_that_is_granted_too_late_is_closed() {
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = server.local_addr().unwrap().port();
-        assert_eq!(granted("127.0.0.1", port, i32::MAX).await, None);
+        assert_eq!(granted("127.0.0.1", port, i32::MAX, Duration::from_secs(1)).await, None);
 
         let (mut client, _) = server.accept().await.unwrap();
         let mut answer = [1; 41];

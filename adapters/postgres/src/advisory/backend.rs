@@ -43,7 +43,7 @@ pub(super) struct Backend {
 impl Backend {
     pub(super) async fn connect(address: Address) -> Result<Self, StoreError> {
         let pool = Pool::new(address);
-        pool.any_session().await?;
+        pool.open_first().await?;
         Ok(Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) })
     }
 

@@ -14,7 +14,7 @@ use tenure_dialects::{
     sql::Key,
 };
 use tenure_store::{Notices, StoreError};
-use tenure_support::{ConnectGate, locked, sql::silence, timeouts};
+use tenure_support::{ConnectGate, connecting, locked, sql::silence, timeouts};
 use tokio::{
     runtime::Handle,
     time::{Instant, sleep, timeout},
@@ -202,6 +202,13 @@ impl Pool {
         self.state().connections.iter().any(Entry::is_idle)
     }
 
+    /// Opens the first session. The caller sets the timeout.
+    pub(crate) async fn open_first(&self) -> Result<(), StoreError> {
+        let connection = connecting::hedged(|| self.open()).await?;
+        self.state().add(connection);
+        Ok(())
+    }
+
     /// Returns a session that is not waiting, for a statement that takes no advisory lock.
     pub(crate) async fn any_session(&self) -> Result<Checkout<'_>, StoreError> {
         let connection = self.find(timeouts::before_sending(None), State::any_session).await?;
@@ -250,9 +257,9 @@ impl Pool {
             let me = Weak::clone(&self.me);
             let open = || async move {
                 if let Some(pool) = me.upgrade() {
-                    let opened =
-                        timeouts::connection(&pool.address, timeouts::DEFAULT, pool.open());
-                    let connection = opened.await?;
+                    let (limit, opening) =
+                        (pool.address.total_timeout(), connecting::hedged(|| pool.open()));
+                    let connection = timeouts::connection(&pool.address, limit, opening).await?;
                     pool.state().add(connection);
                 }
                 Ok(None)
@@ -469,7 +476,7 @@ impl PendingAttempt<'_> {
         time_left: Option<Duration>,
     ) -> Result<Option<Checkout<'_>>, StoreError> {
         let Self { pool, attempt } = *self;
-        let limit = timeouts::before_sending(time_left).min(timeouts::DEFAULT);
+        let limit = timeouts::before_sending(time_left).min(pool.address.total_timeout());
         let connection = pool.find(limit, |state| state.checkout(attempt, mode, grace)).await?;
         let checkout = connection.map(|connection| Checkout { pool, connection });
         if let Some(Checkout { connection, .. }) = &checkout

@@ -6,7 +6,8 @@ use tenure_store::{
     HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store, Tenancy,
 };
 use tenure_support::{
-    sql::{ReaderStore, SharedView, TableService, admin, connect_in_time},
+    connecting,
+    sql::{ReaderStore, SharedView, TableService, admin},
     timeouts,
 };
 
@@ -48,11 +49,13 @@ impl PostgresAdvisoryStore {
     /// schema of the database has a token counter.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        connect_in_time(&address, Self::connect_to(address.clone())).await
+        connecting::within(&address, address.total_timeout(), Self::connect_to(address.clone()))
+            .await
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let Checked { guarantees, scope, .. } = self_check(&address, Tenancy::Session).await?;
+        let Checked { guarantees, scope, .. } =
+            connecting::hedged(|| self_check(&address, Tenancy::Session)).await?;
         let scope = scope.of_advisory_locks(&address);
         let backend = Backend::connect(address).await.map_err(ConnectError::Unreachable)?;
         let tables = TableService::new(Arc::new(backend));

@@ -44,8 +44,9 @@ impl Backend {
         pooled: bool,
         counter: TokenCounter,
     ) -> Result<Self, StoreError> {
+        let limit = address.total_timeout();
         let scheduler = Scheduler::new(LeaseConnector { address, pooled, waiters: Arc::default() });
-        scheduler.connection().get(None).await?;
+        scheduler.connection().get_within(limit).await?;
         Ok(Self { scheduler: Arc::new(scheduler), joins: Semaphore::new(MAX_JOINS), counter })
     }
 

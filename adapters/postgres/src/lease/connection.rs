@@ -83,6 +83,10 @@ impl Connector for LeaseConnector {
         Ok(connection)
     }
 
+    fn connect_timeout(&self) -> Duration {
+        self.address.total_timeout()
+    }
+
     fn is_healthy(connection: &Connection) -> bool {
         !connection.session.is_broken()
     }

@@ -3,11 +3,7 @@ use std::fmt;
 use tenure_core::Token;
 use tenure_dialects::postgres::advisory;
 use tenure_store::{ConnectError, Store as _, StoreError, Tenancy};
-use tenure_support::{
-    delegate_sql_store,
-    sql::{LeaseStore, connect_in_time},
-    timeouts,
-};
+use tenure_support::{connecting, delegate_sql_store, sql::LeaseStore, timeouts};
 
 use super::backend::Backend;
 use crate::{
@@ -37,17 +33,18 @@ impl PostgresStore {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] for an invalid URL, or a `PG*` variable that cannot be honoured.
-    /// [`ConnectError::Unreachable`] if the server does not respond within 5 s, refuses the login,
+    /// [`ConnectError::Unreachable`] if the server does not respond in time, refuses the login,
     /// or lacks the tables. [`ConnectError::Unsafe`] if it is a standby or older than PostgreSQL
     /// 12.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        connect_in_time(&address, Self::connect_to(address.clone())).await
+        connecting::within(&address, address.total_timeout(), Self::connect_to(address.clone()))
+            .await
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
         let Checked { guarantees, pooled, counter, scope: found } =
-            self_check(&address, Tenancy::Term).await?;
+            connecting::hedged(|| self_check(&address, Tenancy::Term)).await?;
         let mut scope = found.of_leases(&address);
         if counter.concern.is_some() {
             scope = format!("{scope} (advisory locks are refused here: {})", found.counters());

@@ -2,6 +2,7 @@ mod admin;
 mod forming;
 mod leaders;
 mod node;
+mod self_check;
 mod store;
 
 pub use store::Redlock;

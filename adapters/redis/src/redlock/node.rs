@@ -74,7 +74,8 @@ impl Node {
 
     /// Connects, and returns the server's guarantees and its `run_id`.
     pub(super) async fn check(&self) -> Result<(Guarantees, Option<String>), ConnectError> {
-        let (connection, guarantees) = self_check::check(&self.server, timeouts::DEFAULT).await?;
+        let (connection, guarantees) =
+            self_check::check(&self.server, self.address().connect_timeout).await?;
         if connection.report.settings.layout() != Layout::Standalone {
             return Err(ConnectError::Unsafe(format!(
                 "{}: this server is in a cluster, whose nodes are not independent: name standalone \

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 use super::{
     forming::{Formed, Next, fresh, gather, majority, named_twice, next_step},
     node::Node,
+    self_check::check_each,
 };
 use crate::{failure::copy, self_check::lower, url::Url};
 
@@ -53,7 +54,7 @@ impl Redlock {
     ///
     /// - [`ConnectError::Invalid`] for a malformed URL, `queue=fair` or `tokens=clock`, no servers
     ///   or more than nine, a server named twice, or servers of a quorum of another size.
-    /// - [`ConnectError::Unreachable`] if no majority answers within 5 s.
+    /// - [`ConnectError::Unreachable`] if no majority answers in time.
     /// - [`ConnectError::Unsafe`] if a server may evict its counters, is a replica or is in a
     ///   cluster, if the servers belong to different quorums, or if a majority has lost its data.
     pub async fn connect(
@@ -288,7 +289,7 @@ impl Shared {
 /// Returns the guarantees of the weakest server, and the error of each that could not be reached.
 async fn check(nodes: &[Node]) -> Result<(Guarantees, Vec<Option<StoreError>>), ConnectError> {
     let mut all = Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
-    let checks = join_all(nodes.iter().map(Node::check)).await;
+    let checks = check_each(nodes).await;
     let error = |checked: &Result<_, _>| match checked {
         Err(ConnectError::Unreachable(error)) => Some(copy(error)),
         Ok(_) | Err(_) => None,

@@ -30,6 +30,8 @@ pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectE
                 let value = listed.map_or(raw, |(_, meaning)| (*meaning).to_owned());
                 parts.options.push((own.to_owned(), Some(value)));
             }
+            // Other spellings have other units.
+            Rule::Skip if name == "connect_timeout" => parts.options.push((name, Some(raw))),
             Rule::Skip => {}
             Rule::SkipIf(words) if lists(words, &word) => tls.note_skipped(&word),
             Rule::SkipIf(_) => {

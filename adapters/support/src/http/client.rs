@@ -1,31 +1,30 @@
 use std::{
     error::Error,
     fmt, iter,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header, uri::Authority};
 use http_body_util::Full;
-use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper_util::rt::TokioIo;
-use rustls::{ClientConfig, pki_types::ServerName};
+use rustls::ClientConfig;
 use tenure_core::{Failure, Instant};
 use tenure_store::{Clock as _, ConnectError, ErrorKind, StoreError, SystemClock};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-    sync::Semaphore,
-    time::timeout,
+use tokio::{sync::Semaphore, time::timeout};
+
+use super::{
+    opening::{Connection, Openings, Target},
+    response::{BodyError, MAX_BODY, Response},
 };
-use tokio_rustls::TlsConnector;
+use crate::{connecting::just_within, mutex::locked, timeouts, tls};
 
-use super::response::{BodyError, MAX_BODY, MAX_HEAD, Response};
-use crate::{mutex::locked, timeouts, tls};
-
-/// The timeout of [`HttpClient::background_with_timeout`].
+/// The timeout of [`HttpClient::background_with_timeout`], unless a connect needs longer.
 pub const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_BACKGROUND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The most requests in flight, each on its own connection. Further requests wait.
 const MAX_CONNECTIONS: usize = 4;
@@ -33,14 +32,6 @@ const MAX_CONNECTIONS: usize = 4;
 /// How long an idle connection is kept. Some servers close it after 5 s, and a request that meets
 /// the close has an unknown outcome.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-
-type Sender = SendRequest<Full<Bytes>>;
-
-struct Connection {
-    sender: Sender,
-    /// What it was opened with, which includes any client certificate.
-    tls: Option<Arc<ClientConfig>>,
-}
 
 /// A pool of HTTP/1.1 connections to one server. It displays as the server's host and port.
 pub struct HttpClient {
@@ -52,6 +43,9 @@ pub struct HttpClient {
     reuses_after_failed_write: bool,
     /// Each with the time of its last use, the most recent last.
     idle: Mutex<Vec<(Connection, Instant)>>,
+    openings: Openings,
+    connect_timeout: Option<Duration>,
+    has_responded: AtomicBool,
     permits: Semaphore,
     background_permits: Semaphore,
 }
@@ -75,6 +69,9 @@ impl HttpClient {
             ca_option: "the environment variable SSL_CERT_FILE",
             reuses_after_failed_write: true,
             idle: Mutex::default(),
+            openings: Openings::default(),
+            connect_timeout: None,
+            has_responded: false.into(),
             permits: Semaphore::new(MAX_CONNECTIONS),
             background_permits: Semaphore::new(MAX_CONNECTIONS - 1),
         })
@@ -85,6 +82,13 @@ impl HttpClient {
     #[must_use]
     pub fn with_tls_config(self, config: ClientConfig, server_name: Option<String>) -> Self {
         Self { tls: Some(Arc::new(config)), server_name, ..self }
+    }
+
+    /// Sets the timeout for opening a connection, and for the server's first response.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_connect_timeout(self, limit: Duration) -> Self {
+        Self { connect_timeout: Some(limit), ..self }
     }
 
     /// Closes a connection after an error response to a request with a body. A server that has not
@@ -119,8 +123,14 @@ impl HttpClient {
     ) -> Result<T, StoreError> {
         // Boxed, because each wrapper would hold a copy of this large future.
         let requests = Box::pin(requests);
-        timeout(BACKGROUND_TIMEOUT, self.background(requests)).await.unwrap_or_else(|_| {
-            Err(StoreError::unknown(format!("{self}: no response within {BACKGROUND_TIMEOUT:?}")))
+        let limit = match self.connect_timeout {
+            Some(limit) if !self.has_responded.load(Relaxed) => limit,
+            // They may have to connect, but must end even if a connect need not.
+            Some(limit) => limit.clamp(BACKGROUND_TIMEOUT, MAX_BACKGROUND_TIMEOUT),
+            None => BACKGROUND_TIMEOUT,
+        };
+        timeout(limit, self.background(requests)).await.unwrap_or_else(|_| {
+            Err(StoreError::unknown(format!("{self}: no response within {limit:?}")))
         })
     }
 
@@ -161,12 +171,11 @@ impl HttpClient {
         loop {
             let (mut connection, is_new) = match self.take_idle(tls).await {
                 Some(connection) => (connection, false),
-                None => {
-                    (timeouts::connection(self, timeouts::DEFAULT, self.open(tls)).await?, true)
-                }
+                None => (self.open(tls).await?, true),
             };
             let mut error = match connection.sender.try_send_request(request).await {
                 Ok(response) => {
+                    self.has_responded.store(true, Relaxed);
                     return self.finish(connection, length > 0, Response::read(response).await);
                 }
                 Err(error) => error,
@@ -205,6 +214,8 @@ impl HttpClient {
     }
 
     async fn take_idle(&self, tls: Option<&Arc<ClientConfig>>) -> Option<Connection> {
+        let opened = self.openings.take_finished();
+        locked(&self.idle).extend(opened);
         loop {
             let (mut connection, last_used) = locked(&self.idle).pop()?;
             let is_recent = SystemClock::default().now().saturating_since(last_used) < IDLE_TIMEOUT;
@@ -216,20 +227,11 @@ impl HttpClient {
     }
 
     async fn open(&self, tls: Option<&Arc<ClientConfig>>) -> Result<Connection, StoreError> {
-        let opened: Result<_, Box<dyn Error + Send + Sync>> = async {
-            let host = self.host.host().trim_matches(['[', ']']);
-            let default_port = if tls.is_some() { 443 } else { 80 };
-            let port = self.host.port_u16().unwrap_or(default_port);
-            let stream = TcpStream::connect((host, port)).await?;
-            stream.set_nodelay(true)?;
-            let Some(tls) = tls else { return Ok(handshake(stream).await?) };
-            let name =
-                ServerName::try_from(self.server_name.as_deref().unwrap_or(host).to_owned())?;
-            Ok(handshake(TlsConnector::from(Arc::clone(tls)).connect(name, stream).await?).await?)
-        }
-        .await;
-        let sender = opened.map_err(|error| self.failure(Failure::NotSent, &*error))?;
-        Ok(Connection { sender, tls: tls.cloned() })
+        let (host, server_name) = (self.host.clone(), self.server_name.clone());
+        let limit = self.connect_timeout.map_or(timeouts::DEFAULT, just_within);
+        let opened =
+            self.openings.next(Target { host, tls: tls.cloned(), server_name }, limit).await;
+        opened.map_err(|error| self.failure(Failure::NotSent, &*error))
     }
 
     fn failure(&self, failure: Failure, error: &(dyn Error + 'static)) -> StoreError {
@@ -246,17 +248,6 @@ impl HttpClient {
         };
         StoreError::new(failure, text)
     }
-}
-
-/// Starts HTTP on `stream`, with a task that serves it until either side closes it.
-async fn handshake<S>(stream: S) -> hyper::Result<Sender>
-where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
-    let (connection, io) =
-        Builder::new().max_buf_size(MAX_HEAD).handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(io);
-    Ok(connection)
 }
 
 impl fmt::Display for HttpClient {

@@ -3,6 +3,7 @@
 
 mod client;
 mod credentials;
+mod opening;
 mod response;
 mod status;
 

@@ -15,6 +15,7 @@ use super::{
     tables::{TableService, Tables},
 };
 use crate::{
+    connecting,
     reconnect::{Connector, Reconnecting},
     timeouts,
 };
@@ -29,6 +30,12 @@ pub trait SessionLockBackend: Tables {
 
     /// Opens and checks a session for locks.
     fn open(&self) -> impl Future<Output = Result<Self::Session, ConnectError>> + Send;
+
+    /// Returns the address's `connect_timeout`.
+    #[doc(hidden)]
+    fn connect_timeout(&self) -> Duration {
+        connecting::TIMEOUT
+    }
 
     /// Reads the state of a lock, in another session. The store limits the call to
     /// [`timeouts::DEFAULT`].
@@ -156,6 +163,10 @@ impl<B: SessionLockBackend> Connector for LockConnector<B> {
 
     async fn connect(&self) -> Result<LockTask, StoreError> {
         self.0.open().await.map(LockTask::start).map_err(|error| reconnect_error(self, error))
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.0.connect_timeout()
     }
 
     fn is_healthy(task: &LockTask) -> bool {

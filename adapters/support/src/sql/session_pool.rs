@@ -9,6 +9,7 @@ use super::{
     session::Session,
 };
 use crate::{
+    connecting,
     pool::{Pool, PoolConnector},
     reconnect::Connector,
     timeouts,
@@ -18,6 +19,12 @@ use crate::{
 pub trait SessionConnector: fmt::Display + Send + Sync + 'static {
     /// Opens and checks a connection.
     fn open(&self) -> impl Future<Output = Result<Session, ConnectError>> + Send;
+
+    /// Returns the address's `connect_timeout`.
+    #[doc(hidden)]
+    fn connect_timeout(&self) -> Duration {
+        connecting::TIMEOUT
+    }
 }
 
 /// A [`Pool`] of sessions that runs a dialect's operations.
@@ -84,6 +91,10 @@ impl<C: SessionConnector> Connector for Sessions<C> {
 
     async fn connect(&self) -> Result<Session, StoreError> {
         self.0.open().await.map_err(|error| reconnect_error(self, error))
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.0.connect_timeout()
     }
 
     fn is_healthy(session: &Session) -> bool {

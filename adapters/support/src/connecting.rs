@@ -1,0 +1,108 @@
+//! How long a connect may take, and what happens while it is silent.
+
+use std::{fmt, future::poll_fn, pin::pin, task::Poll, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tenure_store::{ConnectError, StoreError, UrlOptions};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The default of `connect_timeout`.
+pub const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Stands for no timeout, and can still be added to an instant.
+pub const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3_600);
+
+/// Shorter than the default attempt timeout, so that each retry of a request meets a new attempt.
+const HEDGE_INTERVAL: Duration = Duration::from_millis(4_500);
+const HEDGE_RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Takes the option `connect_timeout`: seconds, or a number with `s` or `ms`. As in libpq, zero or
+/// less means no limit.
+///
+/// # Errors
+///
+/// The value is malformed. A store whose released versions accept any value uses [`TIMEOUT`] then.
+pub fn take_timeout(options: &mut UrlOptions) -> Result<Duration, ConnectError> {
+    let Some(text) = options.take("connect_timeout").filter(|text| !text.is_empty()) else {
+        return Ok(TIMEOUT);
+    };
+    let (number, per_second) = match text.trim().strip_suffix("ms") {
+        Some(number) => (number, 1_000.0),
+        None => (text.trim().strip_suffix('s').unwrap_or(&text), 1.0),
+    };
+    match number.trim().parse::<f64>().ok().filter(|number| number.is_finite()) {
+        Some(..=0.0) => Ok(UNLIMITED),
+        Some(number) => {
+            Ok(Duration::from_secs_f64(UNLIMITED.as_secs_f64().min(number / per_second)))
+        }
+        None => Err(ConnectError::Invalid(
+            "`connect_timeout` has an unsupported value: write a number of seconds".into(),
+        )),
+    }
+}
+
+/// Limits a store's `connect` or `init`.
+///
+/// # Errors
+///
+/// The error of `connecting`, or [`ConnectError::Unreachable`] after `limit`.
+pub async fn within<T>(
+    server: &(impl fmt::Display + Sync),
+    limit: Duration,
+    connecting: impl Future<Output = Result<T, ConnectError>>,
+) -> Result<T, ConnectError> {
+    timeout(limit, connecting).await.unwrap_or_else(|_| {
+        Err(ConnectError::Unreachable(StoreError::not_sent(format!(
+            "{server}: no answer within {limit:?}; check the host, the port and any firewall, or \
+             raise connect_timeout"
+        ))))
+    })
+}
+
+/// Returns the timeout for a step whose more specific error must arrive within `limit`.
+#[must_use]
+pub fn just_within(limit: Duration) -> Duration {
+    limit.saturating_sub((limit / 10).min(Duration::from_millis(250)))
+}
+
+/// Returns how long a self-check waits for the other servers, now that enough have answered a
+/// connect that began at `started`. Those that are up take about as long, and one that is down must
+/// leave time for the rest of `limit`.
+#[must_use]
+pub fn time_for_others(started: Instant, at_least: Duration, limit: Duration) -> Duration {
+    let taken = started.elapsed();
+    at_least.max(2 * taken).min(limit.saturating_sub(taken).mul_f32(0.75))
+}
+
+/// Runs `attempt`, and starts further attempts beside it for as long as it has no result.
+///
+/// A slow link needs one attempt to continue, while lost packets or a failover need a new one.
+///
+/// # Errors
+///
+/// The error of the first attempt. The others may fail only because it uses the last connection
+/// that the server allows.
+pub async fn hedged<T, E, F: Future<Output = Result<T, E>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T, E> {
+    let (mut first, mut others) = (Box::pin(attempt()), FuturesUnordered::new());
+    let mut next = pin!(sleep(HEDGE_INTERVAL));
+    poll_fn(move |cx| {
+        if let Poll::Ready(outcome) = first.as_mut().poll(cx) {
+            return Poll::Ready(outcome);
+        }
+        loop {
+            while let Poll::Ready(Some(outcome)) = others.poll_next_unpin(cx) {
+                match outcome {
+                    Ok(Ok(connection)) => return Poll::Ready(Ok(connection)),
+                    Ok(Err(_)) => next.as_mut().reset(Instant::now() + HEDGE_RETRY_PAUSE),
+                    Err(_) => {}
+                }
+            }
+            std::task::ready!(next.as_mut().poll(cx));
+            next.as_mut().reset(Instant::now() + HEDGE_INTERVAL);
+            others.push(timeout(TIMEOUT, Box::pin(attempt())));
+        }
+    })
+    .await
+}

@@ -1,0 +1,88 @@
+//! Looks up host names.
+//!
+//! While the first name server is down, each look-up takes 5 s, and a store may need several
+//! connections in a row. A slow look-up therefore gives way to a recent answer, as in RFC 8767.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Mutex,
+    time::Duration,
+};
+
+use tokio::{
+    net::lookup_host,
+    time::{Instant, timeout},
+};
+
+const SLOW: Duration = Duration::from_millis(500);
+const MAX_AGE: Duration = Duration::from_secs(60);
+
+type Name = (String, u16);
+
+/// Never waited for, because a fork may leave it locked.
+static ANSWERS: Mutex<BTreeMap<Name, (Instant, Vec<SocketAddr>)>> = Mutex::new(BTreeMap::new());
+
+/// Returns the addresses of `host`, in the order in which to try them.
+///
+/// # Errors
+///
+/// The error of the system's resolver.
+pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(ip) = host.parse::<IpAddr>() {
+        return Ok(vec![(ip, port).into()]);
+    }
+    let name = (host.to_owned(), port);
+    or_recent(name.clone(), async { Ok(lookup_host(name).await?.collect()) }).await
+}
+
+async fn or_recent(
+    name: Name,
+    lookup: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
+) -> io::Result<Vec<SocketAddr>> {
+    let key = name.clone();
+    // A task, so that a late answer is there for the next connection.
+    let mut lookup = tokio::spawn(async move {
+        let addresses = lookup.await?;
+        if let Ok(mut answers) = ANSWERS.try_lock() {
+            answers.retain(|_, (received, _)| received.elapsed() < MAX_AGE);
+            answers.insert(key, (Instant::now(), addresses.clone()));
+        }
+        Ok(addresses)
+    });
+    loop {
+        if let Ok(answer) = timeout(SLOW, &mut lookup).await {
+            return answer?;
+        }
+        if let Ok(answers) = ANSWERS.try_lock()
+            && let Some((received, addresses)) = answers.get(&name)
+            && received.elapsed() < MAX_AGE
+        {
+            return Ok(addresses.clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_slow_look_up_gives_way_and_only_to_a_recent_answer() {
+        let ask = async |seconds, answer| {
+            let lookup = async move {
+                sleep(Duration::from_secs(seconds)).await;
+                Ok(vec![([127, 0, 0, 1], answer).into()])
+            };
+            or_recent(("db.invalid".into(), 1), lookup).await.unwrap()[0].port()
+        };
+        assert_eq!([ask(5, 1).await, ask(0, 2).await, ask(5, 3).await], [1, 2, 2]);
+        sleep(MAX_AGE / 2).await;
+        assert_eq!(ask(5, 4).await, 3);
+        sleep(MAX_AGE * 2).await;
+        assert_eq!(ask(5, 5).await, 5);
+    }
+}

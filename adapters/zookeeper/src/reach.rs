@@ -1,0 +1,86 @@
+//! Gets a session where the client library alone would not.
+//!
+//! The library tries a name's addresses in turn. It has one limit for the look-up, the handshake and
+//! any later silence, which must be short for a lease to survive a failover.
+
+use std::{future::pending, net::IpAddr, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tenure_core::Instant;
+use tenure_support::{tcp, timeouts};
+use tokio::{
+    select,
+    time::{sleep, timeout},
+};
+use zookeeper_client::{Client, Error};
+
+use crate::{address::Address, connection::now};
+
+/// How long the library tries before the names' addresses are raced.
+const NAMES_ALONE: Duration = Duration::from_secs(1);
+
+/// Enough for the library to leave a silent server and get a session from the next.
+const ORDINARY_TIME: Duration = Duration::from_millis(2_500);
+
+/// A session, and a time before it began.
+type Opened = Result<(Client, Instant), Error>;
+
+/// Opens a session with the timeout `ttl`. The caller limits the time.
+pub(crate) async fn reach(address: &Address, ttl: Duration) -> Opened {
+    select! {
+        biased;
+        opened = ordinarily(address, ttl) => opened,
+        opened = Box::pin(by_ip(address, ttl)) => opened,
+        opened = Box::pin(slowly(address, ttl)) => opened,
+    }
+}
+
+/// Starts again regularly, because the library's pauses double without a limit.
+async fn ordinarily(address: &Address, ttl: Duration) -> Opened {
+    loop {
+        if let Ok(opened) = timeout(timeouts::DEFAULT, until_open(address, ttl)).await {
+            return opened;
+        }
+    }
+}
+
+/// Adds the addresses of names that are slow to connect to. The names stay, since servers may move.
+async fn by_ip(address: &Address, ttl: Duration) -> Opened {
+    // The library would verify the certificate for the IP address.
+    if address.is_tls() {
+        return pending().await;
+    }
+    sleep(NAMES_ALONE).await;
+    let names = address.hosts().filter(|(host, _)| host.parse::<IpAddr>().is_err());
+    let probes = names.map(|(host, port)| async move {
+        let started = now();
+        let ip = tcp::connect(&host, port).await.ok()?.peer_addr().ok()?;
+        (now().saturating_since(started) >= tcp::STAGGER).then_some(ip)
+    });
+    let mut found = probes.collect::<FuturesUnordered<_>>().filter_map(std::future::ready);
+    let Some(first) = found.next().await else { return pending().await };
+    let mut ips = vec![first];
+    while let Ok(Some(ip)) = timeout(tcp::STAGGER, found.next()).await {
+        ips.push(ip);
+    }
+    until_open(&address.with_ips(&ips), ttl).await
+}
+
+/// Such a session is slow to leave a silent server, so it is kept only if an ordinary attempt still
+/// fails now that a server is known to be up.
+async fn slowly(address: &Address, ttl: Duration) -> Opened {
+    sleep(ORDINARY_TIME).await;
+    let opened = until_open(&address.for_slow_link(), ttl).await?;
+    timeout(ORDINARY_TIME, until_open(address, ttl)).await.unwrap_or(Ok(opened))
+}
+
+async fn until_open(address: &Address, ttl: Duration) -> Opened {
+    loop {
+        let started = now();
+        match address.open(ttl).await {
+            // The library allows only the session's timeout.
+            Err(Error::Timeout) => {}
+            opened => return opened.map(|client| (client, started)),
+        }
+    }
+}
