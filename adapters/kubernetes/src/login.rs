@@ -6,7 +6,7 @@ use http::{HeaderMap, Request, Response, Uri, uri::Scheme};
 use k8s_openapi::jiff::Timestamp;
 use kube_client::{
     Config, Error,
-    client::{AuthError, ConfigExt as _},
+    client::{AuthError, ConfigExt as _, RustlsTlsError},
     config::AuthInfo,
 };
 use rustls::ClientConfig;
@@ -101,6 +101,15 @@ fn certificates(config: &Config) -> Vec<Vec<u8>> {
 
 /// The standard output of an `auth-provider`'s command may hold a secret, and is never quoted.
 fn kube_error(error: Error) -> StoreError {
+    // rustls calls it the peer's.
+    if let Error::RustlsTls(RustlsTlsError::InvalidPrivateKey(rustls::Error::InvalidCertificate(
+        _,
+    ))) = error
+    {
+        return login_error(
+            "the client certificate is malformed or X.509 v1; issue it again as v3",
+        );
+    }
     let Error::Auth(AuthError::AuthExecRun { status, out, .. }) = error else {
         return login_error(&error.to_string());
     };

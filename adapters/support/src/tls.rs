@@ -3,21 +3,25 @@
 //! Configurations are built with an explicit cryptography provider, so they work in a program that
 //! links both ring and aws-lc-rs.
 
-use std::{error::Error, fmt, io, iter, sync::Arc, time::Duration};
+mod certificate;
+mod verifier;
+
+use std::{env, error::Error, fmt, fs, io, iter, sync::Arc, time::Duration};
 
 use rustls::{
-    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
-    SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
-    crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
+    AlertDescription, CertificateError, ClientConfig, RootCertStore,
+    crypto::{CryptoProvider, ring},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
 };
 use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError, TlsFiles};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
+
+use self::{
+    certificate::Certificate,
+    verifier::{Trust, Verifier},
+};
+use crate::tcp;
 
 /// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
 #[must_use]
@@ -47,9 +51,9 @@ pub fn install_default_provider() {
 pub enum Verify {
     /// Nothing. The connection is encrypted, but the server is not authenticated.
     Nothing,
-    /// That a trusted CA signed it.
+    /// That a trusted CA signed it, or that it is self-signed and in the user's CA file.
     Chain,
-    /// That a trusted CA signed it for the host in the address.
+    /// The same, and that it is for the host in the address.
     #[default]
     ChainAndName,
 }
@@ -97,34 +101,41 @@ impl Settings {
     ///
     /// [`ConnectError::Invalid`] if a certificate or the key cannot be used.
     pub fn client_config(&self) -> Result<ClientConfig, ConnectError> {
+        self.config_with(self.trust()?)
+    }
+
+    fn trust(&self) -> Result<Option<Trust>, ConnectError> {
+        if self.verify == Verify::Nothing {
+            return Ok(None);
+        }
+        let roots = root_store(self.ca.as_deref())?;
+        if roots.is_empty() && self.verify == Verify::Chain {
+            return Err(ConnectError::Invalid("no CA is trusted; name a CA file".into()));
+        }
+        let file = self.ca.clone().or_else(|| fs::read(env::var_os("SSL_CERT_FILE")?).ok());
+        let listed = CertificateDer::pem_slice_iter(&file.unwrap_or_default()).flatten().collect();
+        Ok(Some(Trust { roots, listed, checks_name: self.verify == Verify::ChainAndName }))
+    }
+
+    fn config_with(&self, trust: Option<Trust>) -> Result<ClientConfig, ConnectError> {
         let provider = provider();
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| invalid("the program's TLS provider cannot be used", error))?;
-        let partial = |chain| Arc::new(PartialVerifier { chain, provider: Arc::clone(&provider) });
-        let builder = match self.verify {
-            Verify::ChainAndName => builder.with_root_certificates(root_store(self.ca.as_deref())?),
-            Verify::Chain => {
-                let roots = Arc::new(root_store(self.ca.as_deref())?);
-                let chain =
-                    WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider))
-                        .build()
-                        .map_err(|error| invalid("no CA is trusted; name a CA file", error))?;
-                builder.dangerous().with_custom_certificate_verifier(partial(Some(chain)))
-            }
-            Verify::Nothing => builder.dangerous().with_custom_certificate_verifier(partial(None)),
-        };
-        let Some([chain, key]) = &self.identity else { return Ok(builder.with_no_client_auth()) };
-        let chain = certificates(chain, "the client certificate file")?;
+        let verifier = Verifier { trust, algorithms: provider.signature_verification_algorithms };
+        let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        let Some([pem, key]) = &self.identity else { return Ok(builder.with_no_client_auth()) };
+        let chain = certificates(pem, "the client certificate file")?;
         // The parser's error may quote a line of the key.
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| {
             ConnectError::Invalid(
                 "the client key file has no unencrypted private key in PEM format".into(),
             )
         })?;
-        builder
-            .with_client_auth_cert(chain, key)
-            .map_err(|error| invalid("the client certificate and key cannot be used", error))
+        builder.with_client_auth_cert(chain, key).map_err(|error| {
+            unsupported_client_certificate(pem)
+                .unwrap_or_else(|| invalid("the client certificate and key cannot be used", error))
+        })
     }
 }
 
@@ -155,6 +166,14 @@ pub fn rotating<T: Clone>(
             match settings.client_config() {
                 Ok(_) => was_usable = true,
                 Err(error) if was_usable => return Err(error),
+                // A client library would blame the server.
+                Err(error)
+                    if identity
+                        .iter()
+                        .any(|[pem, _]| unsupported_client_certificate(pem).is_some()) =>
+                {
+                    return Err(error);
+                }
                 // A client library may take formats other than PEM.
                 Err(_) => {}
             }
@@ -191,6 +210,20 @@ pub fn certificates(pem: &[u8], file: &str) -> Result<Vec<CertificateDer<'static
         .ok()
         .filter(|certificates| !certificates.is_empty())
         .ok_or_else(|| ConnectError::Invalid(format!("{file} has no certificate in PEM format")))
+}
+
+/// Explains why rustls has rejected the client certificate in `pem`, if that is because of its kind.
+fn unsupported_client_certificate(pem: &[u8]) -> Option<ConnectError> {
+    let certificate = Certificate::parse(&CertificateDer::from_pem_slice(pem).ok()?)?;
+    let cause = if certificate.is_v1() {
+        "X.509 v1 is not supported; issue it again with an extension, such as \
+         extendedKeyUsage=clientAuth"
+    } else if certificate.has_p521_key() {
+        "P-521 keys are not supported; use RSA, P-256, P-384 or Ed25519"
+    } else {
+        return None;
+    };
+    Some(invalid("the client certificate cannot be used", cause))
 }
 
 fn invalid(what: &str, error: impl fmt::Display) -> ConnectError {
@@ -234,10 +267,12 @@ pub async fn diagnose(
     settings: &Settings,
     ca_option: &str,
 ) -> Option<StoreError> {
-    let connector = TlsConnector::from(Arc::new(settings.client_config().ok()?));
+    // The library's own verifier makes no exception for self-signed certificates.
+    let trust = settings.trust().ok()?.map(|trust| Trust { listed: Vec::new(), ..trust });
+    let connector = TlsConnector::from(Arc::new(settings.config_with(trust).ok()?));
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let handshake = async {
-        let mut stream = connector.connect(name, crate::tcp::connect(host, port).await?).await?;
+        let mut stream = connector.connect(name, tcp::connect(host, port).await?).await?;
         // With TLS 1.3 a client certificate is rejected only after the handshake.
         stream.read_u8().await
     };
@@ -254,19 +289,46 @@ pub fn explain(error: &rustls::Error, ca_option: &str) -> String {
     use CertificateError as Certificate;
     use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
 
+    let is = |other: &rustls::OtherError, cause| other.0.downcast_ref() == Some(&cause);
     let remedy = match error {
         InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => {
             &format!("no trusted CA signed the server's certificate; name its CA with {ca_option}")
         }
         InvalidCertificate(
             Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
-        ) => "connect with a host name that the server's certificate lists",
+        ) => "connect with a host name that the server's certificate lists in its subjectAltName",
         InvalidCertificate(
             Certificate::Expired
             | Certificate::ExpiredContext { .. }
             | Certificate::NotValidYet
             | Certificate::NotValidYetContext { .. },
         ) => "renew the server's certificate, or correct this host's clock",
+        InvalidCertificate(Certificate::Other(other))
+            if is(other, webpki::Error::CaUsedAsEndEntity) =>
+        {
+            &format!(
+                "the server's certificate is marked as a CA, as a self-signed one often is; name that \
+             very certificate with {ca_option}. The client libraries for MySQL, etcd, ZooKeeper and \
+             Kubernetes also need it to be issued with basicConstraints=CA:FALSE"
+            )
+        }
+        InvalidCertificate(Certificate::Other(other))
+            if is(other, webpki::Error::UnsupportedCertVersion) =>
+        {
+            "the server's certificate is X.509 v1, which cannot be verified; issue it again as v3, \
+             with a subjectAltName"
+        }
+        InvalidCertificate(
+            Certificate::UnsupportedSignatureAlgorithmContext { .. }
+            | Certificate::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+        ) => {
+            // The error's own text lists the algorithms as bytes.
+            return "the server's certificate or its CA uses an unsupported algorithm, such as P-521 \
+                    or SHA-1 (use RSA, P-256, P-384 or Ed25519, with SHA-256 or SHA-384)".into();
+        }
+        InvalidCertificate(
+            Certificate::InvalidPurpose | Certificate::InvalidPurposeContext { .. },
+        ) => "issue the server's certificate with extendedKeyUsage=serverAuth",
         InvalidCertificate(_) => "give the server an X.509 v3 server certificate signed by a CA",
         AlertReceived(
             Alert::CertificateRequired
@@ -276,6 +338,11 @@ pub fn explain(error: &rustls::Error, ca_option: &str) -> String {
             | Alert::CertificateRevoked
             | Alert::UnknownCA,
         ) => "the server requires a valid client certificate from a CA that it trusts",
+        AlertReceived(Alert::HandshakeFailure) => {
+            "the server's certificate may have an unsupported key, such as P-521: use RSA, P-256, \
+             P-384 or Ed25519. Otherwise check that the server offers TLS 1.2 or 1.3, and whether it \
+             needs a client certificate"
+        }
         InvalidMessage(_) => "the server does not seem to use TLS on this port; check the address",
         _ => {
             "check that the server offers TLS 1.2 or 1.3, and whether it needs a client certificate"
@@ -285,53 +352,5 @@ pub fn explain(error: &rustls::Error, ca_option: &str) -> String {
     format!("{} ({remedy})", crate::server_text::server_text(&error.to_string(), []))
 }
 
-/// Verifies the chain, if it has a verifier for it, but never the host name.
-#[derive(Debug)]
-struct PartialVerifier {
-    chain: Option<Arc<WebPkiServerVerifier>>,
-    provider: Arc<CryptoProvider>,
-}
-
-impl ServerCertVerifier for PartialVerifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(chain) = &self.chain else { return Ok(ServerCertVerified::assertion()) };
-        match chain.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
-            // The name is checked last, so the chain is valid.
-            Err(rustls::Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            result => result,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, cert, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, cert, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
-}
+#[cfg(test)]
+mod tests;
