@@ -9,8 +9,8 @@ use std::{
 
 use futures_util::future::join_all;
 use tenure_core::Failure;
-use tenure_store::StoreError;
-use tenure_support::{Connector, Reconnecting, race_connect};
+use tenure_store::{StoreError, StoreUrl};
+use tenure_support::{Connector, Reconnecting, connecting, race_connect};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -71,10 +71,50 @@ async fn connecting_continues_after_a_request_times_out() {
 #[tokio::test(start_paused = true)]
 async fn a_silent_server_does_not_block_later_attempts() {
     let server = server(3_600 * SECOND);
-    for _ in 0..2 {
-        assert!(server.get(Some(60 * SECOND)).await.is_err());
-    }
-    assert_eq!(server.connector().attempts.load(SeqCst), 2);
+    let start = Instant::now();
+    assert_eq!(server.get(Some(60 * SECOND)).await.unwrap_err().failure(), Failure::NotSent);
+    assert_eq!((start.elapsed(), server.is_connecting()), (15 * SECOND, false));
+    assert_eq!(server.connector().attempts.load(SeqCst), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_store_ends_its_connect() {
+    let server = server(3_600 * SECOND);
+    server.get(Some(SECOND)).await.unwrap_err();
+    drop(server);
+    sleep(SECOND).await;
+    assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_attempt_replaces_a_silent_one_but_does_not_end_a_slow_one() {
+    let run = async |attempts: [(u32, Result<u8, u8>); 3]| {
+        let (start, count) = (Instant::now(), AtomicU32::new(0));
+        let outcome = connecting::hedged(|| async {
+            let (seconds, outcome) = attempts[count.fetch_add(1, SeqCst).min(2) as usize];
+            sleep(seconds * SECOND).await;
+            outcome
+        });
+        (outcome.await, start.elapsed().as_millis())
+    };
+    assert_eq!(run([(99, Ok(1)), (0, Ok(2)), (0, Ok(3))]).await, (Ok(2), 4_500));
+    assert_eq!(run([(99, Ok(1)), (0, Err(2)), (0, Ok(3))]).await, (Ok(3), 5_000));
+    assert_eq!(run([(20, Ok(1)), (0, Err(2)), (0, Err(3))]).await, (Ok(1), 20_000));
+    assert_eq!(run([(1, Err(1)), (0, Ok(2)), (0, Ok(3))]).await, (Err(1), 1_000));
+}
+
+#[test]
+fn connect_timeout_is_in_seconds_unless_it_has_a_unit() {
+    let read = |value| {
+        let mut url = StoreUrl::parse(&format!("any://host?connect_timeout={value}")).unwrap();
+        connecting::take_timeout(url.options()).ok().map(|limit| limit.as_millis())
+    };
+    assert_eq!(
+        ["30", "2.5", "7s", "250ms", ""].map(read),
+        [30_000, 2_500, 7_000, 250, 15_000].map(Some)
+    );
+    assert_eq!(["0", "-1", "1e300"].map(read), [Some(connecting::UNLIMITED.as_millis()); 3]);
+    assert_eq!(["soon", "nan", "5m"].map(read), [None; 3]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -64,7 +64,12 @@ impl Ground {
 
     /// A client of its own.
     pub(crate) async fn client(&self) -> Result<Client> {
-        self.subject.connect(&self.address()).await
+        self.client_at(&self.address()).await
+    }
+
+    /// Returns a new client for another address of the store.
+    pub(crate) async fn client_at(&self, address: &str) -> Result<Client> {
+        self.subject.connect(address).await
     }
 
     /// A client of its own, with proxies between it and the servers.
@@ -153,6 +158,11 @@ impl Proxies {
     /// What the client says gets lost.
     pub(crate) fn swallow(&self, on: bool) {
         self.0.iter().for_each(|proxy| proxy.swallow(on));
+    }
+
+    /// Each new connection carries nothing for this long.
+    pub(crate) fn stall_new_connections(&self, time: Duration) {
+        self.0.iter().for_each(|proxy| proxy.stall_new_connections(time));
     }
 
     /// Answers wait.

@@ -12,6 +12,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use tokio::{
@@ -41,6 +42,7 @@ struct Wire {
     client_spoke_last: AtomicBool,
     swallow: AtomicBool,
     refuse: AtomicBool,
+    stall: watch::Sender<Duration>,
     hold: watch::Sender<bool>,
     /// How often clients have spoken, and which of these times waits on the way.
     spoken: AtomicUsize,
@@ -169,6 +171,11 @@ impl Proxy {
         self.wire.answered.notified()
     }
 
+    /// Each new connection carries nothing for this long, as during a slow look-up or handshake.
+    pub fn stall_new_connections(&self, time: Duration) {
+        self.wire.stall.send_replace(time);
+    }
+
     /// The next time that a client closes its connection.
     pub async fn hung_up(&self) {
         self.wire.hung_up.notified().await;
@@ -183,11 +190,15 @@ async fn accept(listener: TcpListener, server_port: u16, wire: Arc<Wire>) {
         let Ok(server) = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port)).await else {
             continue;
         };
+        let stall = *wire.stall.borrow();
         let _ = (client.set_nodelay(true), server.set_nodelay(true));
         wire.connections.fetch_add(1, Ordering::SeqCst);
         wire.open.fetch_add(1, Ordering::SeqCst);
         let wire = Arc::clone(&wire);
         tokio::spawn(async move {
+            if !stall.is_zero() {
+                tokio::time::sleep(stall).await;
+            }
             carry(client, server, &wire).await;
             wire.open.fetch_sub(1, Ordering::SeqCst);
         });

@@ -7,14 +7,13 @@ use regex_lite::Regex;
 
 const TIMEOUTS: &[&str] = &[
     // No connection or no answer in time.
-    r"no (connection|session|answer|reply|response) within [\d.]+m?s(; check the host, the port and any firewall)?",
+    r"no (connection|session|answer|reply|response) within [\d.]+m?s(; check the host, the port and any firewall(, or raise connect_timeout)?)?",
     r"no (connection to|answer from) [^\n]*127\.0\.0\.1\S* in time",
     r#"(the )?(connection|login|request) timed out(; check that this is etcd's client port[^;"\n]*)?"#,
     "check that SQL Server listens there: Timeout Error: Timeout while connecting",
     r"(it|the store) did not answer( the check of its settings)? in time",
     r"no answer, so the request may have run: timed out after [\d.]+m?s",
     r"\S+ accepts connections: check that it is a ZooKeeper server [^;\n]* maxClientCnxns",
-    "no answer to the login",
     "no reply; it may have been executed",
     // The loss and denial reasons that follow from those, by name and by message.
     r"(Lost\(|Lost \{ reason: )(Expired|SessionUnknown)|TooLate",

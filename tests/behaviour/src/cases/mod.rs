@@ -4,6 +4,7 @@ mod admin;
 mod blocking;
 mod cancelling;
 mod closing;
+mod connecting;
 mod elections;
 mod faults;
 mod fence;
@@ -25,6 +26,7 @@ use crate::case::Case;
 
 /// All of them: the module, and its cases.
 pub(crate) const MODULES: &[(&str, &[Case])] = &[
+    ("connecting", connecting::CASES),
     ("granting", granting::CASES),
     ("waiting", waiting::CASES),
     ("cancelling", cancelling::CASES),

@@ -1,0 +1,40 @@
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use tenure::ErrorKind;
+use tokio::time::timeout;
+
+use crate::{
+    case::cases,
+    ground::{Ground, give_back, take},
+};
+
+cases![
+    #[needs(Proxy, Registered)]
+    connections_that_take_longer_than_a_request_are_used,
+    #[needs(Proxy, Registered)]
+    connect_timeout_ends_a_silent_connect,
+];
+
+fn with_timeout(address: &str, seconds: u32) -> String {
+    format!("{address}{}connect_timeout={seconds}", if address.contains('?') { '&' } else { '?' })
+}
+
+async fn connections_that_take_longer_than_a_request_are_used(ground: &Ground) -> Result<()> {
+    let (address, proxies) = ground.proxied_address().await?;
+    proxies.stall_new_connections(Duration::from_millis(5_200));
+    let client = ground.client_at(&with_timeout(&address, 90)).await?;
+    proxies.cut();
+    let lock = ground.builder(client, ground.name()).attempt_timeout(Duration::from_secs(5));
+    give_back(take(&lock.build()?).await?).await
+}
+
+async fn connect_timeout_ends_a_silent_connect(ground: &Ground) -> Result<()> {
+    const BELOW_THE_DEFAULT: Duration = Duration::from_secs(14);
+    let (address, proxies) = ground.proxied_address().await?;
+    proxies.hold(true);
+    let connected = timeout(BELOW_THE_DEFAULT, tenure::connect(&with_timeout(&address, 1))).await;
+    let error = connected.context("the option was ignored")?.err().context("it connected")?;
+    ensure!(error.kind() == ErrorKind::Unreachable, "{error}");
+    Ok(())
+}
