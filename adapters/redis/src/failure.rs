@@ -186,7 +186,14 @@ mod tests {
         let login =
             Login { password: Some(tenure_store::Secret::new("hunter2")), ..Login::default() };
         let endpoint = Endpoint::Tcp { host: "::1".into(), port: 1 };
-        let address = Address { endpoint, tls: None, login, second_login: None, database: 0 };
+        let address = Address {
+            endpoint,
+            tls: None,
+            login,
+            second_login: None,
+            database: 0,
+            connect_timeout: Duration::MAX,
+        };
         let error = server_error(&address, "QUOTA \u{1b}[0m exceeded for hunter2");
         assert_eq!(
             error.to_string(),
