@@ -12,12 +12,14 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 pub struct HolderInfo {
     /// The name of the holder's machine.
     pub host: String,
-    /// The holder's process ID.
+    /// The holder's process ID, or 0 if no process holds the lease, as after a detach.
     pub pid: u32,
     /// A text that the holder chose.
     pub label: Option<String>,
     /// When the lock was acquired, by the holder's clock.
     pub since: SystemTime,
+    /// Whether the lease was detached, so that it belongs to whoever has its ticket.
+    pub detached: bool,
 }
 
 impl HolderInfo {
@@ -30,7 +32,7 @@ impl HolderInfo {
     /// Creates the description of a holder.
     #[must_use]
     pub const fn new(host: String, pid: u32, label: Option<String>, since: SystemTime) -> Self {
-        Self { host, pid, label, since }
+        Self { host, pid, label, since, detached: false }
     }
 
     /// Returns the form that stores keep: ASCII without spaces, quotes or backslashes, such as
@@ -41,7 +43,8 @@ impl HolderInfo {
         let since = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
         let label = self.label.as_deref().map(|label| format!("&label={}", escape(label)));
         let (host, pid, label) = (escape(&self.host), self.pid, label.unwrap_or_default());
-        format!("{PREFIX}host={host}&pid={pid}&since={since}{label}")
+        let detached = if self.detached { "&ticket=1" } else { "" };
+        format!("{PREFIX}host={host}&pid={pid}&since={since}{label}{detached}")
     }
 
     /// Reads what [`encode`](Self::encode) wrote, ignoring unknown fields. Returns `None` for
@@ -60,6 +63,7 @@ impl HolderInfo {
             pid: field("pid")?.parse().ok()?,
             label: field("label"),
             since: SystemTime::UNIX_EPOCH.checked_add(since)?,
+            detached: field("ticket").is_some(),
         })
     }
 }

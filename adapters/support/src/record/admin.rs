@@ -43,7 +43,8 @@ impl<B: Backend> Admin for RecordStore<B> {
     ) -> AdminFuture<'a, ()> {
         // A record of its own, because writing the lock's would conflict with a renewal.
         Box::pin(self.backend().background(async move {
-            let (leader, description) = (Leader { nonce, token, edition: 1 }, info.encode());
+            let edition = if info.detached { 2 } else { 1 };
+            let (leader, description) = (Leader { nonce, token, edition }, info.encode());
             let value = Value { leader, bytes: description.as_bytes() };
             self.publish(Key::Holder(lock.as_bytes()), value).await.map(drop)
         }))
