@@ -21,6 +21,7 @@ mod shared_fence;
 mod time;
 mod time_limit;
 mod token;
+mod waiter;
 
 pub use access::{Access, AccessPlan, Arrival, Hold, SlotPlan, Turnstile};
 pub use config::{Assurance, ConfigError, LeaseConfig, LeaseConfigBuilder, Waiting, WorstCase};

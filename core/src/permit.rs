@@ -83,8 +83,8 @@ pub struct SlotGrant {
 }
 
 impl PermitLease {
-    /// The longest TTL with which a waiter holds the [`Role::Queue`](crate::Role::Queue). It reserves a
-    /// slot, and protects no work, so a dead waiter should not keep it for long.
+    /// The TTL with which a waiter holds the [`Role::Queue`](crate::Role::Queue) in a fast store. It
+    /// reserves a slot, and protects no work, so a dead waiter should not keep it for long.
     pub const QUEUE_TTL: Duration = Duration::from_secs(3);
 
     /// Creates the state for one acquire, which looks at the slot `first` before the others. Pass

@@ -32,4 +32,5 @@ mod sizes;
 mod time_limit;
 mod traces;
 mod vocabulary;
+mod waiter;
 mod waiting;

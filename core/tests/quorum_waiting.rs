@@ -2,7 +2,7 @@
 //! a node that is silent.
 
 use crate::common::{
-    TERM,
+    TERM, ms,
     quorum::{Machine, accepted, busy, nonce_of},
     span,
 };
@@ -10,8 +10,8 @@ use core::{cmp::Reverse, time::Duration};
 use std::collections::BinaryHeap;
 
 use tenure_core::{
-    Event, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum, QuorumInput,
-    QuorumOutput, Token, Wait,
+    DenyReason, Event, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
+    QuorumInput, QuorumOutput, Token, Wait,
 };
 
 #[test]
@@ -32,6 +32,17 @@ fn does_not_wait_much_longer_than_the_first_holder_has_left() {
         now += pause;
     }
     assert!(longer > 0);
+}
+
+#[test]
+fn a_round_that_the_limit_cuts_short_leaves_the_lock_busy() {
+    let mut machine = Machine::<3>::new();
+    let asked = machine.acquire(0, Wait::Until(ms(100)));
+    machine.reply(0, asked[0].op, busy(1));
+    machine.reply(0, asked[1].op, busy(1));
+    let events: Vec<_> =
+        (1..=100).flat_map(|now| machine.at(now, QuorumInput::Tick).events).collect();
+    assert_eq!(events, [Event::Denied { reason: DenyReason::Busy }]);
 }
 
 #[test]

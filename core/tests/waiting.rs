@@ -100,6 +100,39 @@ fn the_wait_ends_at_its_limit_and_says_what_it_met() {
 }
 
 #[test]
+fn a_poll_that_the_limit_cuts_short_is_undone_and_the_lock_is_still_busy() {
+    for (limit, failed_at, failure, is_busy) in [
+        (125, 115, Failure::Unknown, true),
+        (125, 115, Failure::NotSent, true),
+        (125, 115, refused(false), false),
+        (125, 30, Failure::Unknown, false),
+        // It has had its whole timeout.
+        (2_030, 2_020, Failure::Unknown, false),
+    ] {
+        let mut machine = Machine::new(config().poll_pause(span(20), span(20)));
+        let asked = machine.acquire(0, Wait::Until(ms(limit))).request();
+        machine.reply(5, asked.op, busy()).nothing();
+        let asked = machine.tick(25).request();
+        machine.fail(failed_at, asked.op, failure).nothing();
+        let said = machine.tick(limit);
+        let reason = if is_busy { DenyReason::Busy } else { DenyReason::Failed(failure) };
+        assert_eq!(said.events[0], Event::Denied { reason }, "{failure:?} at {failed_at}");
+        if failure == Failure::Unknown {
+            assert_eq!(said.only_request().kind, RequestKind::Release { nonce: asked.nonce() });
+        }
+    }
+}
+
+#[test]
+fn a_blocking_request_that_was_never_sent_has_not_found_the_lock_busy() {
+    let mut machine = Machine::new(config().waiting(Waiting::Block).assurance(Assurance::Session));
+    let asked = machine.acquire(0, Wait::Until(ms(100))).request();
+    machine.fail(90, asked.op, Failure::NotSent).nothing();
+    let reason = DenyReason::Failed(Failure::NotSent);
+    machine.tick(100).events(&[Event::Denied { reason }, Event::Closed]);
+}
+
+#[test]
 fn a_grant_at_the_limit_is_released() {
     let mut machine = Machine::new(config());
     let asked = machine.acquire(0, Wait::Until(ms(10))).request();

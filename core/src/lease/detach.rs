@@ -44,6 +44,20 @@ impl Detached {
         let usable = remaining.less(self.drift.of_micros(remaining));
         usable.less(Micros::at_least(self.margin)).less(Micros::at_least(elapsed)).get()
     }
+
+    /// Returns the pause before a ticket's request is repeated after a temporary failure, or `None` to
+    /// give up. It is retried for `limit`, by default 5 s. There is always a second attempt, because
+    /// the first can spend all that time on a dead connection.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn retry_pause(
+        attempts: u32,
+        elapsed: Duration,
+        limit: Option<Duration>,
+    ) -> Option<Duration> {
+        let pause = Micros::of(elapsed).part(10).clamp(Micros(100_000), Micros(1_000_000));
+        (attempts < 2 || elapsed < limit.unwrap_or(Duration::from_secs(5))).then_some(pause.get())
+    }
 }
 
 impl Lease {

@@ -284,10 +284,10 @@ impl Lease {
         if op.instance != self.instance {
             return;
         }
-        if self.establish.land(op).is_some() {
-            self.establish_failed(failure);
-        } else if self.claim.land(op).is_some() {
-            self.claim_failed(failure);
+        if let Some(flight) = self.establish.land(op) {
+            self.flight_failed(flight, failure, Self::establish_failed);
+        } else if let Some(flight) = self.claim.land(op) {
+            self.flight_failed(flight, failure, Self::claim_failed);
         } else if self.release.land(op).is_some() {
             self.release_failed(failure);
         } else if self.watch.land(op).is_some() {

@@ -141,6 +141,7 @@ impl Lease {
             return self.deny(DenyReason::Busy);
         }
         seeking.failures = 0;
+        seeking.found_busy = true;
         seeking.last_answer = DenyReason::Busy;
         let hinted = core::mem::take(&mut seeking.hinted);
         if retry_after.is_none() {

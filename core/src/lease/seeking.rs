@@ -27,6 +27,8 @@ pub(super) struct Seeking {
     pub(super) hinted: bool,
     /// A `Watch` was sent and did not fail; in a queue: and its hint has not come yet.
     pub(super) watching: bool,
+    /// The store has reported another holder, and no request has failed by itself since.
+    pub(super) found_busy: bool,
     /// What to say if the wait ends now.
     pub(super) last_answer: DenyReason,
 }
@@ -45,6 +47,7 @@ impl Seeking {
             last_pause: Micros::ZERO,
             hinted: false,
             watching: false,
+            found_busy: false,
             last_answer: DenyReason::Failed(Failure::Unknown),
         }
     }
@@ -212,6 +215,7 @@ impl Lease {
         }
         let Phase::Seeking(seeking) = &mut self.phase else { return };
         seeking.failures = 0;
+        seeking.found_busy = true;
         seeking.last_answer = DenyReason::Busy;
         let (unresolved, hinted) = (seeking.unresolved, core::mem::take(&mut seeking.hinted));
         if seeking.once && !core::mem::take(&mut seeking.split) {
@@ -239,12 +243,32 @@ impl Lease {
         self.now.alarm_after(pause.max(Micros(1_000)))
     }
 
+    /// Passes the failure of `flight` to `handle`. If the end of the wait has caused it, the request is
+    /// retried or undone as usual, but a busy lock is still reported as busy (C5).
+    pub(super) fn flight_failed(
+        &mut self,
+        flight: Flight,
+        failure: Failure,
+        handle: fn(&mut Self, Failure),
+    ) {
+        let times = (flight.sent, flight.respond_by);
+        let stays_busy = matches!(&self.phase, Phase::Seeking(seeking)
+            if seeking.found_busy
+                && matches!(seeking.last_answer, DenyReason::Busy)
+                && self.config.is_cut_short(failure, times, seeking.until, self.now));
+        handle(self, failure);
+        if stays_busy && let Phase::Seeking(seeking) = &mut self.phase {
+            (seeking.found_busy, seeking.last_answer) = (true, DenyReason::Busy);
+        }
+    }
+
     pub(super) fn seeking_failed(&mut self, failure: Failure) {
         let retry = self.next_retry(failure);
         // The same nonce resolves what is unknown, while half of its term since the first send is left.
         let half = self.config.usable_of(self.config.spans().term).part(2);
         let session = self.is_session_store();
         let Phase::Seeking(seeking) = &mut self.phase else { return };
+        seeking.found_busy = false;
         seeking.last_answer = DenyReason::Failed(failure);
         let fresh = seeking.first_sent.is_some_and(|sent| retry.since(sent) < half);
         if seeking.place.is_some() {

@@ -1,0 +1,84 @@
+//! The timing of a wait: which failures its deadline causes, and the TTL of its entries in the store.
+
+use core::time::Duration;
+
+use crate::{
+    Assurance, Failure, Instant, LeaseConfig, LeaseConfigBuilder, PermitLease, Waiting,
+    micros::Micros,
+};
+
+/// The grace period of a waiter's entry, which protects no work.
+const GRACE: Duration = Duration::from_millis(100);
+
+const SECOND: Micros = Micros(1_000_000);
+
+/// These are for Tenure's own drivers. `shortest` is the shortest TTL that the store grants.
+impl LeaseConfig {
+    /// Returns whether a request that failed at `now` only ran out of time because its wait ends at
+    /// `until` (C5). A store or a quorum gives up before `respond_by`, but not before half the time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_cut_short(
+        &self,
+        failure: Failure,
+        (sent, respond_by): (Instant, Instant),
+        until: Instant,
+        now: Instant,
+    ) -> bool {
+        matches!(failure, Failure::NotSent | Failure::Unknown)
+            && until < sent.alarm_after(self.spans().attempt_timeout)
+            && now.since(sent) >= respond_by.since(sent).part(2)
+    }
+
+    /// Returns the settings for a lock that only orders waiters. Its TTL is the shortest, in whole
+    /// seconds, that fits the attempt timeout, so that a dead waiter does not keep it for long.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_waiter(&self, shortest: Duration) -> Self {
+        if self.assurance() == Assurance::Session {
+            return *self;
+        }
+        let shortest = shortest.max(PermitLease::QUEUE_TTL);
+        let (mut best, mut low, mut high) = (*self, 0, self.term().as_secs());
+        while low < high {
+            let middle = low.midpoint(high);
+            let ttl = SECOND.times(middle).get();
+            match self.with_timing(ttl, self.attempt_timeout()) {
+                Some(config) if ttl >= shortest => (best, high) = (config, middle),
+                Some(_) | None => low = middle.saturating_add(1),
+            }
+        }
+        best
+    }
+
+    /// Like [`for_waiter`](Self::for_waiter), for the queue of a [`PermitLease`]. Its TTL is
+    /// [`PermitLease::QUEUE_TTL`] if the last `round_trip` shows that the store is fast enough.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_permit_queue(&self, shortest: Duration, round_trip: Duration) -> Self {
+        let ttl = shortest.max(PermitLease::QUEUE_TTL);
+        let timeout = Micros::of(ttl).part(6);
+        self.with_timing(ttl, timeout.get())
+            .filter(|_| ttl < self.term() && Micros::of(round_trip) < timeout.part(2))
+            .unwrap_or_else(|| self.for_waiter(shortest))
+    }
+
+    /// Returns the settings with which to wait for a semaphore's slots, if they are not the permit's.
+    ///
+    /// A store's queue grants each slot to a dead waiter's entry, whose TTL cannot be changed. So the
+    /// waiter uses short entries, releases the first that is granted, and then acquires that slot with
+    /// the full TTL. Newcomers must [inspect the queue](crate::Arrival::InspectQueue), or they would get
+    /// in between. The extra requests are made only if they at least halve the TTL.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_slot_wait(&self, shortest: Duration) -> Option<Self> {
+        (self.waiting() == Waiting::Queue)
+            .then(|| self.for_waiter(shortest))
+            .filter(|short| short.spans().term <= self.spans().term.part(2))
+    }
+
+    fn with_timing(&self, ttl: Duration, attempt_timeout: Duration) -> Option<Self> {
+        let builder = LeaseConfigBuilder::from(*self).term(ttl).grace(GRACE);
+        builder.attempt_timeout(attempt_timeout).build().ok()
+    }
+}
