@@ -26,7 +26,7 @@ type Holder struct {
 
 	// These are recorded only for a holder with a [Label].
 	Host  string
-	PID   int
+	PID   int // Zero for a detached lease.
 	Label string
 	Since time.Time
 }

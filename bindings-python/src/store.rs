@@ -179,7 +179,7 @@ fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
     })
 }
 
-type RawHolderInfo = (String, u32, Option<String>, f64);
+type RawHolderInfo = (String, Option<u32>, Option<String>, f64);
 type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>);
 
 fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>, Option<RawGrant>) {
@@ -189,6 +189,8 @@ fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>,
 }
 
 fn raw_grant(Grant { token, remaining, holder, info, .. }: Grant) -> RawGrant {
-    let info = info.map(|info| (info.host, info.pid, info.label, unix_seconds(info.since)));
+    let info = info.map(|info| {
+        (info.host, (!info.detached).then_some(info.pid), info.label, unix_seconds(info.since))
+    });
     (token.map(Token::get), remaining.map(|left| left.as_secs_f64()), holder, info)
 }

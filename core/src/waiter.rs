@@ -51,15 +51,16 @@ impl LeaseConfig {
         best
     }
 
-    /// Like [`for_waiter`](Self::for_waiter), for the queue of a [`PermitLease`]. Its TTL is
-    /// [`PermitLease::QUEUE_TTL`] if the last `round_trip` shows that the store is fast enough.
+    /// Returns the settings with which a waiter first asks for the queue of a [`PermitLease`]: a TTL of
+    /// [`PermitLease::QUEUE_TTL`], unless the caller allows for a slow store. After a failed request it
+    /// uses [`for_waiter`](Self::for_waiter), because the store may be too slow for that TTL.
     #[doc(hidden)]
     #[must_use]
-    pub fn for_permit_queue(&self, shortest: Duration, round_trip: Duration) -> Self {
+    pub fn for_permit_queue(&self, shortest: Duration) -> Self {
         let ttl = shortest.max(PermitLease::QUEUE_TTL);
-        let timeout = Micros::of(ttl).part(6);
-        self.with_timing(ttl, timeout.get())
-            .filter(|_| ttl < self.term() && Micros::of(round_trip) < timeout.part(2))
+        let is_slow = self.attempt_timeout() > Self::default().attempt_timeout();
+        self.with_timing(ttl, Micros::of(ttl).part(6).get())
+            .filter(|_| ttl < self.term() && !is_slow)
             .unwrap_or_else(|| self.for_waiter(shortest))
     }
 

@@ -25,8 +25,8 @@ fn it_is_the_shortest_that_fits_the_store_and_the_attempt_timeout() {
 
 #[test]
 fn the_queue_of_whole_permits_is_shorter_only_in_a_fast_store() {
-    let ttl = |round_trip| HOUR.build().unwrap().for_permit_queue(span(0), span(round_trip)).term();
-    assert_eq!([ttl(30), ttl(300)], [span(3_000), span(16_000)]);
+    let ttl = |it: LeaseConfigBuilder| it.build().unwrap().for_permit_queue(span(0)).term();
+    assert_eq!([HOUR, HOUR.attempt_timeout(span(20_000))].map(ttl), [span(3_000), span(62_000)]);
 }
 
 #[test]

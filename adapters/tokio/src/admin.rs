@@ -44,7 +44,7 @@ pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, St
     let may_have_turnstile = status.waiting_writer.is_some()
         || (store.guarantees().sharing == Sharing::Turnstile
             && (status.shared || !status.is_held())
-            && !matches!(Role::split(name.as_bytes()).1, Role::Slot(_)));
+            && !matches!(Role::split(name.as_bytes()).1, Role::Slot(_) | Role::Queue(_)));
     if may_have_turnstile {
         match holders(store, &derived_name(name, Role::Turnstile)).await {
             Ok(turnstile) => {

@@ -9,6 +9,7 @@ use crate::{
     driver::LeaseView,
     error::Lost,
     guard::Guard,
+    identify::identify_ticket,
     process::thread,
     sharing::{Holding, MultiGuard},
     ticket::{self, Ticket, supported},
@@ -118,7 +119,10 @@ async fn detach(lease: LeaseView) -> Result<Ticket, StoreError> {
         (DetachError::NotHeld, None) => StoreError::refused(error).with_kind(ErrorKind::LeaseLost),
         (DetachError::Session | _, None) => StoreError::unsupported(error),
     })?;
-    Ticket::new(&context.name, scope, grant)
+    let ticket = Ticket::new(&context.name, scope, grant)?;
+    let unclaimed = Unclaimed { ticket, store: Some(Arc::clone(&context.store)) };
+    identify_ticket(&lease).await;
+    Ok(unclaimed.claim())
 }
 
 fn refused(what: &str) -> StoreError {

@@ -11,12 +11,23 @@ use crate::{driver::LeaseView, process::thread, request};
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
 pub(crate) async fn identify(lease: &LeaseView) {
+    record(lease, false).await;
+}
+
+/// Like [`identify`], once the lease is detached and no longer belongs to this process.
+pub(crate) async fn identify_ticket(lease: &LeaseView) {
+    record(lease, true).await;
+}
+
+async fn record(lease: &LeaseView, detached: bool) {
     let context = lease.context();
     let Some(identity) = context.identity() else { return };
-    let Some((nonce, token)) = lease.grant() else { return };
     #[expect(clippy::disallowed_methods, reason = "the time is shown to people, and times nothing")]
-    let since = SystemTime::now();
-    let info = HolderInfo::new(host_name(), process::id(), identity.label.clone(), since);
+    let now = SystemTime::now();
+    let Some((nonce, token, since)) = lease.grant(now) else { return };
+    let pid = if detached { 0 } else { process::id() };
+    let mut info = HolderInfo::new(host_name(), pid, identity.label.clone(), since);
+    info.detached = detached;
     let owned = Arc::clone(context);
     let record = async move {
         let Some(admin) = owned.store.admin() else { return Ok(()) };

@@ -23,6 +23,7 @@ mod period;
 mod process;
 mod registry;
 mod request;
+mod retries;
 mod scoped;
 mod sharing;
 mod sleep;

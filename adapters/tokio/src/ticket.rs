@@ -15,23 +15,22 @@
 //! # }
 //! ```
 //!
-//! Both functions retry a failed request for 5 s, are cancel-safe, and may be called again after an
-//! error. They need a tokio runtime, unless the store is from [`connect`](crate::connect).
+//! Both functions retry a failed request for 5 s, and at least once. They are cancel-safe, and may be
+//! called again after an error. They need a tokio runtime, unless the store is from
+//! [`connect`](crate::connect).
 
 use std::{fmt, str::FromStr, sync::Arc, time::Duration};
 
-use tenure_core::{Detached, Failure, RequestKind, Token};
+use tenure_core::{Detached, RequestKind, Token};
 use tenure_dialects::ticket::{self as format, Scope};
 use tenure_store::{
     Call, Clock as _, ErrorKind, Holder, LockName, Notices, Secret, Store, StoreError, SystemClock,
     TicketScope, Tickets,
 };
-use tenure_support::timeouts;
-use tokio::time::{Instant, sleep, timeout};
 
+#[doc(hidden)]
+pub use crate::retries::Retries;
 use crate::{process::thread, request};
-
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The right to extend or release one grant of a lock, from [`Guard::detach`](crate::Guard::detach).
 ///
@@ -62,16 +61,28 @@ pub async fn extend(
     ticket: &Ticket,
     ttl: Option<Duration>,
 ) -> Result<Duration, StoreError> {
+    extend_with(store, ticket, ttl, Retries::default()).await
+}
+
+/// Like [`extend`], with the command's options.
+#[doc(hidden)]
+pub async fn extend_with(
+    store: &(impl Store + Clone),
+    ticket: &Ticket,
+    ttl: Option<Duration>,
+    retries: Retries,
+) -> Result<Duration, StoreError> {
     let clock = SystemClock::default();
     let ttl = ticket.read(|it| it.ttl(ttl));
     let ttl = ttl.ok_or_else(|| invalid("the TTL must be between 1 ms and 365 days"))?;
     let found = redeem(store, ticket, move |store, name, grant| async move {
-        retry(|| async {
-            let sent = clock.now();
-            let remaining = supported(&*store)?.extend_grant(&name, grant, ttl).await?;
-            Ok(remaining.map(|remaining| (grant, sent, remaining)))
-        })
-        .await
+        retries
+            .request(|| async {
+                let sent = clock.now();
+                let remaining = supported(&*store)?.extend_grant(&name, grant, ttl).await?;
+                Ok(remaining.map(|remaining| (grant, sent, remaining)))
+            })
+            .await
     });
     let (grant, sent, remaining) = found.await?.ok_or_else(|| {
         let text = "the ticket's lease has ended: it expired, or was released or broken";
@@ -87,14 +98,25 @@ pub async fn extend(
 ///
 /// As for [`extend`], except that a lease that has ended is not an error.
 pub async fn release(store: &(impl Store + Clone), ticket: &Ticket) -> Result<bool, StoreError> {
+    release_with(store, ticket, Retries::default()).await
+}
+
+/// Like [`release`], with the command's options.
+#[doc(hidden)]
+pub async fn release_with(
+    store: &(impl Store + Clone),
+    ticket: &Ticket,
+    retries: Retries,
+) -> Result<bool, StoreError> {
     let found = redeem(store, ticket, |store, lock, grant| async move {
-        if !retry(|| async { supported(&*store)?.confirm_grant(&lock, grant).await }).await? {
+        let confirm = || async { supported(&*store)?.confirm_grant(&lock, grant).await };
+        if !retries.request(confirm).await? {
             return Ok(None);
         }
         let (request, notices) = (RequestKind::Release { nonce: grant.nonce }, Notices::new(drop));
         let call =
-            Call { lock: &lock, request, time_left: Some(timeouts::DEFAULT), notices: &notices };
-        retry(|| store.execute(call)).await.map(Some)
+            Call { lock: &lock, request, time_left: Some(retries.timeout()), notices: &notices };
+        retries.request(|| store.execute(call)).await.map(Some)
     });
     Ok(found.await?.is_some())
 }
@@ -218,24 +240,6 @@ where
         }
         found => Ok(found),
     })
-}
-
-async fn retry<T, F: Future<Output = Result<T, StoreError>>>(
-    attempt: impl Fn() -> F,
-) -> Result<T, StoreError> {
-    let started = Instant::now();
-    loop {
-        let result = timeout(timeouts::DEFAULT, attempt()).await;
-        match result.unwrap_or_else(|_| Err(request::timed_out())) {
-            Err(error)
-                if started.elapsed() < timeouts::DEFAULT
-                    && !matches!(error.failure(), Failure::Refused { permanent: true, .. }) =>
-            {
-                sleep(RETRY_PAUSE).await;
-            }
-            result => return result,
-        }
-    }
 }
 
 fn borrowed(TicketScope { kind, database, namespace, address }: &TicketScope) -> Scope<'_> {

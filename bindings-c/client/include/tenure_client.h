@@ -334,7 +334,7 @@ typedef struct {
     const char *host;
     // The holder's label, or NULL.
     const char *label;
-    // The holder's process id. It is 0 without `host`.
+    // The holder's process id. It is 0 without `host`, and for a detached lease.
     uint32_t pid;
 } tenure_client_holder;
 
@@ -678,7 +678,7 @@ tenure_client_status tenure_client_detach(tenure_client_lease lease,
 // shortens the lease. Unless `remaining_ms` is NULL, writes how long the caller can rely on it.
 //
 // Returns TENURE_CLIENT_LEASE_LOST if the lease has ended, and TENURE_CLIENT_INVALID_ARGUMENT if the
-// ticket is malformed or from another store. A request that fails is retried for 5 s.
+// ticket is malformed or from another store. A failed request is retried for 5 s, and at least once.
 tenure_client_status tenure_client_extend_ticket(tenure_client_store store,
                                                  const char *ticket,
                                                  uint64_t ttl_ms,

@@ -30,7 +30,7 @@ pub struct tenure_client_holder {
     pub host: *const c_char,
     /// The holder's label, or NULL.
     pub label: *const c_char,
-    /// The holder's process id. It is 0 without `host`.
+    /// The holder's process id. It is 0 without `host`, and for a detached lease.
     pub pid: u32,
 }
 

@@ -49,7 +49,7 @@ pub unsafe extern "C" fn tenure_client_detach(
 /// shortens the lease. Unless `remaining_ms` is NULL, writes how long the caller can rely on it.
 ///
 /// Returns TENURE_CLIENT_LEASE_LOST if the lease has ended, and TENURE_CLIENT_INVALID_ARGUMENT if the
-/// ticket is malformed or from another store. A request that fails is retried for 5 s.
+/// ticket is malformed or from another store. A failed request is retried for 5 s, and at least once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_extend_ticket(
     store: tenure_client_store,

@@ -8,7 +8,7 @@ _T_co = TypeVar("_T_co", covariant=True)
 RawLoss: TypeAlias = tuple[str, str]
 # The token, the remaining seconds, the store's description, and the host, pid, label and time.
 RawGrant: TypeAlias = tuple[
-    int | None, float | None, str | None, tuple[str, int, str | None, float] | None
+    int | None, float | None, str | None, tuple[str, int | None, str | None, float] | None
 ]
 RawStatus: TypeAlias = tuple[bytes, bool, list[RawGrant], list[str], RawGrant | None]
 

@@ -225,7 +225,7 @@ class Store:
 
         Returns the seconds for which it can be relied on. It never shortens a lease. Raises
         `LeaseLost` if the lease has ended, and `InvalidArgument` if the ticket is malformed or from
-        another store. A request that fails is retried for 5 s.
+        another store. A request that fails is retried for 5 s, and at least once.
         """
         native, length = native_ticket(ticket), seconds("ttl", ttl)
         with loss_is_gone():

@@ -58,6 +58,15 @@ impl Driver {
         Ok(driver)
     }
 
+    /// Says whether an earlier part of the caller's wait has found the lock `busy`. If so, that is the
+    /// outcome if the wait ends before the first reply.
+    pub(crate) fn after_busy(self, busy: bool) -> Self {
+        if busy {
+            self.view.with_engine(Engine::assume_busy);
+        }
+        self
+    }
+
     /// Waits until the acquire is decided, or has found another holder.
     pub(crate) async fn answered(&self) {
         poll_fn(|cx| self.poll(cx, Milestone::Answered)).await;

@@ -1,4 +1,9 @@
-use std::{future::pending, mem, sync::Arc, time::Duration};
+use std::{
+    future::pending,
+    mem,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use tenure_core::{Held, Instant, LossReason, Nonce, TimeLimit, Token};
 use tokio::{sync::watch, time::sleep};
@@ -47,9 +52,10 @@ impl LeaseView {
         self.with_engine(|engine| engine.token_went_back())?
     }
 
-    /// Returns the grant's nonce and token, if the holder identifies itself.
-    pub(crate) fn grant(&self) -> Option<(Nonce, Token)> {
-        self.with_engine(|engine| engine.grant())?
+    /// Returns the grant's nonce and token, and the `now` of the first call, if the holder identifies
+    /// itself.
+    pub(crate) fn grant(&self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
+        self.with_engine(|engine| engine.grant(now))?
     }
 
     /// Starts or pauses the time limit, if there is one.

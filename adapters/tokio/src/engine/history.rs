@@ -1,26 +1,39 @@
-use tenure_core::{DenyReason, Nonce};
+use std::time::SystemTime;
+
+use tenure_core::{DenyReason, Instant, Nonce};
 use tenure_store::StoreError;
 
 use crate::{context::Contended, error::AcquireError, status::TokenWentBack};
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
-/// if it needs the `nonce`.
+/// if it has a timeout or needs the `nonce`.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
+    /// Whether the caller has met another holder, and no request has failed by itself since. The
+    /// machine knows that only of its own requests, and a composed lock runs one after another.
+    pub(super) found_busy: bool,
+    /// When the caller's wait ends.
+    pub(super) until: Option<Instant>,
     /// The quorum attempt that `contended` was last reported for.
     pub(super) contended_attempt: Option<Nonce>,
     pub(super) denial: Option<DenyReason>,
     pub(super) token_went_back: Option<TokenWentBack>,
     /// The nonce of the grant. It is kept only for a holder that identifies itself.
     pub(super) nonce: Option<Nonce>,
+    /// The start time that such a holder has recorded.
+    pub(super) since: Option<SystemTime>,
 }
 
 impl History {
     /// Returns the denial, if there was one, with what the store said last.
     pub(super) fn take_denial(&mut self) -> Option<AcquireError> {
-        Some(match (self.denial?, self.last_error.take()) {
+        let denial = match self.denial? {
+            DenyReason::Failed(_) if self.found_busy => DenyReason::Busy,
+            denial => denial,
+        };
+        Some(match (denial, self.last_error.take()) {
             (DenyReason::Busy, _) => AcquireError::Busy(self.contended.unwrap_or_default()),
             (DenyReason::TooLate, _) => AcquireError::TooLate,
             (DenyReason::SessionLost, _) => AcquireError::SessionLost,

@@ -15,6 +15,7 @@ pub(super) struct InFlight(Box<[Entry]>);
 pub(super) struct Entry {
     pub(super) op: OpId,
     pub(super) request: Request,
+    pub(super) sent: Instant,
     pub(super) respond_by: Instant,
     /// How long to wait for the response if the caller's timeout came first. The release may
     /// overtake the request, and then only this response reveals a grant to undo (S7).

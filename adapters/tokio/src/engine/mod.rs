@@ -7,7 +7,11 @@ mod metrics;
 mod publisher;
 mod telemetry;
 
-use std::{sync::Arc, task::Context, time::Duration};
+use std::{
+    sync::Arc,
+    task::Context,
+    time::{Duration, SystemTime},
+};
 
 use tenure_core::{
     DenyReason, Event, Held, Input, Instant, LossReason, Nonce, OpId, Reply, RequestKind,
@@ -128,13 +132,20 @@ impl Engine {
         value: Option<Arc<[u8]>>,
     ) -> Self {
         let mut machine = machine::new(&context, value);
-        machine.handle(context.now(), Input::Acquire { entropy, wait });
+        let now = context.now();
+        machine.handle(now, Input::Acquire { entropy, wait });
+        let history = match wait {
+            Wait::Until(end) if end > now => {
+                Some(Box::new(History { until: Some(end), ..History::default() }))
+            }
+            Wait::Until(_) | Wait::Once | Wait::Forever | _ => None,
+        };
         Self {
             context,
             machine,
             in_flight: InFlight::default(),
             publisher: StatusPublisher::new(),
-            history: None,
+            history,
             token: None,
             phase: Phase::Active,
             released: None,
@@ -143,6 +154,12 @@ impl Engine {
             has_period: false,
             usage: Usage::Acquiring,
         }
+    }
+
+    /// Continues a wait in which the store has reported another holder.
+    pub(crate) fn assume_busy(&mut self) {
+        let history = self.history.get_or_insert_default();
+        history.found_busy = history.last_error.is_none();
     }
 
     /// Does what can be done now. `cx` is woken when the store has a response. With `batch`,
@@ -352,8 +369,9 @@ impl Engine {
         self.history.as_ref()?.token_went_back
     }
 
-    pub(crate) fn grant(&self) -> Option<(Nonce, Token)> {
-        self.history.as_ref()?.nonce.zip(self.token)
+    pub(crate) fn grant(&mut self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
+        let history = self.history.as_mut()?;
+        Some((history.nonce?, self.token?, *history.since.get_or_insert(now)))
     }
 
     pub(crate) const fn publisher(&mut self) -> &mut StatusPublisher {
@@ -385,7 +403,7 @@ impl Engine {
     fn entry(&self, now: Instant, op: OpId, request: Request, respond_by: Instant) -> Entry {
         let full_timeout = request.full_timeout(self.context.config.attempt_timeout());
         let listen_until = full_timeout.and_then(|timeout| now.checked_add(timeout));
-        Entry { op, request, respond_by, listen_until, future: None }
+        Entry { op, request, sent: now, respond_by, listen_until, future: None }
     }
 
     /// Starts a request, or puts a renewal into `batch`. Returns whether there is a future to poll.
@@ -436,7 +454,7 @@ impl Engine {
             Err(error) if error.kind() == ErrorKind::Closed => self.disconnect(),
             Err(error) => {
                 self.machine.handle(now, Input::Failed { op, failure: error.failure() });
-                self.note_failure(&entry.request, error);
+                self.note_failure(now, entry, error);
             }
         }
     }
@@ -455,7 +473,7 @@ impl Engine {
             let listen_until = entry.listen_until.filter(|until| *until > now);
             // A request that the caller's timeout cut short must not hide an overload.
             if listen_until.is_none() || !self.last_error().is_some_and(is_overload) {
-                self.note_failure(&entry.request, request::timed_out());
+                self.note_failure(now, &entry, request::timed_out());
             }
             if let Some(respond_by) = listen_until {
                 self.in_flight.add(Entry { respond_by, ..entry });
@@ -473,8 +491,21 @@ impl Engine {
         }
     }
 
-    fn note_failure(&mut self, request: &Request, error: StoreError) {
-        let active = self.phase == Phase::Active;
+    fn note_failure(&mut self, now: Instant, entry: &Entry, error: StoreError) {
+        let (active, request) = (self.phase == Phase::Active, &entry.request);
+        if let Some(history) = self.history.as_mut().filter(|it| active && it.found_busy) {
+            let until = history.until.unwrap_or(Instant::NEVER);
+            let times = (entry.sent, entry.respond_by);
+            if self.context.config.is_cut_short(error.failure(), times, until, now) {
+                return telemetry::request_failed(
+                    &self.context.name,
+                    request.name(),
+                    &error,
+                    false,
+                );
+            }
+            history.found_busy = false;
+        }
         let releasing = !active && self.token.is_some() && request.releases();
         let warn = self.is_news(request, &error);
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
@@ -508,6 +539,7 @@ impl Engine {
         let waiting = self.token.is_none() && self.phase == Phase::Active;
         let Some(contended) = contended.filter(|_| waiting) else { return };
         let history = self.history.get_or_insert_default();
+        history.found_busy = true;
         if history.contended.replace(contended).is_none() {
             metrics::contended();
         }
@@ -566,9 +598,9 @@ impl Engine {
 
     fn forget_failures(&mut self) {
         self.history = self.history.take().and_then(|history| {
-            let History { token_went_back, nonce, .. } = *history;
+            let History { token_went_back, nonce, since, .. } = *history;
             (token_went_back.is_some() || nonce.is_some())
-                .then(|| Box::new(History { token_went_back, nonce, ..History::default() }))
+                .then(|| Box::new(History { token_went_back, nonce, since, ..History::default() }))
         });
     }
 

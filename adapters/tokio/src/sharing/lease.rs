@@ -67,11 +67,12 @@ pub(crate) fn derived_name(name: &LockName, role: Role) -> LockName {
         .unwrap_or_else(|_| unreachable!("a name is not empty"))
 }
 
-/// Returns a lock that only orders the waiters of `lock`. It has no time limit, and reports no
-/// contention.
-pub(super) fn for_ordering(lock: &LockContext, role: Role) -> Arc<LockContext> {
-    let options = Options { time_limit: None, on_contended: None, ..lock.options() };
-    Arc::new(lock.derive(Arc::clone(&lock.store), derived_name(&lock.name, role), options))
+/// Returns a lock that only orders the waiters of `lock`. It has a short TTL and no time limit.
+pub(super) fn for_ordering(lock: &LockContext, role: Role, options: Options) -> LockContext {
+    let (name, options) = (derived_name(&lock.name, role), Options { time_limit: None, ..options });
+    let mut ordering = lock.derive(Arc::clone(&lock.store), name, options);
+    ordering.config = lock.config.for_waiter(lock.store.profile().terms.0);
+    ordering
 }
 
 /// Returns `config` for a store with this `profile`, and another way of `waiting`.

@@ -155,6 +155,11 @@ impl LocalQueue {
         })
     }
 
+    /// Returns whether the store has answered the latest request of an admitted caller.
+    pub(super) fn was_answered(&self) -> bool {
+        matches!(locked(&self.open().state).latest, Some(Ok(())))
+    }
+
     /// Notes that an admitted caller was refused, or that its request failed.
     pub(super) fn record(&self, outcome: Result<(), StoreError>) {
         let queue = locked(QUEUES.get()).get(&self.key).and_then(Weak::upgrade);

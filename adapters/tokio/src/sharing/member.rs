@@ -7,7 +7,7 @@ use super::{
     holding::Part, lease, local_queue::LocalQueue, named::Named, permits::Permits, readers, writer,
 };
 use crate::{
-    context::LockContext,
+    context::{LockContext, Options},
     error::{AcquireError, LockError},
     lock::Lock,
 };
@@ -78,7 +78,8 @@ impl Member {
             None => None,
             Some(Hold::Exclusive { turnstile: None }) => Some(Step::Exclusive(Arc::clone(context))),
             Some(Hold::Exclusive { turnstile: Some(when) }) => {
-                let turnstile = lease::for_ordering(context, Role::Turnstile);
+                let options = Options { on_contended: None, ..context.options() };
+                let turnstile = Arc::new(lease::for_ordering(context, Role::Turnstile, options));
                 Some(Step::Writer { lock: Arc::clone(context), turnstile, when })
             }
             Some(Hold::Shared { behind_turnstile }) => {

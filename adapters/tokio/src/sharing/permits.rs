@@ -130,7 +130,7 @@ impl Permits {
             place.within(&self.lock, wait, wanting.turn(&self.lock)).await?;
             // A local caller that waited for any slot may have been granted the one chosen before.
             let first = place.choose_slot(self.plan.limit, first);
-            let arrival = if place.waited() {
+            let arrival = if place.waited() || slots.has_short_entries() {
                 self.plan.arrival_after_local_wait()
             } else {
                 self.plan.arrival

@@ -24,16 +24,21 @@ use crate::{
     driver::Driver,
     error::AcquireError,
     guard::Guard,
+    identify::identify,
 };
 
 /// The slots of a semaphore: one ordinary lock each (S38).
 pub(super) struct Slots {
     lock: Arc<LockContext>,
-    slots: Vec<(u32, Arc<LockContext>)>,
+    slots: Vec<Slot>,
+    /// The same locks with a waiter's TTL. See [`LeaseConfig::for_slot_wait`].
+    short: Option<Vec<Slot>>,
     plan: SlotPlan,
     queue: Arc<LockContext>,
     local: LocalQueue,
 }
+
+type Slot = (u32, Arc<LockContext>);
 
 pub(super) type Found = Result<(u32, Guard), AcquireError>;
 
@@ -53,16 +58,27 @@ impl Slots {
             slot.config = config;
             (number, Arc::new(slot))
         };
+        let short = config.for_slot_wait(lock.store.profile().terms.0).map(|config| {
+            let entry = |number| {
+                let mut entry = lease::for_ordering(lock, Role::Slot(number), options.clone());
+                entry.config = config;
+                (number, Arc::new(entry))
+            };
+            (0..plan.limit).map(entry).collect()
+        });
         Self {
             lock: Arc::clone(lock),
             slots: (0..plan.limit).map(slot).collect(),
+            short,
             plan,
-            queue: Arc::new(derive(
-                Role::Queue(plan.limit),
-                Options { time_limit: None, ..options.clone() },
-            )),
+            queue: Arc::new(lease::for_ordering(lock, Role::Queue(plan.limit), options.clone())),
             local: local.clone(),
         }
+    }
+
+    /// Returns whether a waiter releases a slot before it acquires it with the permit's TTL.
+    pub(super) const fn has_short_entries(&self) -> bool {
+        self.short.is_some()
     }
 
     /// Tries each slot once.
@@ -107,9 +123,10 @@ impl Slots {
     async fn wait_briefly(&self, first: u32, wait: Wait) -> Option<Found> {
         let (answered, full) = (&AtomicU32::new(0), &Notify::new());
         let mut waits = Vec::new();
-        for (number, slot) in self.starting_at(first) {
+        for (number, slot) in starting_at(&self.slots, first) {
             waits.push(Box::pin(async move {
-                let driver = Driver::start(slot, wait, None)?;
+                let refused = answered.load(Ordering::Relaxed) > 0;
+                let driver = Driver::start(slot, wait, None)?.after_busy(refused);
                 driver.answered().await;
                 if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.plan.limit {
                     full.notify_one();
@@ -144,7 +161,7 @@ impl Slots {
     }
 
     async fn try_each(&self, first: u32) -> Found {
-        for (number, slot) in self.starting_at(first) {
+        for (number, slot) in starting_at(&self.slots, first) {
             match lease::acquire(slot, Wait::Once).await {
                 Err(AcquireError::Busy(_)) => {}
                 result => return result.map(|guard| (*number, guard)),
@@ -159,13 +176,18 @@ impl Slots {
         loop {
             let turn = tokio::select! {
                 biased;
-                turn = lease::acquire(&self.queue, wait) => turn?,
+                turn = self.wait_for(&self.queue, wait) => turn?,
                 found = self.try_now_and_then(first) => return Ok(found),
+            };
+            let lost = async {
+                // So that an operator can see who is in the way.
+                identify(turn.view()).await;
+                turn.lost().await
             };
             let found = tokio::select! {
                 biased;
-                found = self.wait_for_any(first, wait) => found?,
-                _ = turn.lost() => continue,
+                found = self.wait_for_slot(first, wait) => found?,
+                _ = lost => continue,
             };
             // Awaited, or the next caller of this process would find the queue taken and join it too.
             let _ = timeout(self.queue.config.attempt_timeout(), turn.clean_up()).await;
@@ -173,19 +195,44 @@ impl Slots {
         }
     }
 
-    /// Waits for all slots at once, each in the store's own way, so any release wakes the caller.
-    async fn wait_for_any(&self, first: u32, wait: Wait) -> Found {
-        if self.plan.tries_before_waiting {
-            let time_left = lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
-            if let Ok(Ok(found)) = timeout(time_left, self.try_each(first)).await {
-                return Ok(found);
+    /// Finds a slot for the holder of the queue.
+    async fn wait_for_slot(&self, first: u32, wait: Wait) -> Found {
+        let time_left = || lease::time_left(&self.lock, wait).unwrap_or(Duration::MAX);
+        if self.plan.tries_before_waiting
+            && let Ok(Ok(found)) = timeout(time_left(), self.try_each(first)).await
+        {
+            return Ok(found);
+        }
+        if let Some(short) = &self.short {
+            let (number, entry) = self.wait_for_any(short, first, wait).await?;
+            let exchange = async {
+                let _ = timeout(self.lock.config.attempt_timeout(), entry.clean_up()).await;
+                self.try_each(number).await
+            };
+            match timeout(time_left(), exchange).await {
+                Ok(Ok(found)) => return Ok(found),
+                Err(_) if self.local.was_answered() => return Err(busy()),
+                // With the full TTL, it cannot be overtaken again (L13).
+                Ok(Err(_)) | Err(_) => {}
             }
         }
+        self.wait_for_any(&self.slots, first, wait).await
+    }
+
+    /// Waits for all `slots` at once, each in the store's own way, so any release wakes the caller.
+    async fn wait_for_any(&self, slots: &[Slot], first: u32, wait: Wait) -> Found {
         let mut waits = Vec::new();
-        for (number, slot) in self.starting_at(first) {
-            waits.push(Box::pin(async move { Ok((*number, lease::acquire(slot, wait).await?)) }));
+        for (number, slot) in starting_at(slots, first) {
+            waits.push(Box::pin(async move { Ok((*number, self.wait_for(slot, wait).await?)) }));
         }
         select_all(waits).await.0
+    }
+
+    /// Acquires `lock` for a caller that got no slot on arrival.
+    async fn wait_for(&self, lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
+        let driver = Driver::start(lock, wait, None)?.after_busy(self.local.was_answered());
+        let token = driver.granted().await?;
+        Ok(Guard::new(driver, token))
     }
 
     /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.
@@ -197,8 +244,8 @@ impl Slots {
             }
         }
     }
+}
 
-    fn starting_at(&self, first: u32) -> impl Iterator<Item = &(u32, Arc<LockContext>)> + Send {
-        self.slots.iter().cycle().skip(first as usize).take(self.slots.len())
-    }
+fn starting_at(slots: &[Slot], first: u32) -> impl Iterator<Item = &Slot> + Send {
+    slots.iter().cycle().skip(first as usize).take(slots.len())
 }

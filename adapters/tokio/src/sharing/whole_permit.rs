@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-use tenure_core::{LeaseConfig, Nonce, PermitLease, ReadToken, Reply, RequestKind, Role, Wait};
+use tenure_core::{Nonce, PermitLease, ReadToken, Reply, RequestKind, Role, Wait};
 use tenure_store::{
     Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Notices, Profile, Store,
     StoreError,
@@ -10,6 +10,7 @@ use tenure_store::{
 use tenure_support::locked;
 use tokio::{
     runtime::Handle,
+    sync::Notify,
     time::{sleep, timeout},
 };
 
@@ -64,7 +65,7 @@ impl WholePermits {
         loop {
             let join_queue = async {
                 sleep(lease::brief_wait(&self.lock)).await;
-                lease::acquire(&self.queue(), Wait::Forever).await
+                self.take_queue().await
             };
             let turn = tokio::select! {
                 biased;
@@ -79,24 +80,26 @@ impl WholePermits {
         }
     }
 
-    /// Returns the semaphore's queue, with a TTL of at most [`PermitLease::QUEUE_TTL`].
-    fn queue(&self) -> Arc<LockContext> {
-        let (lock, profile) = (&self.lock, self.lock.store.profile());
-        let (floor, ceiling) = lock.config.poll_pause();
-        let short = LeaseConfig::builder()
-            .term(PermitLease::QUEUE_TTL)
-            .poll_pause(floor, ceiling)
-            .quantum(profile.quantum)
-            .waiting(profile.waiting);
-        // The permit's own requests report the store's failures.
-        let options =
-            Options { time_limit: None, on_contended: None, on_failure: None, ..lock.options() };
-        let name = lease::derived_name(&lock.name, Role::Queue(self.limit));
-        let mut queue = lock.derive(Arc::clone(&lock.store), name, options);
-        if let Some(short) = short.build().ok().filter(|it| it.term() < lock.config.term()) {
-            queue.config = short;
+    /// Acquires the semaphore's queue, with a longer TTL if a request fails with the shortest.
+    async fn take_queue(&self) -> Result<Guard, AcquireError> {
+        let (lock, failed) = (&self.lock, Arc::new(Notify::new()));
+        let queue = || {
+            // The permit's own requests report the store's failures.
+            let mut options = Options { on_contended: None, ..lock.options() };
+            let failed = Arc::clone(&failed);
+            options.on_failure = Some(Arc::new(move |_| failed.notify_one()));
+            lease::for_ordering(lock, Role::Queue(self.limit), options)
+        };
+        let mut brief = queue();
+        brief.config = lock.config.for_permit_queue(lock.store.profile().terms.0);
+        let (brief, patient) = (Arc::new(brief), Arc::new(queue()));
+        tokio::select! {
+            biased;
+            turn = lease::acquire(&brief, Wait::Forever) => turn,
+            () = failed.notified(), if brief.config != patient.config => {
+                lease::acquire(&patient, Wait::Forever).await
+            }
         }
-        Arc::new(queue)
     }
 
     async fn acquire(

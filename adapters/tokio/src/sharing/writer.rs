@@ -28,13 +28,16 @@ pub(super) async fn acquire(
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
     // A request that blocks in the store is never refused, so one that does not block goes first.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
+    let mut busy = false;
     if blocks {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
-        if let Ok(guard) = tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
-            return Ok(guard);
+        match tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
+            Ok(guard) => return Ok(guard),
+            Err(error) => busy = error.kind() == ErrorKind::Busy,
         }
     }
     let driver = Driver::start(lock, if time_left.is_zero() { Wait::Once } else { wait }, None)?;
+    let driver = driver.after_busy(busy);
     if !blocks {
         driver.answered().await;
     }

@@ -3,7 +3,7 @@
 use std::{pin::pin, time::Duration};
 
 use futures_lite::future::poll_once;
-use tenure::{ErrorKind, Guard, MultiGuard, Ticket, blocking, ticket};
+use tenure::{ErrorKind, Guard, MultiGuard, Ticket, admin, blocking, ticket};
 use tenure_core::Waiting;
 use tenure_memory::{Fault, Gate, Kind, MemoryStore};
 use tokio::time::sleep;
@@ -98,6 +98,26 @@ async fn requests_are_retried_and_a_release_whose_answer_is_lost_still_counts() 
     assert!(extend(1_000 * SECOND).await.unwrap() <= 999 * SECOND);
     world.store.fail_next_of(Kind::Release, Fault::LoseAnswer);
     assert!(ticket::release(&world.store, &ticket).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_times_out_gets_a_second_attempt() {
+    let world = World::new(Waiting::Poll);
+    let ticket = world.lock("a").acquire().await.unwrap().detach().await.unwrap();
+    world.store.fail_next_of(Kind::Release, Fault::HoldRequest(Gate::new()));
+    assert!(ticket::release(&world.store, &ticket).await.unwrap() && !world.is_held("a"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_holder_of_a_detached_lease_is_no_process() {
+    let world = World::new(Waiting::Poll);
+    let info =
+        async || admin::status(&world.store, &name("a")).await.unwrap().grants.remove(0).info;
+    let guard = world.builder("a").identify(Some("x")).build().unwrap().acquire().await.unwrap();
+    let mut expected = info().await.unwrap();
+    guard.detach().await.unwrap();
+    (expected.pid, expected.detached) = (0, true);
+    assert_eq!(info().await, Some(expected));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use crate::{
     time::{eventually, on_time, soon},
-    world::{ALL, SECOND, TERM, World, is_busy, name},
+    world::{ALL, MS, SECOND, TERM, World, is_busy, name},
     wrapped::{Wrapped, elsewhere},
 };
 
@@ -172,4 +172,59 @@ async fn a_member_that_expires_unnoticed_before_the_last_grant_is_acquired_again
     });
     let guard = guard.unwrap();
     assert_eq!((guard.check(), guard.token("a").get()), (Ok(()), 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_held_lock_in_a_distant_store_is_busy_whenever_the_wait_ends() {
+    for (waiting, limit) in
+        ALL.into_iter().flat_map(|it| (70..700).step_by(13).map(move |limit| (it, limit)))
+    {
+        let world = World::new(waiting);
+        let semaphore = world.semaphore(2);
+        let _permits = (semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap());
+        let (failures, store) = (Arc::new(AtomicU32::new(0)), Wrapped::new(&world));
+        let counted = Arc::clone(&failures);
+        let builder = store.with_delay(30 * MS).builder(&world, "a").on_failure(move |_| {
+            counted.fetch_add(1, Ordering::SeqCst);
+        });
+        let (lock, limit) = (builder.build().unwrap(), limit * MS);
+        let writer = RwLock::from_lock(lock.clone()).unwrap().write_timeout(limit).await;
+        assert!(is_busy(writer), "writer, {waiting:?}, {limit:?}");
+        let permit = Semaphore::from_lock(lock, 2).unwrap().acquire_timeout(limit).await;
+        assert!(is_busy(permit), "permit, {waiting:?}, {limit:?}");
+        assert_eq!(failures.load(Ordering::SeqCst), 0, "{waiting:?}, {limit:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_waiter_does_not_block_an_idle_semaphore_for_its_ttl() {
+    for waiting in [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue] {
+        let world = World::new(waiting);
+        let semaphore = |store: &Wrapped| {
+            let lock = store.builder(&world, "a").ttl(100 * TERM).build().unwrap();
+            Semaphore::from_lock(lock, 1).unwrap()
+        };
+        let (permit, dead) = (world.semaphore(1).acquire().await.unwrap(), Wrapped::new(&world));
+        let waiter = semaphore(&dead);
+        tokio::join!(async { drop(waiter.acquire_timeout(2 * SECOND).await) }, async {
+            sleep(SECOND).await;
+            dead.kill();
+        });
+        permit.release().await;
+        let next = semaphore(&Wrapped::new(&world)).acquire_timeout(20 * SECOND).await;
+        assert!(next.unwrap().remaining() > Some(90 * TERM), "{waiting:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_writer_does_not_hold_off_readers_for_its_ttl() {
+    let world = World::new(Waiting::Poll);
+    let (_reader, dead) = (world.rw_lock().read().await.unwrap(), Wrapped::new(&world));
+    let writer = RwLock::from_lock(dead.builder(&world, "a").ttl(100 * TERM).build().unwrap());
+    tokio::join!(async { drop(writer.unwrap().write_timeout(2 * SECOND).await) }, async {
+        sleep(SECOND).await;
+        dead.kill();
+    });
+    assert!(world.is_held("a~turnstile"));
+    assert!(world.rw_lock().read_timeout(20 * SECOND).await.is_ok());
 }

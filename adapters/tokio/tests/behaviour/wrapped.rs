@@ -4,7 +4,7 @@ use std::{
     future::ready,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicU32, Ordering},
+        atomic::{AtomicBool, AtomicU32, Ordering},
     },
     time::Duration,
 };
@@ -27,6 +27,7 @@ pub(crate) struct Wrapped {
     inspections: Arc<AtomicU32>,
     failure: Arc<Mutex<Option<Failure>>>,
     delay: Duration,
+    dead: Arc<AtomicBool>,
 }
 
 impl Wrapped {
@@ -38,6 +39,7 @@ impl Wrapped {
             inspections: Arc::default(),
             failure: Arc::default(),
             delay: Duration::ZERO,
+            dead: Arc::default(),
         }
     }
 
@@ -48,6 +50,11 @@ impl Wrapped {
 
     pub(crate) fn builder(&self, world: &World, name: &str) -> LockBuilder {
         Lock::builder(self.clone(), name).ttl(TERM).clock(world.clock.clone())
+    }
+
+    /// Lets no more requests reach the store.
+    pub(crate) fn kill(&self) {
+        self.dead.store(true, Ordering::SeqCst);
     }
 
     pub(crate) fn inspections(&self) -> u32 {
@@ -75,6 +82,14 @@ impl Store for Wrapped {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
+            if self.dead.load(Ordering::SeqCst) {
+                return Err(StoreError::not_sent("the process has died"));
+            }
+            // Network stores give up just before the machine does.
+            if let Some(left) = call.time_left.filter(|left| *left < self.delay) {
+                sleep(left.mul_f32(0.9)).await;
+                return Err(StoreError::unknown("the request timed out"));
+            }
             if !self.delay.is_zero() {
                 sleep(self.delay).await;
             }
