@@ -1,9 +1,8 @@
 //! `tenure store`: preparing and maintaining a store.
 
-use std::{env, ffi::OsString, time::Duration};
+use std::{env, ffi::OsString};
 
 use tenure::AllClientsUpgraded;
-use tokio::time::timeout;
 
 use crate::{
     args::{StoreCommand, StoreOperand},
@@ -12,8 +11,6 @@ use crate::{
     output::{print, say},
     store::{Address, VARIABLE, ignored_options},
 };
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) async fn main(command: StoreCommand) -> Result<u8, Failure> {
     match command {
@@ -31,13 +28,12 @@ async fn init(store: StoreOperand) -> Result<u8, Failure> {
     address.check_creation()?;
     tenure::init(address.expose()).await?;
     // The outcome stands even if this fails: an administrator's login may be unfit for locking.
-    let cause = match timeout(CONNECT_TIMEOUT, address.open()).await {
-        Ok(Ok(store)) => {
+    let cause = match address.open().await {
+        Ok(store) => {
             ignored_options(&*store).for_each(say);
             return print(scope_line(&*store).as_bytes());
         }
-        Ok(Err(failure)) => failure.text,
-        Err(_) => "the connection timed out".to_owned(),
+        Err(failure) => failure.text,
     };
     say(&format!("warning: the store is initialised, but its scope cannot be shown: {cause}"));
     Ok(0)

@@ -1,4 +1,4 @@
-use std::{fmt, time::Duration};
+use std::{env, fmt, time::Duration};
 
 use nix::time::{ClockId, clock_getres, clock_gettime};
 use serde_json::json;
@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::{
     args,
     exit::Failure,
-    output::{json_line, print, visible},
+    output::{json_line, print, say, visible},
     platform::clocks::{AWAKE, LEASES, LEASES_NAME},
     store::Address,
 };
@@ -29,12 +29,16 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     address.check_creation()?;
     // Opening an existing folder creates nothing, and shows whether this user can lock there.
     let is_there = address.is_folder() && address.missing_path().is_none();
-    let store = if is_there { address.open().await? } else { address.open_existing().await? };
+    let store = if is_there { address.open().await } else { address.open_existing().await };
+    let proxy = unused_proxy().filter(|_| !address.is_local());
+    let store =
+        store.inspect_err(|_| proxy.iter().for_each(|it| say(&format!("warning: {it}"))))?;
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();
+    let findings: Vec<_> =
+        guarantees.findings.iter().map(Finding::to_string).chain(proxy).collect();
     let text = if args.json {
-        let findings: Vec<String> = guarantees.findings.iter().map(Finding::to_string).collect();
         let object = json!({
             "store": address.to_string(),
             "scope": store.scope(),
@@ -54,7 +58,7 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         });
         json_line(&object)
     } else {
-        let Guarantees { sharing, fencing, failover, fairness, findings, .. } = guarantees;
+        let Guarantees { sharing, fencing, failover, fairness, .. } = guarantees;
         let expiry = match guarantees.tenancy {
             Tenancy::Term => "a lock expires after its TTL, unless it is renewed",
             Tenancy::Session => "no TTL; a lock lasts as long as its session",
@@ -76,6 +80,13 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
 pub(crate) fn scope_line(store: &dyn Store) -> String {
     let line = |scope: &str| format!("scope:    {}\n", visible(scope.as_bytes()));
     store.scope().map(line).unwrap_or_default()
+}
+
+/// Returns a warning if a proxy is set. It omits the value, which may contain a password.
+fn unused_proxy() -> Option<String> {
+    let is_set = |name: &&str| env::var_os(name).is_some_and(|value| !value.is_empty());
+    let name = ["HTTPS_PROXY", "https_proxy"].into_iter().find(is_set)?;
+    Some(format!("{name} is set, but is not used: Tenure connects to the store directly"))
 }
 
 async fn round_trip(store: &dyn Store) -> Result<Duration, Box<dyn std::error::Error>> {

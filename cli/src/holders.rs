@@ -1,6 +1,6 @@
 //! Who holds a lock: reading it from the store, and describing it in text and JSON.
 
-use std::{fmt::Write as _, sync::Arc};
+use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
 use serde_json::{Value, json};
 use tenure::{Grant, HolderInfo, LockName, LockStatus, Role, Store, StoreError, Token, admin};
@@ -23,6 +23,8 @@ pub(crate) struct Holders {
     pub(crate) warnings: Vec<String>,
     /// A writer that holds off new readers.
     pub(crate) waiting_writer: Option<Holder>,
+    /// For each limit of a semaphore, the waiter that is next.
+    waiting_permits: BTreeMap<u32, Holder>,
 }
 
 #[derive(Debug)]
@@ -68,7 +70,7 @@ impl Holders {
         holders.sort_by_key(|holder| holder.grant.token);
         let waiting = |grant| Holder { mode: Mode::Waiting, grant, read_token: None };
         let waiting_writer = status.waiting_writer.map(waiting);
-        Self { all: holders, warnings: status.warnings, waiting_writer }
+        Self { all: holders, warnings: status.warnings, waiting_writer, ..Self::default() }
     }
 
     /// Adds the holders of the first `limit` slots of `name`.
@@ -79,24 +81,25 @@ impl Holders {
         limit: u8,
     ) -> Result<(), StoreError> {
         tracing::debug!(lock = %name, limit, "reading the lock's slots");
+        self.add(read_each(store, name, (0..limit.into()).map(Role::Slot)).await?);
+        Ok(())
+    }
+
+    /// Adds the holders of a semaphore's slots and queues.
+    pub(crate) fn add(&mut self, locks: Vec<LockStatus>) {
         let mut permits = Vec::new();
-        let (mut slots, mut reads) = (0..limit, JoinSet::new());
-        loop {
-            for slot in slots.by_ref().take(CONCURRENT_READS - reads.len()) {
-                let (store, name) = (Arc::clone(store), slot_name(name.as_bytes(), slot));
-                let name = LockName::new(name).map_err(StoreError::refused)?;
-                reads.spawn(async move { (slot, admin::status(&*store, &name).await) });
+        for lock in locks {
+            let (role, found) = (Role::split(lock.name.as_bytes()).1, Self::listed(lock));
+            self.warnings.extend(found.warnings);
+            if let Role::Queue(limit) = role {
+                self.waiting_permits.extend(found.all.into_iter().map(|it| (limit, it)));
+            } else {
+                permits.extend(found.all);
             }
-            let Some(read) = reads.join_next().await else { break };
-            let (slot, status) = read.map_err(StoreError::unknown)?;
-            let slot = Self::of(status?, Mode::Permit(slot));
-            permits.extend(slot.all);
-            self.warnings.extend(slot.warnings);
         }
         permits.sort_by_key(Holder::slot);
         self.warnings.sort();
         self.merge(permits);
-        Ok(())
     }
 
     /// A permit is a slot and a shared hold. They are joined if only one process can own both.
@@ -134,8 +137,8 @@ impl Holders {
         self.all.iter().any(|holder| holder.mode == Mode::Shared)
     }
 
-    /// Returns `free`, or `held by …` with a line for each of several holders, and one for a waiting
-    /// writer.
+    /// Returns `free`, or `held by …` with a line for each of several holders, and one for each waiter
+    /// that is in the way of others.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = match self.headline() {
             Some(headline) => {
@@ -148,6 +151,9 @@ impl Holders {
         let writer = self.writer();
         lines
             .extend(writer.map(|it| format!("a writer is waiting{it}, and holds off new readers")));
+        lines.extend(self.waiting_permits.iter().map(|(limit, waiter)| {
+            format!("a waiter is first in line for --limit {limit}: {}", waiter.details())
+        }));
         lines
     }
 
@@ -208,6 +214,12 @@ impl Holders {
         object["holders"] = self.all.iter().map(Holder::fields).collect();
         object["warnings"] = self.warnings.as_slice().into();
         object["waiting_writer"] = self.waiting_writer.as_ref().map(Holder::fields).into();
+        let waiting = self.waiting_permits.iter().map(|(limit, waiter)| {
+            let mut fields = waiter.fields();
+            fields["limit"] = (*limit).into();
+            fields
+        });
+        object["waiting_permits"] = waiting.collect();
         object["name"] = String::from_utf8_lossy(name.as_bytes()).into();
         object["store"] = store.into();
         object
@@ -244,7 +256,8 @@ impl Holder {
             "remaining_ms": remaining.map(millis),
             "holder": holder.clone().or_else(|| info.map(process)),
             "host": info.map(|info| &info.host),
-            "pid": info.map(|info| info.pid),
+            "pid": info.filter(|info| !info.detached).map(|info| info.pid),
+            "detached": info.is_some_and(|info| info.detached),
             "label": info.and_then(|info| info.label.as_ref()),
             "since": info.map(|info| timestamp::in_millis(info.since)),
         })
@@ -303,11 +316,32 @@ impl Mode {
     }
 }
 
+/// Reads the locks that have these `roles` for `name`, in no particular order.
+pub(crate) async fn read_each(
+    store: &Arc<dyn Store>,
+    name: &LockName,
+    mut roles: impl Iterator<Item = Role>,
+) -> Result<Vec<LockStatus>, StoreError> {
+    let (mut locks, mut reads) = (Vec::new(), JoinSet::new());
+    loop {
+        for role in roles.by_ref().take(CONCURRENT_READS - reads.len()) {
+            let name = LockName::new([name.as_bytes(), role.to_string().as_bytes()].concat());
+            let (store, name) = (Arc::clone(store), name.map_err(StoreError::refused)?);
+            reads.spawn(async move { admin::status(&*store, &name).await });
+        }
+        let Some(read) = reads.join_next().await else { return Ok(locks) };
+        locks.push(read.map_err(StoreError::unknown)??);
+    }
+}
+
 /// Returns the name of a semaphore's slot, or of the fence for that slot.
 pub(crate) fn slot_name(name: &[u8], slot: u8) -> Vec<u8> {
     [name, Role::Slot(slot.into()).to_string().as_bytes()].concat()
 }
 
 fn process(info: &HolderInfo) -> String {
+    if info.detached {
+        return format!("a ticket issued on {}", info.host);
+    }
     format!("pid {} on {}", info.pid, info.host)
 }

@@ -109,7 +109,7 @@ fn row(name: &str, holder: &Holder) -> Row {
         Some(holder.mode.as_str().to_owned()),
         grant.token.map(|token| token.to_string()),
         info.map(|info| visible(info.host.as_bytes())),
-        info.map(|info| info.pid.to_string()),
+        info.map(|info| if info.detached { "ticket".to_owned() } else { info.pid.to_string() }),
         // Without spaces, so that the columns can be cut apart.
         age.map(|age| spoken(age).replace(' ', "")),
         grant.remaining.map(|remaining| spoken(remaining).replace(' ', "")),

@@ -302,7 +302,10 @@ and SQL Server.
 
 Nothing stops the work when the lease ends, and two processes with one
 ticket are two holders. Send the fencing token with every write;
-`tenure extend --json` prints it.",
+`tenure extend --json` prints it.
+
+If the store fails, extend and release retry for --release-timeout. An
+acquire whose reply was lost tries for as long to give the lock back.",
     ),
     (
         "Exit status",

@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
-use tenure::{LockName, Sharing, Store, StoreError};
+use tenure::{Guarantees, LockName, LockStatus, Role, Sharing, Store, StoreError, Tenancy};
 
 use crate::{
     args::{self, MAX_LIMIT},
     exit::{self, Failure},
-    holders::Holders,
+    holders::{Holders, Mode, read_each},
     output::{json_line, print, say, visible},
     store::{self, Address},
 };
+
+/// A listing can scan the whole store, so one that needs more pages than this is given up.
+const MAX_PAGES: usize = 8;
 
 /// Shows who holds a lock. Exits 0 if it is free.
 pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
@@ -18,7 +21,13 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let address = Address::of(args.store)?;
     let store = address.open_existing().await?;
     store::ignored_options(&*store).for_each(say);
-    let holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
+    let mut holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
+    if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
+        match semaphore_locks(&store, &name, &holders).await {
+            Ok(locks) => holders.add(locks),
+            Err(error) => tracing::debug!(%error, "cannot read the lock's waiters"),
+        }
+    }
     if args.json {
         let mut object = holders.object(&name, &address.to_string());
         object["scope"] = store.scope().into();
@@ -52,4 +61,39 @@ pub(crate) async fn with_permits(
         }
     }
     Ok(holders)
+}
+
+/// Finds the queues of `name`, and the slots that `known` lacks because they have no shared hold.
+async fn semaphore_locks(
+    store: &Arc<dyn Store>,
+    name: &LockName,
+    known: &Holders,
+) -> Result<Vec<LockStatus>, StoreError> {
+    let Some(mut locks) = list_briefly(&**store, &[name.as_bytes(), b"~"].concat()).await else {
+        // Each queue costs a request, so they are read only where the slots are, and have a TTL.
+        let Guarantees { sharing, tenancy, .. } = *store.guarantees();
+        let reads = tenancy == Tenancy::Term && (sharing == Sharing::None || !known.is_empty());
+        let queues = (1..=MAX_LIMIT.into()).filter(|_| reads).map(Role::Queue);
+        return read_each(store, name, queues).await;
+    };
+    locks.retain(|lock| {
+        let (owner, role) = Role::split(lock.name.as_bytes());
+        let is_slot = matches!(role, Role::Slot(slot) if slot < MAX_LIMIT.into());
+        owner == name.as_bytes() && (matches!(role, Role::Queue(_)) || is_slot && known.is_empty())
+    });
+    locks.sort_by(|a, b| a.name.cmp(&b.name));
+    locks.dedup_by(|a, b| a.name == b.name);
+    Ok(locks)
+}
+
+/// Returns the held locks with this `prefix`, if the store can list them in [`MAX_PAGES`].
+async fn list_briefly(store: &dyn Store, prefix: &[u8]) -> Option<Vec<LockStatus>> {
+    let (mut locks, mut cursor) = (Vec::new(), None::<Vec<u8>>);
+    for _ in 0..MAX_PAGES {
+        let page = store.admin()?.list(prefix, cursor.as_deref()).await.ok()?;
+        locks.extend(page.locks);
+        let Some(next) = page.next else { return Some(locks) };
+        cursor = Some(next);
+    }
+    None
 }

@@ -3,40 +3,46 @@
 use std::{
     env,
     fs::{File, Metadata},
+    future::pending,
     io::{IsTerminal as _, Read as _, stdin},
     os::{
         fd::AsFd as _,
         unix::{ffi::OsStringExt as _, fs::FileExt as _},
     },
     sync::Arc,
-    time::Duration,
 };
 
 use serde_json::json;
-use tenure::{ConnectError, Store, Ticket, ticket};
-use tokio::time::{Instant, sleep};
+use tenure::{
+    ConnectError, Store, Ticket,
+    ticket::{self, Retries},
+};
+use tokio::{sync::watch, time::timeout};
 
 use crate::{
     args,
-    duration::millis,
+    duration::{millis, spoken, typed},
     exit::{self, Failure},
     output::{json_line, print, say},
     store::{self, Address},
 };
+
+pub(crate) const MAY_STAY_TAKEN: &str = "the lock may stay taken until its TTL ends";
 
 const VARIABLE: &str = "TENURE_TICKET";
 
 /// More than the ticket of the longest name.
 const MAX_INPUT: u64 = 1 << 20;
 
-const RETRY_FOR: Duration = Duration::from_secs(5);
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
-
 /// Extends a lease, and prints the whole seconds that it has left.
 pub(crate) async fn extend(args: args::Extend) -> Result<u8, Failure> {
-    let (store, ticket) = open(args.ticket).await?;
-    let left =
-        ticket::extend(&store, &ticket, args.ttl).await.map_err(|it| exit::of_ticket(&it))?;
+    let (address, ticket) = parse(&args.ticket)?;
+    let extend = async |retries| {
+        let store = connect(&address, &retries).await?;
+        let left = ticket::extend_with(&store, &ticket, args.ttl, retries).await;
+        left.map_err(|it| exit::of_ticket(&it))
+    };
+    let left = retrying(args.ticket.timeouts, "the lease may not be extended", say, extend).await?;
     let line = if args.json {
         json_line(&json!({
             "name": String::from_utf8_lossy(ticket.name().as_bytes()),
@@ -51,8 +57,12 @@ pub(crate) async fn extend(args: args::Extend) -> Result<u8, Failure> {
 
 /// Releases a lease. Exits 70 if it had already ended.
 pub(crate) async fn release(args: args::WithTicket) -> Result<u8, Failure> {
-    let (store, ticket) = open(args).await?;
-    if ticket::release(&store, &ticket).await.map_err(|it| exit::of_ticket(&it))? {
+    let (address, ticket) = parse(&args)?;
+    let release = async |retries| {
+        let store = connect(&address, &retries).await?;
+        ticket::release_with(&store, &ticket, retries).await.map_err(|it| exit::of_ticket(&it))
+    };
+    if retrying(args.timeouts, MAY_STAY_TAKEN, say, release).await? {
         return Ok(0);
     }
     let text = format!(
@@ -62,7 +72,34 @@ pub(crate) async fn release(args: args::WithTicket) -> Result<u8, Failure> {
     Err(Failure::new(exit::LOST, text))
 }
 
-async fn open(args: args::WithTicket) -> Result<(Arc<dyn Store>, Ticket), Failure> {
+/// Runs `work` for at most `--release-timeout`, and passes its first failure to `warn`. `consequence`
+/// says what it means to give up.
+pub(crate) async fn retrying<T>(
+    args::Timeouts { attempt_timeout, release_timeout: limit }: args::Timeouts,
+    consequence: &str,
+    warn: impl FnOnce(&str),
+    work: impl AsyncFnOnce(Retries) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let (failures, mut last) = watch::channel("the store did not answer".to_owned());
+    let retries = Retries { limit: Some(limit), attempt_timeout, failures: Some(failures) };
+    let report = async {
+        if last.changed().await.is_ok() {
+            let text = format!("{}; retrying for up to {}", *last.borrow(), spoken(limit));
+            warn(&text);
+        }
+        pending::<()>().await;
+    };
+    tokio::select! {
+        biased;
+        _ = timeout(limit, report) => {}
+        result = work(retries) => return result,
+    }
+    let (cause, limit) = (last.borrow().clone(), typed(limit));
+    let text = format!("{cause}; gave up after --release-timeout {limit}, so {consequence}");
+    Err(Failure::unavailable(text))
+}
+
+fn parse(args: &args::WithTicket) -> Result<(Address, Ticket), Failure> {
     if !args.operands.is_empty() {
         return Err(Failure::usage(format_args!(
             "every user of this machine can read arguments: pass the ticket in {VARIABLE} or on \
@@ -70,9 +107,13 @@ async fn open(args: args::WithTicket) -> Result<(Arc<dyn Store>, Ticket), Failur
         )));
     }
     let ticket = read()?;
-    let store = connect(&Address::of(args.store)?).await?;
+    Ok((Address::of(args.store.clone())?, ticket))
+}
+
+async fn connect(address: &Address, retries: &Retries) -> Result<Arc<dyn Store>, Failure> {
+    let store = retries.repeat(|| address.connect_existing(), ConnectError::is_temporary).await?;
     store::ignored_options(&*store).for_each(say);
-    Ok((store, ticket))
+    Ok(store)
 }
 
 fn read() -> Result<Ticket, Failure> {
@@ -110,17 +151,4 @@ fn redirected() -> Option<Ticket> {
     let mut text = vec![0; usize::try_from(size).ok()?];
     file.read_exact_at(&mut text, 0).ok()?;
     Ticket::parse(text).ok()
-}
-
-/// Retries for as long as the library retries a ticket's request.
-async fn connect(address: &Address) -> Result<Arc<dyn Store>, ConnectError> {
-    let started = Instant::now();
-    loop {
-        match address.connect_existing().await {
-            Err(error) if error.is_temporary() && started.elapsed() < RETRY_FOR => {
-                sleep(RETRY_PAUSE).await;
-            }
-            result => return result,
-        }
-    }
 }

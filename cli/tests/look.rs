@@ -81,3 +81,17 @@ fn a_file_url_with_options_or_a_fragment_is_refused() {
         assert_eq!(home.output(["doctor", &url]).status.code(), Some(64), "{url}");
     }
 }
+
+#[test]
+fn status_shows_what_is_in_the_way_of_a_permit() {
+    let home = Home::new();
+    let _queues = ["n~queue~3", "n~x~queue~2"].map(|name| home.hold(&[name]));
+    let status = home.output(["status", "n"]);
+    let text = stdout(&status);
+    assert!(text.starts_with("free\na waiter is first in line for --limit 3: pid "), "{text}");
+    assert_eq!((status.status.code(), text.lines().count()), (Some(0), 2));
+    assert_eq!(home.objects(&["status", "--json", "n"])[0]["waiting_permits"][0]["limit"], 3);
+
+    let _slot = home.hold(&["n~slot~1"]);
+    assert!(stdout(&home.output(["status", "n"])).starts_with("held by 1 permit"));
+}

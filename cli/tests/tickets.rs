@@ -103,3 +103,22 @@ fn the_default_ttl_is_announced_and_no_example_relies_on_it() {
     let mut examples = help.lines().filter(|line| line.contains("tenure acquire -"));
     assert!(examples.all(|line| line.contains("--ttl")), "{help}");
 }
+
+#[test]
+fn a_ticket_is_not_shown_as_a_process() {
+    let home = Home::new();
+    expect(&home, "tenure acquire --ttl 1h --label step-1 job > ticket", 0, "");
+    let text = expect(&home, "tenure status job", 75, "");
+    assert!(text.starts_with("held by a ticket issued on") && text.contains("step-1"), "{text}");
+    let object = &objects(&expect(&home, "tenure status --json job", 75, ""))[0];
+    assert!(object["pid"].is_null() && object["detached"] == true, "{object}");
+    assert!(expect(&home, "tenure list", 0, "").contains(" ticket "));
+}
+
+#[test]
+fn the_attempt_timeout_must_fit_the_ttl() {
+    let home = Home::new();
+    expect(&home, "tenure acquire --attempt-timeout 20s job", 64, "with --attempt-timeout 20s");
+    expect(&home, "tenure acquire --attempt-timeout 20s --ttl 1h job > ticket", 0, "");
+    expect(&home, "tenure release --attempt-timeout 20s < ticket", 0, "");
+}

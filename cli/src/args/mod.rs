@@ -12,7 +12,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::{
     period::{Job, PeriodCommand},
-    run::{Elect, Lease, MAX_LIMIT, Mode, Run, Schedule},
+    run::{Elect, Lease, MAX_LIMIT, Mode, Run, Schedule, Timeouts},
     store::{StoreArgs, StoreOperand},
     ticket::{Acquire, Extend, WithTicket},
 };

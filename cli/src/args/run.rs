@@ -193,10 +193,8 @@ pub(crate) struct Lease {
     #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
     pub(crate) grace: Option<Duration>,
 
-    /// Keep trying this long to release the lock if the store fails, unless the lease ends first
-    #[arg(long, value_name = "DUR", default_value = "60s", value_parser = duration::parse,
-          allow_hyphen_values = true)]
-    pub(crate) release_timeout: Duration,
+    #[command(flatten)]
+    pub(crate) timeouts: Timeouts,
 
     /// A text that `tenure status` and `tenure list` show beside this holder
     #[arg(long, value_name = "TEXT")]
@@ -209,4 +207,17 @@ pub(crate) struct Lease {
     /// Report only failures
     #[arg(short, long)]
     pub(crate) quiet: bool,
+}
+
+/// How long to wait for a store that is slow or fails.
+#[derive(Clone, Copy, Args)]
+pub(crate) struct Timeouts {
+    /// How long to wait for the store's reply to one request [default: a sixth of --ttl, up to 5s]
+    #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
+    pub(crate) attempt_timeout: Option<Duration>,
+
+    /// Keep trying this long to release the lock if the store fails, unless the lease ends first
+    #[arg(long, value_name = "DUR", default_value = "60s", value_parser = duration::parse,
+          allow_hyphen_values = true)]
+    pub(crate) release_timeout: Duration,
 }

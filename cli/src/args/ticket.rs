@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use clap::Args;
 
-use super::store::StoreArgs;
+use super::{run::Timeouts, store::StoreArgs};
 use crate::duration;
 
 #[derive(Args)]
@@ -19,6 +19,9 @@ pub(crate) struct Acquire {
     /// How long the lock stays taken, unless it is extended or released; nothing renews it [default: 30s]
     #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
     pub(crate) ttl: Option<Duration>,
+
+    #[command(flatten)]
+    pub(crate) timeouts: Timeouts,
 
     /// A text that `tenure status` and `tenure list` show beside this holder
     #[arg(long, value_name = "TEXT")]
@@ -51,9 +54,16 @@ pub(crate) struct Extend {
 }
 
 #[derive(Args)]
+#[command(
+    mut_arg("attempt_timeout", |it| it.help("How long to wait for the store's reply to one request [default: 5s]")),
+    mut_arg("release_timeout", |it| it.help("Keep trying this long if the store fails")),
+)]
 pub(crate) struct WithTicket {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
+
+    #[command(flatten)]
+    pub(crate) timeouts: Timeouts,
 
     /// Accepted only to be refused with advice
     #[arg(hide = true)]

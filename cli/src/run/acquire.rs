@@ -16,10 +16,8 @@ use crate::{
     args,
     duration::typed,
     exit::{self, Failure},
+    ticket::{MAY_STAY_TAKEN, retrying},
 };
-
-/// The default of `tenure run --release-timeout`.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
@@ -40,17 +38,18 @@ static CHECK_STDOUT: extern "C" fn() = {
 
 /// Acquires the lock and leaves it taken. Returns the exit code.
 pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
-    let args::Acquire { name, store, ttl, label, json, quiet, waiting } = args;
+    let args::Acquire { name, store, ttl, timeouts, label, json, quiet, waiting } = args;
     let lease = args::Lease {
         store,
         ttl: ttl.unwrap_or(DEFAULT_TTL),
         grace: None,
-        release_timeout: RELEASE_TIMEOUT,
+        timeouts,
         label,
         json,
         quiet,
     };
-    let request = Request { wait: waiting.limit(), ..Request::exclusive(lease, name) };
+    let request =
+        Request { wait: waiting.limit(), for_ticket: true, ..Request::exclusive(lease, name) };
     Holder::attend(request, Ok(()), async |holder, ()| {
         let store = holder.lock().store().clone();
         if store.tickets().is_none() {
@@ -78,9 +77,14 @@ pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
             ));
         }
         let Err(error) = print(&ticket) else { return Ok(0) };
-        let outcome = match ticket::release(&store, &ticket).await {
+        let release = async |retries| {
+            let released = ticket::release_with(&store, &ticket, retries).await;
+            released.map_err(|it| Failure::unavailable(format_args!("{MAY_STAY_TAKEN}: {it}")))
+        };
+        let warn = |text: &str| holder.report().hazard(text);
+        let outcome = match retrying(timeouts, MAY_STAY_TAKEN, warn, release).await {
             Ok(_) => "the lock was released".to_owned(),
-            Err(error) => format!("the lock stays taken until its TTL ends: {error}"),
+            Err(failure) => failure.text,
         };
         Err(Failure::system(format_args!("cannot print the ticket: {error}; {outcome}")))
     })

@@ -25,6 +25,7 @@ use super::{
     wire::Leftovers,
 };
 use crate::{
+    args::Timeouts,
     exit::{self, Failure},
     platform, secrets,
     seen::SeenToken,
@@ -54,8 +55,9 @@ pub(crate) struct Holder<'a> {
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
     owes: bool,
-    /// The last wait ended because the store refused the login or a permission.
-    was_refused: bool,
+    /// Whether that clean-up is retried like a release.
+    retries_clean_up: bool,
+    request: &'a Request,
 }
 
 /// How a wait ended.
@@ -97,15 +99,16 @@ impl<'a> Holder<'a> {
     }
 
     /// Returns the exit code instead if a signal comes first.
-    async fn open(request: &Request, report: &'a Report) -> Result<Result<Self, u8>, Failure> {
+    async fn open(request: &'a Request, report: &'a Report) -> Result<Result<Self, u8>, Failure> {
         request.locks.iter().try_for_each(|(name, _)| store::lock_name(name).map(drop))?;
         let address = Address::of(request.lease.store.clone())?;
         report.set_store(address.to_string());
         let warnings = request.locks.iter().filter_map(|(name, _)| store::name_warning(name));
         warnings.for_each(|text| report.advice(&text));
         let mut signals = Signals::catch().map_err(Failure::system)?;
+        let Timeouts { attempt_timeout, release_timeout } = request.lease.timeouts;
         let (store, wait) = tokio::select! {
-            connected = waiting::connect(&address, request.wait, report) => connected?,
+            connected = waiting::connect(&address, request.wait, attempt_timeout, report) => connected?,
             signal = waiting::fatal(&mut signals) => return Ok(Err(exit::heard(signal))),
         };
         store::ignored_options(&*store).for_each(|text| report.ignored_option(text));
@@ -140,11 +143,12 @@ impl<'a> Holder<'a> {
             wait,
             contended,
             trouble,
-            releases: Releases { timeout: request.lease.release_timeout, failure },
+            releases: Releases { timeout: release_timeout, failure },
             signals,
             report,
             owes: false,
-            was_refused: false,
+            retries_clean_up: false,
+            request,
         }))
     }
 
@@ -187,8 +191,11 @@ impl<'a> Holder<'a> {
         };
         self.granted_at = SystemClock::default().now();
         self.owes = !matches!(outcome, Outcome::Granted(_));
-        self.was_refused = matches!(&outcome, Outcome::Denied(AcquireError::Failed(error))
+        // What refused the wait refuses its release too, but a password file may soon be updated.
+        let was_refused = matches!(&outcome, Outcome::Denied(AcquireError::Failed(error))
             if matches!(error.kind(), ErrorKind::Authentication | ErrorKind::Permission));
+        self.retries_clean_up =
+            was_refused || self.request.for_ticket && matches!(outcome, Outcome::Denied(_));
         outcome
     }
 
@@ -360,8 +367,9 @@ impl<'a> Holder<'a> {
         // Of several servers, a dead one would be retried for the whole timeout.
         let several = lock.store().nodes().is_some();
         let limit = if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
-        // What refused the wait refuses its release too, but a password file may soon be updated.
-        let retry = (self.was_refused && !several).then(|| lock.config().term());
+        let limit = self.request.lease.timeouts.attempt_timeout.unwrap_or(limit);
+        let ttl = lock.config().worst_case().filter(|_| !several).map(|_| lock.config().term());
+        let retry = (self.retries_clean_up && !several).then(|| lock.config().term());
         let refusal = trouble.borrow().clone();
         drop(targets);
         // The sender belongs to the locks, which live until their last request is answered.
@@ -369,12 +377,15 @@ impl<'a> Holder<'a> {
         let left = async {
             match retry {
                 Some(ttl) => releases.leave_queue(answered, ttl, &refusal, report).await,
-                None => drop(timeout(limit, answered).await),
+                None => timeout(limit, answered).await.is_ok(),
             }
         };
-        tokio::select! {
-            () = left => {}
-            _signal = waiting::fatal(&mut signals) => {}
+        let has_left = tokio::select! {
+            has_left = left => has_left,
+            _signal = waiting::fatal(&mut signals) => false,
+        };
+        if let Some(ttl) = ttl.filter(|_| !has_left) {
+            report.may_stay_taken(ttl);
         }
     }
 

@@ -62,19 +62,21 @@ impl Releases {
     }
 
     /// Waits until a waiter that got this `refusal` has `left` the store's queue, where its entry
-    /// lasts for at most `ttl`.
+    /// lasts for at most `ttl`. Returns whether it has.
     pub(super) async fn leave_queue(
         &self,
         left: impl Future<Output = ()>,
         ttl: Duration,
         refusal: &Failure,
         report: &Report,
-    ) {
+    ) -> bool {
         let (limit, mut left) = (self.timeout.min(ttl), pin!(left));
         let rest = limit.saturating_sub(FIRST_ATTEMPT);
-        if timeout(limit - rest, &mut left).await.is_err() && !rest.is_zero() {
-            report.releasing(rest, refusal);
-            let _expires = timeout(rest, left).await;
+        let has_left = timeout(limit - rest, &mut left).await.is_ok();
+        if has_left || rest.is_zero() {
+            return has_left;
         }
+        report.releasing(rest, refusal);
+        timeout(rest, left).await.is_ok()
     }
 }

@@ -334,6 +334,16 @@ impl Report {
         self.warning("released", json!({ "confirmed": false, "text": text }), || text.clone());
     }
 
+    /// Reports a failed wait whose last request could not be undone.
+    pub(super) fn may_stay_taken(&self, ttl: Duration) {
+        self.hazard(&format!(
+            "warning: {} may stay taken for up to {}, because a request for it could not be undone: \
+             check with `tenure status`",
+            self.any_lock,
+            spoken(ttl)
+        ));
+    }
+
     /// Reports a release that found the lease gone, unless a loss has been reported already.
     pub(super) fn released_gone(&self) {
         if self.progress().lost {

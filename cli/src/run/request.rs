@@ -16,11 +16,19 @@ pub(crate) struct Request {
     /// `None` waits as long as necessary.
     pub(super) wait: Option<Duration>,
     pub(super) at_most: Option<Duration>,
+    /// Whether the lease is to be detached. Its TTL then covers the whole work.
+    pub(super) for_ticket: bool,
 }
 
 impl Request {
     pub(crate) fn exclusive(lease: args::Lease, name: OsString) -> Self {
-        Self { lease, locks: vec![(name, Access::Exclusive)], wait: None, at_most: None }
+        Self {
+            lease,
+            locks: vec![(name, Access::Exclusive)],
+            wait: None,
+            at_most: None,
+            for_ticket: false,
+        }
     }
 
     /// `--shared` applies to every lock, and `--limit` only to the main one.
@@ -36,7 +44,13 @@ impl Request {
             |limit: u8| Access::Permit { limit: limit.into(), slots_only: mode.slots_only };
         let main = (name, mode.limit.map_or(access, permit));
         let others = mode.also.into_iter().map(|name| (name, access));
-        Self { lease, locks: [main].into_iter().chain(others).collect(), wait, at_most }
+        Self {
+            lease,
+            locks: [main].into_iter().chain(others).collect(),
+            wait,
+            at_most,
+            for_ticket: false,
+        }
     }
 
     /// Returns the main lock's name.

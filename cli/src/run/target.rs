@@ -8,6 +8,7 @@ use tokio::time::timeout;
 
 use super::request::Request;
 use crate::{
+    args,
     duration::{millis, typed},
     exit::Failure,
     holders::Holders,
@@ -38,10 +39,8 @@ impl Target {
         let lease = &request.lease;
         let builder = |ttl| {
             let builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).ttl(ttl);
-            match lease.grace {
-                Some(grace) => builder.grace(grace),
-                None => builder,
-            }
+            let builder = lease.grace.into_iter().fold(builder, LockBuilder::grace);
+            lease.timeouts.attempt_timeout.into_iter().fold(builder, LockBuilder::attempt_timeout)
         };
         let mut lock = observe(builder(lease.ttl)).identify(lease.label.as_deref());
         if address.is_folder() {
@@ -49,7 +48,7 @@ impl Target {
             lock = lock.poll_pause(Duration::from_millis(20), Duration::from_millis(100));
         }
         let lock = lock.build().map_err(|error| {
-            in_terms_of_options(&error, lease.ttl, lease.grace, |ttl| builder(ttl).build().is_ok())
+            in_terms_of_options(&error, lease, |ttl| builder(ttl).build().is_ok())
         })?;
 
         if let Access::Permit { slots_only, .. } = &mut access {
@@ -126,26 +125,28 @@ pub(super) fn time_limit(
 /// Explains invalid settings by the options to change. `works` tries another TTL.
 fn in_terms_of_options(
     error: &LockError,
-    ttl: Duration,
-    grace: Option<Duration>,
+    lease: &args::Lease,
     works: impl Fn(Duration) -> bool,
 ) -> Failure {
     let LockError::Config(cause) = error else { return Failure::usage(error) };
     if matches!(cause, ConfigError::TermTooLong { .. }) {
         return Failure::usage("--ttl must be at most 365d");
     }
-    Failure::usage(match (shortest_ttl(ttl, works), grace) {
-        (Some(least), None) => format!(
-            "--ttl must be at least {}, to leave time for renewing the lock and stopping the command",
-            typed(least)
+    let options = [("--grace", lease.grace), ("--attempt-timeout", lease.timeouts.attempt_timeout)];
+    let (names, given): (Vec<_>, Vec<_>) = options
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, format!("{name} {}", typed(value?)))))
+        .unzip();
+    let (names, given) = (names.join(" or "), given.join(" and "));
+    Failure::usage(match shortest_ttl(lease.ttl, works).map(typed) {
+        Some(least) if given.is_empty() => format!(
+            "--ttl must be at least {least}, to leave time for renewing the lock and stopping the command"
         ),
-        (Some(least), Some(grace)) => format!(
-            "--ttl must be at least {} with --grace {}: raise --ttl, or shorten --grace",
-            typed(least),
-            typed(grace)
-        ),
-        (None, Some(_)) => "--grace is too long for any --ttl that this store allows".to_owned(),
-        (None, None) => error.to_string(),
+        Some(least) => {
+            format!("--ttl must be at least {least} with {given}: raise --ttl, or shorten {names}")
+        }
+        None if given.is_empty() => error.to_string(),
+        None => format!("{names} is too long for any --ttl that this store allows"),
     })
 }
 

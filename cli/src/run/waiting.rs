@@ -40,6 +40,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait may end before a working store has answered once.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// The time that the first connect gets even with a shorter `--wait`. One hung host takes 5 s.
+const SHORTEST_CONNECT: Duration = Duration::from_secs(6);
 /// For how long a waiter that has connected retries a refused login.
 const REFUSED_LOGINS: Duration = Duration::from_secs(30);
 /// The longest pause between two checks for application data in the way of a waiter.
@@ -50,18 +52,30 @@ const LONGEST_RECHECK: Duration = Duration::from_secs(30);
 pub(super) async fn connect(
     address: &Address,
     wait: Option<Duration>,
+    attempt_timeout: Option<Duration>,
     report: &Report,
 ) -> Result<(Arc<dyn Store>, Option<Duration>), Failure> {
     let started = SystemClock::default().now();
-    let (mut error, limit) = match (address.connect().await, wait) {
-        (Ok(store), _) => return Ok((store, wait)),
-        (Err(error), Some(limit)) if !limit.is_zero() => (error, limit),
-        (Err(error), _) => return Err(error.into()),
+    let Some(limit) = wait.filter(|limit| !limit.is_zero()) else {
+        return Ok((address.open().await?, wait));
+    };
+    let gave_up = |failure: Failure| Failure {
+        text: format!("{}; gave up after --wait {}", failure.text, typed(limit)),
+        ..failure
+    };
+    let first = limit.max(SHORTEST_CONNECT).max(attempt_timeout.unwrap_or_default());
+    let mut error = match timeout(first, address.connect()).await {
+        Ok(Ok(store)) => return Ok((store, wait)),
+        Ok(Err(error)) => error,
+        Err(_) => {
+            let failure = Failure::unavailable(format_args!("{address}: no connection in time"));
+            return Err(gave_up(failure.caused_by(ErrorKind::Unreachable, None)));
+        }
     };
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
     while error.is_temporary() {
-        let mut failure = Failure::from(error);
+        let failure = Failure::from(error);
         limits::reached(&failure).map_or(Ok(()), Err)?;
         if !left().is_zero() && reported.insert(failure.text.clone()) {
             report.no_answer(&failure);
@@ -73,10 +87,7 @@ pub(super) async fn connect(
         error = match timeout(left(), retry).await {
             Ok(Ok(store)) => return Ok((store, Some(left()))),
             Ok(Err(error)) => error,
-            Err(_) => {
-                failure.text = format!("{}; gave up after --wait {}", failure.text, typed(limit));
-                return Err(failure);
-            }
+            Err(_) => return Err(gave_up(failure)),
         };
         pause = LONGEST_PAUSE.min(pause * 2);
     }

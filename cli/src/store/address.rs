@@ -168,6 +168,11 @@ impl Address {
         self.folder.is_some()
     }
 
+    /// Whether the store is a folder or a file of this machine.
+    pub(crate) fn is_local(&self) -> bool {
+        self.is_folder() || self.clean.sqlite_file().is_some()
+    }
+
     /// Whether this is the store that is used when none is named.
     pub(crate) fn is_default(&self) -> bool {
         self.is_folder() && self.folder == default_folder()

@@ -8,7 +8,7 @@ use tenure_servers::{etcd, postgres, url};
 use crate::{
     redis_server::Server,
     sql_clients::psql,
-    support::{Home, Running, stderr},
+    support::{Home, Running, stderr, stdout},
 };
 
 #[test]
@@ -32,18 +32,51 @@ fn wait_covers_a_store_that_starts_late() {
 }
 
 #[test]
-fn a_ticket_tries_to_connect_again() {
-    let (mut server, home) = (Server::start(&[]), Home::new());
+fn a_ticket_is_retried_for_the_release_timeout() {
+    let durable = ["--appendonly", "yes", "--appendfsync", "always"];
+    let (mut server, home) = (Server::start(&durable), Home::new());
     let url = server.url();
-    let acquire = format!("tenure acquire --store {url} n > ticket");
-    assert!(home.shell(&acquire).status().unwrap().success());
+    let start = |line: &str| Running::of(home.shell(line).env("TENURE_STORE", &url));
+    assert_eq!(start("tenure acquire --ttl 1h n > ticket").code(), 0);
     server.kill();
-    let release = format!("tenure -vv release --store {url} < ticket");
-    let mut release = Running::of(&mut home.shell(&release));
-    for _ in 0..2 {
-        release.tells("cannot connect");
+    for (command, text) in [("release", "may stay taken"), ("extend", "may not be extended")] {
+        let mut brief = start(&format!("tenure {command} --release-timeout 300ms < ticket"));
+        brief.tells(text);
+        assert_eq!(brief.code(), 69);
     }
-    assert_eq!(release.code(), 69);
+    let mut release = start("tenure release --release-timeout 1h < ticket");
+    release.tells("retrying for up to 1 h");
+    server.restart().unwrap();
+    assert_eq!((release.code(), start("tenure status n").code()), (0, 0));
+}
+
+#[test]
+fn an_acquire_without_a_reply_is_undone_or_reported() {
+    for limit in ["1s", "1h"] {
+        let (server, home) = (Server::start(&[]), Home::new());
+        let start = |line: &str| Running::of(home.shell(line).env("TENURE_STORE", server.url()));
+        let client =
+            |words: &str| start(&format!("redis-cli -p {} client {words}", server.port())).code();
+        client("pause 3600000 write");
+        let mut acquire =
+            start(&format!("tenure acquire -w 1 --ttl 1h --release-timeout {limit} n"));
+        acquire.tells(if limit == "1s" { "may stay taken for up to 1 h" } else { "retrying" });
+        client("unpause");
+        assert_eq!(acquire.code(), 69);
+        assert!(limit == "1s" || start("tenure status n").code() == 0);
+    }
+}
+
+#[test]
+fn doctor_names_an_unused_proxy_but_not_its_password() {
+    let (mut server, home) = (Server::start(&[]), Home::new());
+    let mut doctor = home.tenure(["doctor", &server.url()]);
+    doctor.env("HTTPS_PROXY", format!("http://user:hunter2@127.0.0.1:{}", server.port()));
+    let connected = stdout(&doctor.output().unwrap());
+    server.kill();
+    for text in [connected, stderr(&doctor.output().unwrap())] {
+        assert!(text.contains("HTTPS_PROXY is set") && !text.contains("hunter2"), "{text}");
+    }
 }
 
 #[test]
