@@ -3,11 +3,12 @@ import { planAccess } from "./access.js";
 import type { PartOptions } from "./acquisition.js";
 import type { Answered } from "./answered.js";
 import { toTiming } from "./arguments.js";
-import { Driver } from "./driver.js";
+import { Driver, type Timing, configFor } from "./driver.js";
 import { ErrorReporter } from "./error-reporter.js";
-import type { Hold } from "./generated/types.js";
+import type { Hold, WaiterEntry } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LockRequest, type Role, type Shared } from "./lock-request.js";
+import { wasm } from "./module.js";
 import type { ManagerOptions } from "./options.js";
 import { type AnyReply, type Protocol, locking } from "./protocol.js";
 import type { Store } from "./store.js";
@@ -40,6 +41,11 @@ export class Acquirer {
     new Driver(this.#exclusive, "", toTiming(options, this.shared.defaults), listener).stop();
   }
 
+  /** Returns the shorter timing of a waiter's entry, which a dead waiter must not keep for long, if it has one. */
+  waiterTiming(options: PartOptions, entry: WaiterEntry = { kind: "ordering" }): Timing | undefined {
+    return wasm().waiter_timing(configFor(this.store, toTiming(options, this.shared.defaults)), entry);
+  }
+
   /** Acquires a lock that has no readers. */
   plain(name: string, options: PartOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
     return new Promise((resolve, reject) => {
@@ -61,10 +67,12 @@ export class Acquirer {
       return this.plain(name, options, this.#readers, { shared: true });
     }
     if (!hold.turnstile || options.ifAvailable) return this.plain(name, options);
-    const { ttl, grace, acquisition } = options;
+    const { acquisition } = options;
     // The writer's own requests report a store that fails.
-    const take = (turnstile: string, signal: AbortSignal) =>
-      this.plain(turnstile, { ttl, grace, signal, acquisition, onError() {} }, this.#exclusive, { hidden: true });
+    const take = (turnstile: string, signal: AbortSignal) => {
+      const role = { hidden: true, timing: this.waiterTiming(options) };
+      return this.plain(turnstile, { signal, acquisition, onError() {} }, this.#exclusive, role);
+    };
     return this.plain(name, options, this.#exclusive, new WaitingWriter(this.store, name, hold.turnstile, take));
   }
 }

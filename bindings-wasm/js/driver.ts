@@ -8,7 +8,7 @@ import { type Caller, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import { isInstance } from "./realms.js";
 import type { Store } from "./store.js";
-import type { Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
+import type { Config, Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
 
 /** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
 const ABORT_LEAD = 2_000;
@@ -50,6 +50,12 @@ export interface Listener {
 export interface Timing {
   term: Micros | undefined;
   grace: Micros | undefined;
+  attemptTimeout?: Micros;
+}
+
+/** Returns the settings of a machine for this store. */
+export function configFor({ waiting, quantum, polling }: Store, timing: Timing): Config {
+  return { ...timing, margin: UNCOUNTED, waiting, quantum, ...polling, retryRefusals: true };
 }
 
 interface Flight {
@@ -83,12 +89,11 @@ export class Driver implements Caller {
   #stopped = false;
 
   /** Throws a `RangeError` if the timing is invalid. */
-  constructor(protocol: Protocol, lock: string, { term, grace }: Timing, listener: Listener) {
-    const { waiting, quantum, polling } = protocol.store;
+  constructor(protocol: Protocol, lock: string, timing: Timing, listener: Listener) {
     this.lock = lock;
     this.#protocol = protocol;
     this.#listener = listener;
-    const config = { term, grace, margin: UNCOUNTED, waiting, quantum, ...polling, retryRefusals: true };
+    const config = configFor(protocol.store, timing);
     try {
       this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
     } catch (error) {

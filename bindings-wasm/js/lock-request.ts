@@ -2,7 +2,7 @@
 import { whenAborted } from "./abort.js";
 import type { Acquisition, Part, PartOptions } from "./acquisition.js";
 import { toTiming } from "./arguments.js";
-import { Driver, type DriverEvent, type Listener } from "./driver.js";
+import { Driver, type DriverEvent, type Listener, type Timing } from "./driver.js";
 import { entropy } from "./entropy.js";
 import type { ErrorReporter } from "./error-reporter.js";
 import { AccessDenied, LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./errors.js";
@@ -46,6 +46,8 @@ export interface Role {
    * readers while it waits for a slot. Its caller has another way after a permanent refusal, so that is not reported.
    */
   readonly permit?: PermitStore;
+  /** Replaces the caller's timing, for a waiter's entry. */
+  readonly timing?: Timing | undefined;
   /** `query()` omits it. */
   readonly hidden?: boolean;
   /** Called whenever the store finds the lock taken. */
@@ -95,7 +97,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     this.#acquisition = options.acquisition;
     this.#resolve = resolve;
     this.#reject = reject;
-    const timing = toTiming(options, shared.defaults);
+    const timing = role.timing ?? toTiming(options, shared.defaults);
     this.#createDriver = () => new Driver(protocol, name, timing, this);
     this.#driver = this.#createDriver();
   }

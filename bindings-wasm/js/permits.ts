@@ -5,7 +5,7 @@ import type { PartOptions } from "./acquisition.js";
 import { Place } from "./admission.js";
 import { LeaseDeniedError, isPermanent } from "./errors.js";
 import type { SlotPlan } from "./generated/types.js";
-import { wasm } from "./module.js";
+import { forwardAbort } from "./lease-group.js";
 import { locking } from "./protocol.js";
 import { BRIEF_WAIT, type Slot, SlotSearch, holdQueue } from "./slots.js";
 import { type PermitStore, permitsOf } from "./store.js";
@@ -77,11 +77,17 @@ class WholePermit {
 
   /** Holds the queue until `signal` aborts, and so gets the next slot. The permit's own requests report failures. */
   async #join(queue: string, signal: AbortSignal): Promise<void> {
-    const longest = wasm().permit_queue_ttl() / 1_000;
-    const { ttl = this.#acquirer.shared.defaults.ttl ?? Infinity } = this.#options;
-    const timing = ttl > longest ? { ttl: longest, grace: longest / 10 } : {};
-    const options = { ...this.#options, ...timing, signal, onError() {} };
-    return holdQueue(this.#acquirer, queue, options, () => this.#store.holdQueue());
+    const hold = (kind: "permitQueue" | "ordering", until: AbortSignal, onError: () => void) => {
+      const options = { ...this.#options, signal: until, onError };
+      const timing = this.#acquirer.waiterTiming(options, { kind });
+      return holdQueue(this.#acquirer, queue, options, timing, () => this.#store.holdQueue());
+    };
+    // A failure may mean that the store is too slow for the shortest TTL.
+    const brief = new AbortController();
+    const unlink = forwardAbort(signal, brief);
+    await hold("permitQueue", brief.signal, () => brief.abort()).catch(() => {});
+    unlink();
+    return hold("ordering", signal, () => {});
   }
 
   async #take(ifAvailable: boolean): Promise<Found | null> {

@@ -5,6 +5,7 @@ import type { Acquirer } from "./acquirer.js";
 import type { PartOptions } from "./acquisition.js";
 import type { Place } from "./admission.js";
 import { askDirectly } from "./direct-request.js";
+import type { Timing } from "./driver.js";
 import type { Arrival, SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { Role } from "./lock-request.js";
@@ -25,17 +26,18 @@ export async function holdQueue(
   acquirer: Acquirer,
   queue: string,
   options: PartOptions & { signal: AbortSignal },
+  timing: Timing | undefined,
   onHeld?: () => void,
 ): Promise<void> {
   const { signal } = options;
   if (signal.aborted) return;
-  const turn = (await acquirer.plain(queue, options))!;
+  const turn = (await acquirer.plain(queue, options, undefined, { timing }))!;
   if (!signal.aborted) onHeld?.();
   let unlisten!: () => void;
   await Promise.race([new Promise<void>((resolve) => (unlisten = whenAborted(signal, resolve))), turn.ended]);
   unlisten();
   await turn.release();
-  return holdQueue(acquirer, queue, options, onHeld);
+  return holdQueue(acquirer, queue, options, timing, onHeld);
 }
 
 /** One caller's search for a slot. */
@@ -61,24 +63,28 @@ export class SlotSearch {
   async acquire(place: Place, queue: string): Promise<Slot | null> {
     if (this.#options.ifAvailable) return this.#tryEach();
     const { store, shared } = this.#acquirer;
+    const short = this.#acquirer.waiterTiming(this.#options, { kind: "slot" });
     let joinsFirst = false;
     const found = await place.arrive(async () => {
       this.#foundFull = false;
-      const arrival = place.hasWaited ? this.#plan.arrivalAfterLocalWait : this.#plan.arrival;
+      const arrival = place.hasWaited || short ? this.#plan.arrivalAfterLocalWait : this.#plan.arrival;
       // A custom store cannot show that the queue is free, except by granting it.
       joinsFirst = arrival === "inspectQueue" && !store.isTaken;
       return joinsFirst || shared.queues.has(queue) ? null : this.#arrive(arrival, queue);
     });
     if (found) return found;
-    const role = { mustWait: () => (this.#foundFull = false) };
+    const timing = this.#acquirer.waiterTiming(this.#options);
+    const role = { timing, mustWait: () => (this.#foundFull = false) };
     const turn = (await this.#acquirer.plain(queue, this.#options, undefined, role))!;
     const stop = new AbortController();
-    const retaken = turn.ended.then(() => holdQueue(this.#acquirer, queue, { ...this.#options, signal: stop.signal }));
+    const retaken = turn.ended.then(() =>
+      holdQueue(this.#acquirer, queue, { ...this.#options, signal: stop.signal }, timing),
+    );
     const left = retaken.catch(() => {});
     try {
       const tries = joinsFirst || (this.#plan.triesBeforeWaiting && !this.#foundFull);
       const tried = tries ? await this.#tryQuietly() : null;
-      return tried ?? (await this.#waitForAny(false));
+      return tried ?? (short && (await this.#waitWith(short))) ?? (await this.#waitForAny(false));
     } finally {
       stop.abort();
       const released = Promise.all([turn.release(), left]);
@@ -96,6 +102,13 @@ export class SlotSearch {
     return this.#tryQuietly();
   }
 
+  /** Waits with a `short` TTL, and then takes the slot with the permit's. Resolves to `null` if it was overtaken. */
+  async #waitWith(short: Timing): Promise<Slot | null> {
+    const { number, lease } = (await this.#waitForAny(false, short))!;
+    await lease.release();
+    return this.#take(number, { ifAvailable: true }).catch(() => null);
+  }
+
   /** The wait that follows retries after a failure, or reports it if it is permanent. */
   #tryQuietly(): Promise<Slot | null> {
     return this.#tryEach().catch(() => null);
@@ -111,7 +124,7 @@ export class SlotSearch {
   }
 
   /** If `briefly`, it asks for the next slot only after a refusal, and gives up a moment after the last. */
-  async #waitForAny(briefly: boolean): Promise<Slot | null> {
+  async #waitForAny(briefly: boolean, timing?: Timing): Promise<Slot | null> {
     const { signal } = this.#options;
     // Each wait has its own signal, because Node warns about more than ten listeners on one.
     const controllers = this.#numbers.map(() => new AbortController());
@@ -124,7 +137,7 @@ export class SlotSearch {
       signal?.addEventListener("abort", cancel);
       for (const [index, number] of this.#numbers.entries()) {
         const refused = new Promise<null>((resolve) => {
-          const role = { mustWait: () => resolve(null) };
+          const role = { timing, mustWait: () => resolve(null) };
           waits.push(this.#take(number, { signal: controllers[index]!.signal }, protocol, role));
         });
         if (briefly && (slot = await Promise.race([...waits, refused]))) return slot;

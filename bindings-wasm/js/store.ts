@@ -48,6 +48,8 @@ export interface Store {
   readonly sharing?: Sharing;
   /** Returns whether a lock is held, which may decide only the order of waiters. Set if the store can tell. @internal */
   readonly isTaken?: (lock: string, timeout: Pick<Call, "signal">) => Promise<boolean>;
+  /** For a held lease whose holder is recorded, returns a function that records it as detached. @internal */
+  readonly ticketRecorder?: (lock: string, token: Token) => (() => Promise<void>) | undefined;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
 }

@@ -5,9 +5,13 @@ use alloc::string::ToString as _;
 use tenure_core::{Access, Arrival, Hold, Role, Turnstile, Waiting};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
-use crate::js::{
-    convert::{FromJs as _, ToJs as _},
-    declare::{js_enum, js_strings, js_struct},
+use crate::{
+    js::{
+        convert::{FromJs as _, ToJs as _},
+        declare::{js_enum, js_strings, js_struct},
+    },
+    machine::read_config,
+    vocabulary::Micros,
 };
 
 /// Returns the `AccessPlan` for an `Access`, or `undefined` if its limit is out of range.
@@ -25,6 +29,24 @@ pub fn plan_access(
         tries_before_waiting: plan.tries_before_waiting,
     };
     Ok(plan.map(|plan| AccessPlan { slots: plan.slots.map(slots), hold: plan.hold }).to_js())
+}
+
+/// Returns the `WaiterTiming` of a `WaiterEntry`, or `undefined` if that keeps the caller's `Config`.
+#[wasm_bindgen]
+pub fn waiter_timing(config: &JsValue, entry: &JsValue) -> Result<JsValue, JsValue> {
+    let entry = WaiterEntry::from_js(entry)?;
+    // The caller's own request reports invalid settings, and a dialect raises a TTL that is too short.
+    let config = read_config(config).ok().and_then(|config| match entry {
+        WaiterEntry::Ordering => Some(config.for_waiter(Micros::ZERO)),
+        WaiterEntry::PermitQueue => Some(config.for_permit_queue(Micros::ZERO)),
+        WaiterEntry::Slot => config.for_slot_wait(Micros::ZERO),
+    });
+    let timing = config.map(|it| WaiterTiming {
+        term: it.term(),
+        grace: it.grace(),
+        attempt_timeout: it.attempt_timeout(),
+    });
+    Ok(timing.to_js())
 }
 
 /// Returns the highest limit of a semaphore, which is the size of a stored list of readers.
@@ -74,4 +96,13 @@ js_strings! {
 js_enum! {
     /// A lock or fence that belongs to a name.
     Role: FromJs { Turnstile, Slot { number = 0: u32 }, Queue { limit = 0: u32 }, Done }
+}
+
+js_enum! {
+    /// What a waiter keeps in the store.
+    enum WaiterEntry: FromJs { Ordering, PermitQueue, Slot }
+}
+
+js_struct! {
+    struct WaiterTiming: ToJs { term: Micros, grace: Micros, attempt_timeout: Micros }
 }

@@ -178,7 +178,7 @@ const fn instant(micros: f64) -> Instant {
 }
 
 #[inline(never)]
-fn read_config(config: &JsValue) -> Converted<LeaseConfig> {
+pub(crate) fn read_config(config: &JsValue) -> Converted<LeaseConfig> {
     fn set<T>(
         builder: &mut LeaseConfigBuilder,
         setter: impl FnOnce(LeaseConfigBuilder, T) -> LeaseConfigBuilder,

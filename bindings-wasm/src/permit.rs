@@ -57,9 +57,3 @@ pub fn permit_reply(state: &JsValue, reply: &JsValue) -> Result<JsValue, JsValue
 pub fn permit_slot_nonce(nonce: &JsValue) -> Result<JsValue, JsValue> {
     Ok(PermitLease::slot_nonce(Nonce::from_js(nonce)?).to_js())
 }
-
-/// Returns the longest TTL of a semaphore's queue, in microseconds.
-#[wasm_bindgen]
-pub fn permit_queue_ttl() -> JsValue {
-    PermitLease::QUEUE_TTL.to_js()
-}

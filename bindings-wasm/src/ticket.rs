@@ -133,6 +133,12 @@ pub fn ticket_time_left(
     Ok(grant.time_left(Micros::from_js(remaining)?, Micros::from_js(elapsed)?).to_js())
 }
 
+/// Returns the pause before a failed request is sent again, or `undefined` to give up. In `Micros`.
+#[wasm_bindgen]
+pub fn ticket_retry_pause(attempts: u32, elapsed: &JsValue) -> Result<JsValue, JsValue> {
+    Ok(Detached::retry_pause(attempts, Micros::from_js(elapsed)?, None).to_js())
+}
+
 impl TicketContents {
     fn borrowed(&self) -> Ticket<'_> {
         Ticket { lock: self.name.as_bytes(), scope: self.scope.borrowed(), grant: self.grant }

@@ -11,7 +11,7 @@ import pg from "pg";
 import connect from "postgres";
 import { createClient } from "redis";
 import { Election } from "tenure/election";
-import { breakLock, status } from "tenure/admin";
+import { breakLock, identify, status } from "tenure/admin";
 import { memory } from "tenure/memory";
 import { postgres } from "tenure/postgres";
 import { LockManager, StoreError, redis } from "tenure/redis";
@@ -174,6 +174,24 @@ test("a request that fails is retried", limit, async () => {
   });
   assert.equal(await release(failing, ticket), true);
   await until(() => isFree(store, "retried"));
+});
+
+test("a request that times out gets a second attempt", limit, async () => {
+  const store = memory();
+  const ticket = await detach(await manager(store).acquire("silent"));
+  let attempts = 0;
+  const timeOut = (_, reject) => setTimeout(reject, 6_000, new StoreError({ kind: "unknown" }, "silent"));
+  const silent = intercepted(store, (_, send) => (attempts++ === 0 ? new Promise(timeOut) : send()));
+  assert.equal(await release(silent, ticket), true);
+});
+
+test("the holder of a detached lease is no process", limit, async () => {
+  for (const [store, address] of [stores["built-in client"], stores.pg]) {
+    await detach(await manager(identify(store, { label: "step" })).acquire("named"));
+    const [{ pid, label }] = (await status(store, "named")).holders;
+    assert.deepEqual([pid, label], [undefined, "step"]);
+    assert.match((await command(address, undefined, "status", "named"))[1], /^held by a ticket/);
+  }
 });
 
 test("a ticket's text is not shown, and bad input is refused", limit, async () => {

@@ -9,6 +9,7 @@ export interface Holder {
   /** The time until the lease expires unless it is renewed, in ms. */
   remaining?: number;
   host?: string;
+  /** A detached lease has none. */
   pid?: number;
   label?: string;
   since?: Date;
@@ -44,6 +45,11 @@ export function encodeRecord(host: string, pid: number, label: string | undefine
   return `${PREFIX}host=${escaped(host)}&pid=${pid}&since=${Date.now()}${labelled}`;
 }
 
+/** Returns the record of the same lease, once it belongs to a ticket and no longer to a process. @internal */
+export function asDetached(record: string): string {
+  return `${record.replace(/&pid=\d+/, "&pid=0")}&ticket=1`;
+}
+
 function escaped(text: string): string {
   const bytes = new Uint8Array(MAX_TEXT);
   // This writes only whole characters.
@@ -66,5 +72,6 @@ function decodeRecord(text: string): Holder {
   const fields = new URLSearchParams(text.slice(PREFIX.length).replaceAll("+", "%2B"));
   const [host, pid, since, label] = ["host", "pid", "since", "label"].map((name) => fields.get(name) ?? undefined);
   if (host === undefined || !/^\d{1,10}$/.test(pid ?? "") || !/^\d{1,15}$/.test(since ?? "")) return {};
-  return { host, pid: Number(pid), since: new Date(Number(since)), ...(label !== undefined && { label }) };
+  const process = !fields.has("ticket") && { pid: Number(pid) };
+  return { host, ...process, since: new Date(Number(since)), ...(label !== undefined && { label }) };
 }

@@ -3,7 +3,7 @@ import type { PermitStore, Store } from "../store.js";
 import type { Warn } from "../stores/self-check.js";
 import type { Nonce } from "../vocabulary.js";
 import type { Backend, Identity } from "./backend.js";
-import { encodeRecord } from "./holder.js";
+import { asDetached, encodeRecord } from "./holder.js";
 
 /** How often a record that expires is written again, at a renewal. In ms; see adapters/dialects/src/redis/admin.rs. */
 const REFRESH = 30_000;
@@ -11,18 +11,19 @@ const REFRESH = 30_000;
 /** The longest wait for the record before a grant is reported, in ms. It is also limited to a fiftieth of the TTL. */
 const MAX_DELAY = 500;
 
-/** Returns `store.ask` with the requests for records. Their failures never affect a lease. */
+/** Returns the methods of `store` that make the requests for records. Their failures never affect a lease. */
 export function recording(
   store: Store | PermitStore,
   backend: Backend,
   label: string | undefined,
   warn: Warn,
-): Store["ask"] {
+): Pick<Store, "ask" | "ticketRecorder"> {
+  const held = new Map<string, Identity>();
   const expiring = new Map<Nonce, { identities: Identity[]; due: number }>();
   const failed = (error: Error) => warn(`a holder was not recorded: ${error.message}`);
   const record = (identities: Identity[]) => Promise.all(identities.map((one) => backend.record(one).catch(failed)));
 
-  return async (call) => {
+  const ask: Store["ask"] = async (call) => {
     const { lock: name, request } = call;
     const known = expiring.get(request.nonce);
     const asked = store.ask(call);
@@ -37,6 +38,10 @@ export function recording(
       const text = encodeRecord(hostName(), globalThis.process?.pid ?? 0, label);
       const grants = [{ name, nonce, token }, ...("slotOf" in store ? [store.slotOf(token)] : [])];
       const identities = grants.map((grant) => ({ ...grant, record: text }));
+      if (call.finished?.aborted === false) {
+        held.set(`${token} ${name}`, identities[0]!);
+        call.finished.addEventListener("abort", () => held.delete(`${token} ${name}`));
+      }
       if (backend.forget && !call.finished?.aborted) {
         // The first renewal refreshes it in any case, because a fair queue grants a short TTL.
         expiring.set(nonce, { identities, due: 0 });
@@ -48,6 +53,13 @@ export function recording(
       void record(known.identities);
     }
     return reply;
+  };
+  return {
+    ask,
+    ticketRecorder(name, token) {
+      const one = held.get(`${token} ${name}`);
+      return one && (async () => void (await record([{ ...one, record: asDetached(one.record) }])));
+    },
   };
 }
 

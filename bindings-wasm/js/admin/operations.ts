@@ -31,7 +31,7 @@ export function identify<Given extends Store>(store: Given, options: IdentifyOpt
   const { label } = options;
   if (label !== undefined && typeof label !== "string") throw new TypeError("label must be a string");
   const [backend, warn, sharing] = [backendOf(store, undefined), warner(options), store.sharing!];
-  const recorded = <Part extends Store>(part: Part) => ({ ...part, ask: recording(part, backend, label, warn) });
+  const recorded = <Part extends Store>(part: Part) => ({ ...part, ...recording(part, backend, label, warn) });
   const [copy, plain] = [recorded(store), permitsOf(store)];
   const permits: Permits | undefined = plain && {
     beside: copy.ask,

@@ -24,9 +24,6 @@ export interface ExtendOptions extends TicketOptions {
   ttl?: number | undefined;
 }
 
-/** For how long a failed request is retried, and the pause in between. In ms. */
-const [RETRY_FOR, RETRY_PAUSE] = [5_000, 100];
-
 /**
  * Stops holding and renewing the lease, and leaves it in the store for the process that gets the ticket. It lasts until
  * one TTL after its grant or its last renewal, unless it is extended. Nothing here releases it afterwards.
@@ -43,8 +40,12 @@ export async function detach(lease: HeldLease): Promise<Ticket> {
   const backend = backendOf(lease.store);
   lease.check();
   const scope = await retrying(backend.scope, undefined);
+  const record = lease.store.ticketRecorder?.(lease.name, lease.grantedToken);
   const step = await lease.detach();
-  if (step.kind === "detached") return new Ticket(wasm().ticket_write({ name: lease.name, scope, grant: step.grant }));
+  if (step.kind === "detached") {
+    await record?.();
+    return new Ticket(wasm().ticket_write({ name: lease.name, scope, grant: step.grant }));
+  }
   lease.check();
   const message = "cannot detach the lease: its last renewal failed or was not answered";
   throw new StoreError({ kind: "unknown" }, message, { kind: "unreachable" });
@@ -53,7 +54,7 @@ export async function detach(lease: HeldLease): Promise<Ticket> {
 /**
  * Makes a detached lease last for at least `ttl` from now, and resolves to the ms for which it can be relied on. It never
  * shortens a lease. Rejects with `LeaseLostError` if the lease has ended, and with a `TypeError` if the ticket is
- * malformed or from another store. A failed request is retried for 5 s.
+ * malformed or from another store. A failed request is retried for 5 s, and at least once.
  */
 export async function extend(
   store: Store | LockManager,
@@ -123,13 +124,14 @@ async function redeem(
 }
 
 async function retrying<T>(send: (signal: AbortSignal) => Promise<T>, caller: AbortSignal | undefined): Promise<T> {
-  const end = clock.now() + RETRY_FOR * 1_000;
-  for (;;) {
+  const started = clock.now();
+  for (let attempts = 1; ; attempts++) {
     try {
       return await askDirectly(send, caller);
     } catch (error) {
-      if (!(error instanceof StoreError) || isPermanent(error) || clock.now() >= end) throw error;
+      const pause: Micros | undefined = wasm().ticket_retry_pause(attempts, clock.now() - started);
+      if (!(error instanceof StoreError) || isPermanent(error) || pause === undefined) throw error;
+      await new Promise((resolve) => setTimeout(resolve, pause / 1_000));
     }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE));
   }
 }
