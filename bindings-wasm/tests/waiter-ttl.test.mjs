@@ -7,7 +7,7 @@ import { LockManager, StoreError, etcd, memory, redis } from "tenure";
 import { intercepted, quiet, until } from "./behaviour/helpers.mjs";
 import { startEtcd, startRedis } from "./servers.mjs";
 
-const [host, server] = await Promise.all([startEtcd(), startRedis()]);
+const [{ host }, server] = await Promise.all([startEtcd(), startRedis()]);
 const [ttl, short] = [3_600_000, 16_000];
 const permit = { limit: 1, slotsOnly: true };
 

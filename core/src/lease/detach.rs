@@ -55,7 +55,7 @@ impl Detached {
         elapsed: Duration,
         limit: Option<Duration>,
     ) -> Option<Duration> {
-        let pause = Micros::of(elapsed).part(10).clamp(Micros(100_000), Micros(1_000_000));
+        let pause = Micros::of(elapsed).part(10).max(Micros(100_000)).min(Micros(1_000_000));
         (attempts < 2 || elapsed < limit.unwrap_or(Duration::from_secs(5))).then_some(pause.get())
     }
 }

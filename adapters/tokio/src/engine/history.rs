@@ -29,11 +29,10 @@ pub(super) struct History {
 impl History {
     /// Returns the denial, if there was one, with what the store said last.
     pub(super) fn take_denial(&mut self) -> Option<AcquireError> {
-        let denial = match self.denial? {
-            DenyReason::Failed(_) if self.found_busy => DenyReason::Busy,
-            denial => denial,
-        };
-        Some(match (denial, self.last_error.take()) {
+        Some(match (self.denial?, self.last_error.take()) {
+            (DenyReason::Failed(_), _) if self.found_busy => {
+                AcquireError::Busy(self.contended.unwrap_or_default())
+            }
             (DenyReason::Busy, _) => AcquireError::Busy(self.contended.unwrap_or_default()),
             (DenyReason::TooLate, _) => AcquireError::TooLate,
             (DenyReason::SessionLost, _) => AcquireError::SessionLost,
