@@ -5,6 +5,7 @@ import type { Answered } from "./answered.js";
 import { toTiming } from "./arguments.js";
 import { Driver } from "./driver.js";
 import { ErrorReporter } from "./error-reporter.js";
+import { outlastingFirstConnect } from "./first-connect.js";
 import type { Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LockRequest, type Role, type Shared } from "./lock-request.js";
@@ -42,11 +43,13 @@ export class Acquirer {
 
   /** Acquires a lock that has no readers. */
   plain(name: string, options: PartOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
-    return new Promise((resolve, reject) => {
-      if (options.signal?.aborted) throw options.signal.reason;
-      const asking = options.signal && !options.ifAvailable ? waitingForPrimary(protocol) : protocol;
-      new LockRequest(this.shared, asking, name, options, role, resolve, reject).enter();
-    });
+    const attempt = () =>
+      new Promise<HeldLease | null>((resolve, reject) => {
+        if (options.signal?.aborted) throw options.signal.reason;
+        const asking = options.signal && !options.ifAvailable ? waitingForPrimary(protocol) : protocol;
+        new LockRequest(this.shared, asking, name, options, role, resolve, reject).enter();
+      });
+    return options.ifAvailable ? outlastingFirstConnect(attempt) : attempt();
   }
 
   /** Acquires a lock that may have readers. */

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { whenAborted } from "./abort.js";
 import { toLeaseOptions, toName, toStore, toTiming, toValue } from "./arguments.js";
+import { askDirectly } from "./direct-request.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
@@ -12,9 +13,6 @@ import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
 import type { Leaders, Store } from "./store.js";
 import type { Token } from "./vocabulary.js";
-
-/** The timeout of `Election.leader`, in ms. */
-const LOOK_TIMEOUT = 5_000;
 
 /** The current leader, as observers see it. */
 export interface Leader {
@@ -86,7 +84,7 @@ export class Election implements AsyncDisposable {
   /** Reads the current leader once. Resolves to `null` if there is none. */
   async leader(): Promise<Leader | null> {
     if (this.#locks[LIFETIME].isClosed) throw closedError(this.name);
-    const sight = await this.#leaders.look(this.name, AbortSignal.timeout(LOOK_TIMEOUT));
+    const sight = await askDirectly((signal) => this.#leaders.look(this.name, signal));
     return sight ? { token: sight.leader.token, value: sight.value } : null;
   }
 

@@ -1,5 +1,5 @@
 import { toName } from "../arguments.js";
-import { askDirectly } from "../direct-request.js";
+import { DIRECT_TIMEOUT, askDirectly } from "../direct-request.js";
 import { LeaseLostError } from "../errors.js";
 import type { Store } from "../store.js";
 import { VERSION, type WireError, type WireReply } from "../stores/http/wire.js";
@@ -58,7 +58,9 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
       const name = readName(body);
       const user = await authorized(async () => authorize(request, name));
       const asked = readRequest(body, name, maxTtl);
-      return respond(200, id, await askDirectly((signal) => execute(asked, { store, holds, user, name, signal })));
+      // This does not wait for a slow connect, after which the page may have given up.
+      const signal = AbortSignal.timeout(DIRECT_TIMEOUT);
+      return respond(200, id, await execute(asked, { store, holds, user, name, signal }));
     } catch (error) {
       const rejection = error instanceof Rejection ? error : storeFailed(error);
       // A hook that fails must not change the response.
