@@ -5,7 +5,9 @@ import { type Exchange, acquires, ask, converse, run, toSight } from "./converse
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
+import { preconnector } from "./preconnect.js";
 import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check.js";
+import { connectTimeoutIn, hasTimedOut } from "./timeouts.js";
 
 /**
  * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
@@ -14,7 +16,11 @@ import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check
  */
 export function azureBlob(container: string, options: HttpOptions = {}): Store & Closable {
   httpAddress(container, options);
-  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
+  const connectTimeout = connectTimeoutIn(container);
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
+  const preconnect = preconnector(connectTimeout, (signal) =>
+    send(container, { method: "GET", headers: {}, signal }, options),
+  );
   const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
     explained(container, options, readError, operation);
   const ensure = (signal: AbortSignal, http: HttpOptions) =>
@@ -47,7 +53,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
           call,
           keepingMetadata(overHttp(container, outlivingPage(call, http), call.signal)),
         );
-      }),
+      }).finally(() => hasTimedOut(call.signal) && check.hasPassed() && preconnect()),
   });
 }
 

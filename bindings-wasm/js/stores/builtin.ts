@@ -2,6 +2,7 @@
 
 interface Modules {
   "node:buffer": typeof import("node:buffer");
+  "node:dns": typeof import("node:dns");
   "node:fs": typeof import("node:fs");
   "node:net": typeof import("node:net");
   "node:path": typeof import("node:path");

@@ -6,12 +6,10 @@ import { parsed } from "./address.js";
 import { etcd } from "./etcd.js";
 import { networkError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";
+import { STAGGER } from "./timeouts.js";
 
 /** etcd's words for a token that has expired, that another member issued, or that was not needed before. */
 const STALE_TOKEN = /invalid auth token|revision of auth store is old|user name is empty/;
-
-/** How long a member may be silent before the next one is asked as well, in ms. */
-const STAGGER = 250;
 
 export interface EtcdLogin {
   name: string;
@@ -20,7 +18,12 @@ export interface EtcdLogin {
 }
 
 /** Uses one member until a request to it fails, and then the next one that answers. */
-export function etcdCluster(addresses: string[], login: EtcdLogin | undefined, options: StoreOptions): Store {
+export function etcdCluster(
+  addresses: string[],
+  login: EtcdLogin | undefined,
+  connectTimeout: number,
+  options: StoreOptions,
+): Store {
   const members = addresses.map((address) => parsed(address).origin);
   let current = 0;
   let hasAnswered = members.length === 1;
@@ -92,7 +95,7 @@ export function etcdCluster(addresses: string[], login: EtcdLogin | undefined, o
       throw networkError(members[index]!, error, true, []);
     }
   };
-  return etcd(members[0]!, { ...options, fetch: toCluster });
+  return etcd(`${members[0]}?connect_timeout=${connectTimeout}ms`, { ...options, fetch: toCluster });
 }
 
 /** Lists each member's error. The result is permanent only if every one is. */

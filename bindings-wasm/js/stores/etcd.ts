@@ -10,7 +10,9 @@ import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf,
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
+import { preconnector } from "./preconnect.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, storeWarner } from "./self-check.js";
+import { connectTimeoutIn, hasTimedOut } from "./timeouts.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
@@ -24,10 +26,15 @@ const NO_KEY = '{"header":{"revision":"1"}}';
  */
 export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const { origin, pathname, searchParams } = httpAddress(url, options);
+  searchParams.delete("connect_timeout");
   const [option] = searchParams;
-  if (option) throw unsupported(...option, "an etcd URL takes no options");
+  if (option) throw unsupported(...option, "an etcd URL takes only connect_timeout");
   const base = origin + pathname.replace(/\/+$/, "");
-  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
+  const connectTimeout = connectTimeoutIn(url);
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
+  const preconnect = preconnector(connectTimeout, (signal) =>
+    post(`${base}/v3/maintenance/status`, "{}", signal, options),
+  );
   const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
     explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =
@@ -50,7 +57,9 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
       path.endsWith("/revoke") ? forLock(call, options)(path, body) : new TextEncoder().encode(NO_KEY),
     );
   const execute = (call: Call, operation: (http: HttpOptions) => Promise<Reply>) =>
-    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke);
+    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke).finally(
+      () => hasTimedOut(call.signal) && check.hasPassed() && preconnect(),
+    );
   const readers: Store = {
     waiting: "queue",
     ask: (call) =>

@@ -5,6 +5,7 @@ import { overHttp, readError, readSettings } from "./azure-blob.js";
 import { ask } from "./converse.js";
 import { type HttpOptions, explained, httpAddress } from "./post.js";
 import { SelfCheck, warner } from "./self-check.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 /**
  * Fences writes to a page blob in Azure Storage. The blob's sequence number holds the token, so the service itself
@@ -19,7 +20,7 @@ export class PageBlobFence {
     httpAddress(blob, options);
     this.#blob = blob;
     this.#options = options;
-    this.#check = new SelfCheck(warner(options));
+    this.#check = new SelfCheck(warner(options), connectTimeoutIn(blob));
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */

@@ -1,6 +1,7 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
 import { whenAborted } from "../abort.js";
 import { StoreError, recogniseCopies } from "../errors.js";
+import { duringFirstConnect } from "../first-connect.js";
 import { warnOfUnknown } from "../unknown-options.js";
 import { httpKind } from "./failures.js";
 
@@ -14,9 +15,6 @@ export interface StoreOptions {
 }
 
 export type Warn = (message: string) => void;
-
-/** The timeout of a check, in ms. It does not depend on the TTL, so a short TTL cannot keep a check from finishing. */
-const TIMEOUT = 10_000;
 
 const printed = new Set<string>();
 
@@ -65,35 +63,44 @@ export function outlastingFailover(error: unknown): unknown {
 /** The check of one store. Only a pass is remembered: after a refusal or a failure, the next request checks again. */
 export class SelfCheck {
   readonly #warn: Warn;
+  readonly #connectTimeout: number;
   readonly #passed = new WeakSet<object>();
   readonly #running = new WeakMap<object, { done: Promise<void>; started: number }>();
   #everPassed = false;
 
-  constructor(warn: Warn) {
+  constructor(warn: Warn, connectTimeout: number) {
     this.#warn = warn;
+    this.#connectTimeout = connectTimeout;
   }
 
   hasPassed(connection: object = this): boolean {
     return this.#passed.has(connection);
   }
 
-  /** Resolves once `connection` has passed; concurrent callers share one `run`. HTTP stores have no `connection`. */
-  async ensure(signal: AbortSignal | undefined, run: Run, connection: object = this): Promise<void> {
+  /** Passes on a request's wait for a part of the connect, which fails when `signal` aborts. */
+  connecting<T>(waiting: Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#everPassed ? waiting : duringFirstConnect(waiting, signal, this.#connectTimeout);
+  }
+
+  /**
+   * Resolves once `connection` has passed; concurrent callers share one `run`. HTTP stores have no `connection`. `spent`
+   * is how much of the connect timeout it took to open, in ms.
+   */
+  async ensure(signal: AbortSignal | undefined, run: Run, connection: object = this, spent = 0): Promise<void> {
     if (this.#passed.has(connection)) return;
     let running = this.#running.get(connection);
     // A Worker's runtime can cancel a run without settling it.
-    if (!running || performance.now() - running.started > TIMEOUT) {
-      const done = this.#judge(run)
+    if (!running || performance.now() - running.started > this.#connectTimeout) {
+      const done = this.#judge(run, AbortSignal.timeout(Math.max(this.#connectTimeout - spent, 0)))
         .then(() => void this.#passed.add(connection))
         .finally(() => this.#running.delete(connection));
       running = { done, started: performance.now() };
       this.#running.set(connection, running);
     }
-    await (signal ? unlessAborted(signal, timedOut, running.done) : running.done);
+    await (signal ? this.connecting(unlessAborted(signal, timedOut, running.done), signal) : running.done);
   }
 
-  async #judge(run: Run): Promise<void> {
-    const signal = AbortSignal.timeout(TIMEOUT);
+  async #judge(run: Run, signal: AbortSignal): Promise<void> {
     const { concerns, failedWith } = await unlessAborted(signal, timedOut, run(signal)).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.failure.kind !== "unknown") throw error;
       // The caller's own request was not sent, whatever became of the check.

@@ -9,6 +9,7 @@ import { redlock } from "./redis/redlock.js";
 import { redis } from "./redis/store.js";
 import type { StoreOptions } from "./self-check.js";
 import { normalise } from "./spelling.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 const URLS =
   "redis://HOST:PORT, redlock://HOST,HOST,HOST, etcd://HOST:PORT or azure-blob://ACCOUNT/CONTAINER?SIGNATURE";
@@ -52,7 +53,7 @@ export function storeFromUrl(address: string, { onWarning }: StoreOptions = {}):
   }
   if (/^etcds?$/.test(scheme)) {
     const members = hosts.split(",").map((host) => `http${secure}://${/:\d+$/.test(host) ? host : `${host}:2379`}`);
-    return etcdCluster(members, etcdLogin(login, rest), options);
+    return etcdCluster(members, etcdLogin(login, rest), connectTimeoutIn(rest), options);
   }
   if (/^azure-blob(\+http)?$/.test(scheme)) {
     const plain = scheme.endsWith("+http");

@@ -1,7 +1,7 @@
 // Passes a server's wake-ups to the requests that wait. Waiters also poll, so a lost wake-up only delays them.
 import { clock } from "../clock.js";
 import { isPermanent } from "../errors.js";
-import type { Warn } from "./self-check.js";
+import { type Warn, unlessAborted } from "./self-check.js";
 
 /** Receives the messages of one subscription. */
 export interface Listener {
@@ -33,13 +33,17 @@ export class Waiters {
   readonly #byPayload = new Map<string, Set<Waiter>>();
   readonly #subscribe: Subscribe;
   readonly #warn: Warn;
+  readonly #connectTimeout: number;
   #subscription: AbortController | undefined;
+  /** Ends the latest subscription that was opened. */
+  #endOpened: (() => void) | undefined;
   #nextAttempt = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(subscribe: Subscribe, warn: Warn) {
+  constructor(subscribe: Subscribe, warn: Warn, connectTimeout: number) {
     this.#subscribe = subscribe;
     this.#warn = warn;
+    this.#connectTimeout = connectTimeout;
   }
 
   /** Calls `hint` for messages with `payload` until `signal` aborts. */
@@ -73,9 +77,14 @@ export class Waiters {
       if (this.#subscription === subscription) this.#subscription = undefined;
       subscription.abort();
     };
-    this.#subscribe({ message: (payload) => this.#wake(payload), ended, signal }).then(
-      // A release before this moment was missed.
-      () => [...this.#byPayload.keys()].forEach((payload) => this.#wake(payload)),
+    const opening = this.#subscribe({ message: (payload) => this.#wake(payload), ended, signal });
+    const timeout = AbortSignal.timeout(this.#connectTimeout);
+    unlessAborted(timeout, () => timeout.reason, opening).then(
+      () => {
+        this.#endOpened = ended;
+        // A release before this moment was missed.
+        [...this.#byPayload.keys()].forEach((payload) => this.#wake(payload));
+      },
       (error: unknown) => {
         ended();
         if (!isPermanent(error)) return;
@@ -83,6 +92,11 @@ export class Waiters {
         this.#warn(`wake-ups are not available, so waiters poll: ${error.message}`);
       },
     );
+  }
+
+  /** Makes the next poll subscribe again. Call it after a timeout: whatever silenced one connection may have hit both. */
+  resubscribe(): void {
+    this.#endOpened?.();
   }
 
   /** Ends the subscription permanently. */

@@ -1,12 +1,16 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../errors.js";
+import { duringFirstConnect } from "../../first-connect.js";
 import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { type Server, addressOf } from "../server-address.js";
+import { hasTimedOut } from "../timeouts.js";
 import { NoticeLog } from "./notices.js";
+import { type PgPool, checkOut, isPgPool, pingIdle, queryAndRelease } from "./pool.js";
 import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
+import { connectTimeoutOf } from "./timeouts.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -75,6 +79,7 @@ export class Database {
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
   #isBinary: boolean;
+  #hasConnected = false;
 
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
@@ -107,9 +112,9 @@ export class Database {
         return { row: row && Object.values(row).map(toCell), notices: notices() };
       } catch (error) {
         if (error instanceof StoreError) throw error;
-        const { code, message, syscall } = Object(error) as Record<string, string | undefined>;
-        if (syscall || !/^[\dA-Z]{2}[\dP][\dA-Z]{2}$/.test(code ?? "")) throw this.clientError(error);
-        said = { code: code!, text: message ?? "" };
+        if (!isServerError(error)) throw this.clientError(error);
+        const { code, message } = error;
+        said = { code, text: message ?? "" };
         return { error: code, notices: notices() };
       }
     };
@@ -132,6 +137,8 @@ export class Database {
    * a renewal that the holder relies on. `starts` says that the caller holds nothing yet, and should not retry.
    */
   autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
+    if (starts && this.#isBinary) return Promise.reject(permanent("other", BINARY));
+    if (isPgPool(this.#client)) return this.#onPool(this.#client, text, values, timeout);
     const message = "the PostgreSQL client is inside a transaction: give the store a Pool, or a Client of its own";
     return new Promise((resolve, reject) => {
       let [sent, abandoned] = [false, false];
@@ -145,7 +152,6 @@ export class Database {
         if (this.#client._connected === false && this.#client._connecting === false) {
           throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
         }
-        if (starts && this.#isBinary) throw permanent("other", BINARY);
         if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
         sent = true;
         const result = await this.#client.query(text, values);
@@ -176,14 +182,30 @@ export class Database {
   }
 
   /** Classifies an error that is not the server's. */
-  clientError(error: unknown): StoreError {
+  clientError(error: unknown, sent = true): StoreError {
     const message = `${(Object(error) as Error).message}`;
     if (/^SASL: .*password/.test(message)) return permanent("authentication", "PostgreSQL requires a password");
     if (/CONNECTION_ENDED/.test(message)) return permanent("unreachable", "the PostgreSQL client is closed");
     if (/not queryable|after calling end/.test(message)) {
       return permanent("unreachable", "the PostgreSQL client is closed; unlike a Pool, a Client does not reconnect");
     }
-    return networkError(SERVER, error, true, this.#secrets());
+    return networkError(SERVER, error, sent, this.#secrets());
+  }
+
+  async #onPool(pool: PgPool, text: string, values: unknown[], timeout: Timeout): Promise<{ rows: object[] }> {
+    let waiting = checkOut(pool, timeout);
+    if (!this.#hasConnected) waiting = duringFirstConnect(waiting, timeout.signal, connectTimeoutOf(pool));
+    const client = await waiting.catch((error: unknown) => {
+      throw error instanceof StoreError || isServerError(error) ? error : this.clientError(error, false);
+    });
+    this.#hasConnected = true;
+    try {
+      return await queryAndRelease(client, text, values, timeout);
+    } catch (error) {
+      // The second is the pool's own `query_timeout`.
+      if (hasTimedOut(timeout.signal) || /read timeout/.test(`${error}`)) pingIdle(pool);
+      throw error;
+    }
   }
 
   #firstRow(result: Result): object | undefined {
@@ -199,6 +221,11 @@ export class Database {
   #secrets(): string[] {
     return [this.#client.password, this.#client.options?.password].filter((one) => typeof one === "string");
   }
+}
+
+function isServerError(error: unknown): error is { code: string; message?: string } {
+  const { code, syscall } = Object(error) as Record<string, string | undefined>;
+  return !syscall && /^[\dA-Z]{2}[\dP][\dA-Z]{2}$/.test(code ?? "");
 }
 
 /** The application may have its own parsers for `bigint`. @internal */

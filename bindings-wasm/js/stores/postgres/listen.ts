@@ -1,6 +1,7 @@
 // Wake-ups by LISTEN, for the clients of `pg`.
 import { wasm } from "../../module.js";
 import { permanent } from "../failures.js";
+import { KEEPALIVE } from "../timeouts.js";
 import type { Listener, Subscribe } from "../waiters.js";
 import type { Database, PostgresClient } from "./database.js";
 
@@ -11,6 +12,7 @@ interface PgClient extends PostgresClient {
   connect(): Promise<unknown>;
   end(): Promise<unknown>;
   unref?(): void;
+  connection?: { stream?: { destroy?(): void; setKeepAlive?(enable: boolean, idle: number): void } };
 }
 
 interface PgPool {
@@ -32,9 +34,14 @@ export function subscriber(client: PostgresClient, database: Database): Subscrib
 
 async function onOwnConnection(client: PgClient, listener: Listener): Promise<void> {
   client.on("error", listener.ended);
-  listener.signal.addEventListener("abort", () => client.end().catch(() => {}));
+  listener.signal.addEventListener("abort", () => {
+    client.end().catch(() => {});
+    // A silent server would never close its side.
+    client.connection?.stream?.destroy?.();
+  });
   await client.connect();
   client.unref?.();
+  client.connection?.stream?.setKeepAlive?.(true, KEEPALIVE);
   await listen(client, listener, (text) => client.query(text));
 }
 

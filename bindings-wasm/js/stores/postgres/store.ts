@@ -4,10 +4,12 @@ import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
 import { type PermitBackend, openPermit } from "../permit.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
+import { hasTimedOut } from "../timeouts.js";
 import { Waiters } from "../waiters.js";
 import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
 import { subscriber } from "./listen.js";
 import { type PostgresJs, postgresJsSubscriber } from "./postgres-js.js";
+import { connectTimeoutOf, timeoutWarning } from "./timeouts.js";
 
 /** A store in PostgreSQL's lease table. */
 export interface PostgresStore extends Store {
@@ -26,12 +28,19 @@ export interface PostgresStore extends Store {
 export function postgres(client: PostgresClient | PostgresJs, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
   const warn = storeWarner(options, []);
-  const check = new SelfCheck(warn);
+  const connectTimeout = connectTimeoutOf(client);
+  const check = new SelfCheck(warn, connectTimeout);
   const subscribe = hasQuery(client) ? subscriber(client, database) : postgresJsSubscriber(client);
-  const waiters = subscribe && new Waiters(subscribe, warn);
+  const waiters = subscribe && new Waiters(subscribe, warn, connectTimeout);
 
   const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>
-    database.autocommit(text, values, timeout, starts);
+    database.autocommit(text, values, timeout, starts).catch((error: unknown) => {
+      if (!hasTimedOut(timeout.signal)) throw error;
+      const warning = timeoutWarning(client, error);
+      if (warning) warn(`a request to PostgreSQL timed out, and ${warning}`);
+      waiters?.resubscribe();
+      throw error;
+    });
   const readSettings = async (signal: AbortSignal) => ({
     concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
   });

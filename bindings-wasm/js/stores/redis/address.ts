@@ -3,6 +3,7 @@ import { decoded, matters, optionName, parsed, unsupported } from "../address.js
 import { builtin } from "../builtin.js";
 import { lastValid, optionFile, passwordFile } from "../option-file.js";
 import type { Warn } from "../self-check.js";
+import { connectTimeoutIn } from "../timeouts.js";
 import type { KeyOptions, TlsOptions } from "./options.js";
 
 /** One server, and how to log in to it. */
@@ -10,6 +11,8 @@ export interface Endpoint {
   /** The host and port, or the socket's path, for messages. */
   name: string;
   target: { host: string; port: number } | { path: string };
+  /** In ms. */
+  connectTimeout: number;
   /** These are called for each new connection, and read the URL's files again. */
   tls: (() => object) | undefined;
   login(): string[][];
@@ -23,7 +26,8 @@ export interface RedisAddress {
   keys: KeyOptions;
 }
 
-const SUPPORTED = "supported options: prefix, queue=fair, tokens=clock, and with rediss:// cacert, cert and key";
+const SUPPORTED =
+  "supported options: prefix, queue=fair, tokens=clock, connect_timeout, and with rediss:// cacert, cert and key";
 
 /** Parses a normalised `redis://`, `rediss://` or `unix://` URL. `tls` replaces the URL's files. */
 export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: Warn): RedisAddress {
@@ -71,7 +75,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
       keys.tokens = value;
     } else if (matters(name)) {
       throw refuse(SUPPORTED);
-    } else if (name !== "protocol") {
+    } else if (name !== "protocol" && name !== "connect_timeout") {
       warn(`the URL option ${optionName(name, value)} is not supported and has no effect`);
     }
   }
@@ -89,7 +93,13 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
   const pem = () => Object.fromEntries(Object.entries(files).map(([name, read]) => [name, read()]));
   const path = unix ? decoded(url.pathname) : "";
   const secure = encrypted ? lastValid(() => checked({ ...pem(), ...tls })) : undefined;
-  const endpoint = { name: path, target: { path }, tls: secure, login: commands };
+  const endpoint = {
+    name: path,
+    target: { path },
+    connectTimeout: connectTimeoutIn(url.search),
+    tls: secure,
+    login: commands,
+  };
   const host = url.hostname.replaceAll(/^\[|\]$/g, "");
   return { endpoint: unix ? endpoint : withHost(endpoint, host, Number(url.port || 6379)), database, passwords, keys };
 }

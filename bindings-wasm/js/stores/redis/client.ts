@@ -4,6 +4,7 @@ import { StoreError } from "../../errors.js";
 import { onAbort } from "../../store.js";
 import { networkError, permanent, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
+import { CONNECT_TIMEOUT } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
 import {
   type Answer,
@@ -28,6 +29,8 @@ export interface ClientAdapter {
   keyPrefix: string;
   password: unknown;
   warning?: string | undefined;
+  /** The options with which the client would replace a silent connection, unless it has them. */
+  missingOptions: string | undefined;
   location(): Location;
   /** Starts connecting if the client does that lazily. */
   state(): "ready" | "connecting" | "closed";
@@ -49,6 +52,8 @@ export class ClientTransport implements Transport {
   readonly secrets: string[];
   readonly keyPrefix: string;
   readonly warning: string | undefined;
+  readonly timeoutWarning: string | undefined;
+  readonly connectTimeout = CONNECT_TIMEOUT;
   readonly location: () => Location;
   readonly #adapter: ClientAdapter;
   #connection: Connection | undefined;
@@ -60,6 +65,9 @@ export class ClientTransport implements Transport {
     this.#adapter = adapter;
     this.keyPrefix = adapter.keyPrefix;
     this.warning = adapter.warning;
+    this.timeoutWarning =
+      adapter.missingOptions &&
+      `a request to Redis timed out, and your client keeps a connection that has gone silent: create it with ${adapter.missingOptions}`;
     this.location = adapter.location;
     this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
     // After these the server may be another one, and is checked again.
@@ -104,7 +112,8 @@ export class ClientTransport implements Transport {
           };
           sent.then(
             (value) => (settle(), resolve({ ...toAnswer(value), repeated: this.#interruptions !== interruptions })),
-            (error) => (settle(), resolve(failed(error))),
+            // After a timeout, `resolve` would ignore the promise, and leave its rejection unhandled.
+            (error) => (settle(), failed(error).then(resolve, reject)),
           );
         }),
     };

@@ -1,3 +1,4 @@
+import { askDirectly } from "../../direct-request.js";
 import { type ReadToken, StaleTokenError } from "../../fence.js";
 import { isInstance } from "../../realms.js";
 import type { Store } from "../../store.js";
@@ -7,9 +8,6 @@ import type { RedisClient } from "./options.js";
 import type { RedisServer } from "./server.js";
 import { serverOf } from "./store.js";
 import type { Answer } from "./transport.js";
-
-/** The timeout of a request without a signal, in ms. */
-const TIMEOUT = 5_000;
 
 /** What precedes the value in the answer to a fenced read. */
 const VALUE = "value ";
@@ -70,8 +68,6 @@ export class RedisFence {
   }
 
   async #read(token: ReadToken, install: boolean, given?: AbortSignal, key?: string): Promise<string | null> {
-    const signal = given ?? AbortSignal.timeout(TIMEOUT);
-    signal.throwIfAborted();
     let value: string | null = null;
     // A large value need not pass through the module.
     const filter = (answer: Answer) => {
@@ -80,16 +76,24 @@ export class RedisFence {
       return { text: VALUE };
     };
     const question = { name: this.#resource, token, install, key };
-    const writer = await this.#server.run("redis_read", question, { signal }, { checked: true, filter });
+    const writer = await within(given, (signal) =>
+      this.#server.run("redis_read", question, { signal }, { checked: true, filter }),
+    );
     if (writer !== undefined) throw new StaleTokenError(token, writer);
     return value;
   }
 
   async #offer(token: Token, given?: AbortSignal, key?: string, value?: string | Uint8Array): Promise<void> {
-    const signal = given ?? AbortSignal.timeout(TIMEOUT);
-    signal.throwIfAborted();
     const question = { name: this.#resource, token, key };
-    const highest = await this.#server.run("redis_fence", question, { signal }, { checked: true, value });
+    const highest = await within(given, (signal) =>
+      this.#server.run("redis_fence", question, { signal }, { checked: true, value }),
+    );
     if (highest !== undefined) throw new StaleTokenError(token, highest);
   }
+}
+
+/** The caller's signal replaces the default timeout. */
+function within<T>(signal: AbortSignal | undefined, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  signal?.throwIfAborted();
+  return signal ? send(signal) : askDirectly(send);
 }

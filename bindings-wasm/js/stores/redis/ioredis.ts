@@ -1,5 +1,6 @@
 // ioredis 5 and later, and forks such as iovalkey: `Redis`, also with Sentinel, and `Cluster`.
 import { type Server, addressOf } from "../server-address.js";
+import { KEEPALIVE } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
 
@@ -8,7 +9,8 @@ export interface Ioredis extends Emitter {
   options: Server & {
     keyPrefix?: unknown;
     password?: unknown;
-    redisOptions?: { password?: unknown };
+    socketTimeout?: unknown;
+    redisOptions?: { password?: unknown; socketTimeout?: unknown };
     sentinels?: unknown;
     failoverDetector?: unknown;
   };
@@ -30,11 +32,14 @@ const STAYS_ON_OLD_PRIMARY =
 export function ioredis(client: Ioredis): ClientAdapter {
   const { options } = client;
   const keyPrefix = String(options.keyPrefix ?? "");
+  const { socketTimeout } = (client.nodes && options.redisOptions) || options;
+  const setting = client.nodes ? "`redisOptions: { socketTimeout: 5000 }`" : "`socketTimeout: 5000`";
   return {
     client,
     keyPrefix,
     password: options.password ?? options.redisOptions?.password,
     warning: options.sentinels && !options.failoverDetector ? STAYS_ON_OLD_PRIMARY : undefined,
+    missingOptions: socketTimeout ? undefined : setting,
     location: () => ({
       database: client.condition?.select,
       address: options.sentinels ? undefined : addressOf(options),
@@ -67,6 +72,7 @@ async function subscribe(client: Ioredis, channel: string, { message, ended, sig
   const primaries = client.nodes?.("master") ?? [client];
   const subscriber = primaries[Math.floor(Math.random() * primaries.length)]!.duplicate({
     lazyConnect: true,
+    keepAlive: KEEPALIVE,
     enableReadyCheck: false,
     // Reconnecting would keep the process alive. A new subscriber replaces a lost one.
     retryStrategy: null,

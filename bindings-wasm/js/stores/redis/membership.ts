@@ -1,5 +1,6 @@
 // Finds the quorum that a RedLock's servers belong to, or forms it. The steps are those of the dialect's `quorum`.
 import type { RedisMember } from "../../generated/types.js";
+import { askDirectly } from "../../direct-request.js";
 import { entropy } from "../../entropy.js";
 import { StoreError, isPermanent } from "../../errors.js";
 import { wasm } from "../../module.js";
@@ -14,8 +15,7 @@ export interface Membership {
   nodes: (Nonce | undefined)[];
 }
 
-/** The timeout of one step, and how long the other servers have once a majority is known to vote. In ms. */
-const TIMEOUT = 5_000;
+/** How long the other servers have once a majority is known to vote, in ms. */
 const STRAGGLER_TIMEOUT = 250;
 
 /** One round for each of the two steps, one to see the result, and one for a race with another client. */
@@ -49,9 +49,8 @@ export async function findQuorum(servers: RedisServer[]): Promise<Membership> {
 
     const formed = ids.length === size ? wasm().redis_quorum_of(ids) : undefined;
     const change = (select: (one: RedisMember) => RedisMember | false) => {
-      const timeout = { signal: AbortSignal.timeout(TIMEOUT) };
       const changes = members.map((one) => select(one!));
-      return Promise.all(changes.map((to, at) => to && member(servers[at]!, timeout, to)));
+      return Promise.all(changes.map((to, at) => to && askDirectly((signal) => member(servers[at]!, { signal }, to))));
     };
     if (formed !== undefined && voters.length < size && (quorum ?? formed) === formed) {
       await change((one) => one.quorum === undefined && { node: one.node, quorum: formed, size });
@@ -72,15 +71,16 @@ export async function findQuorum(servers: RedisServer[]): Promise<Membership> {
 /** Fails if a server is unsafe, or a majority refuses permanently. A server that fails otherwise is `undefined`. */
 async function census(servers: RedisServer[]): Promise<{ members: (RedisMember | undefined)[]; silence: unknown }> {
   const members: (RedisMember | undefined)[] = servers.map(() => undefined);
-  const timeout = { signal: AbortSignal.timeout(TIMEOUT) };
+  const over = new AbortController();
   let silence: unknown;
   let refusals = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
   await new Promise((resolve, reject) => {
     const ask = async (server: RedisServer, at: number) => {
       try {
-        members[at] = await member(server, timeout);
+        members[at] = await askDirectly((signal) => member(server, { signal }), over.signal);
       } catch (error) {
+        if (over.signal.aborted) return;
         if (error instanceof StoreError && error.kind === "unsafe_settings") throw error;
         if (isPermanent(error) && ++refusals > servers.length / 2) throw error;
         silence = error;
@@ -89,6 +89,6 @@ async function census(servers: RedisServer[]): Promise<{ members: (RedisMember |
       if (voters.length > servers.length / 2) timer ??= setTimeout(resolve, STRAGGLER_TIMEOUT);
     };
     Promise.all(servers.map(ask)).then(resolve, reject);
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => (clearTimeout(timer), over.abort()));
   return { members: [...members], silence };
 }

@@ -6,7 +6,12 @@ import type { ClientAdapter, Emitter, Send } from "./client.js";
 export interface NodeRedis extends Emitter {
   isOpen: boolean;
   isReady?: boolean;
-  options?: { password?: unknown; database?: unknown; socket?: Server; legacyMode?: boolean };
+  options?: {
+    password?: unknown;
+    database?: unknown;
+    socket?: Server & { socketTimeout?: unknown };
+    legacyMode?: boolean;
+  };
   /** In version 4's `legacyMode`, the methods that return promises. */
   v4?: Pick<NodeRedis, "sendCommand">;
   _keyPrefix?: unknown;
@@ -28,6 +33,10 @@ export interface NodeRedis extends Emitter {
   execute?<T>(task: (client: NodeRedis) => T): Promise<T>;
 }
 
+/** Its `socketTimeout` also ends an idle connection, and by default it does not reconnect after one. */
+const TIMEOUT_OPTIONS =
+  "`pingInterval: 1000, socket: { socketTimeout: 3000, reconnectStrategy: 500 }` (node-redis 5 or later)";
+
 export function nodeRedis(client: NodeRedis): ClientAdapter {
   // `sendCommand` does not apply the client's key prefix.
   let send: Send = (command) => client.sendCommand(command);
@@ -41,6 +50,7 @@ export function nodeRedis(client: NodeRedis): ClientAdapter {
     client,
     keyPrefix: String(client._keyPrefix ?? ""),
     password: client.options?.password,
+    missingOptions: client.options?.socket?.socketTimeout ? undefined : TIMEOUT_OPTIONS,
     location: () => ({ database: client.options?.database, address: addressOf(client.options?.socket) }),
     state: () => (client.isOpen ? (client.isReady === false ? "connecting" : "ready") : "closed"),
     send,
@@ -66,7 +76,7 @@ async function subscribe(client: NodeRedis, channel: string, { message, ended, s
     source.duplicate({
       pingInterval: 0,
       legacyMode: false,
-      socket: { ...source.options?.socket, reconnectStrategy: false },
+      socket: { ...source.options?.socket, reconnectStrategy: false, socketTimeout: undefined },
     });
   // In a cluster, every node receives every message.
   const primary = client.masters?.[Math.floor(Math.random() * client.masters.length)];

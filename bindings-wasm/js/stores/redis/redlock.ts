@@ -1,4 +1,5 @@
 import { StoreError } from "../../errors.js";
+import { duringFirstConnect } from "../../first-connect.js";
 import { type Closable, closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import type { Nonce } from "../../vocabulary.js";
@@ -40,7 +41,8 @@ export function redlock(
   async function identify(index: number, timeout: Timeout): Promise<Nonce> {
     if (!known) {
       finding ??= findQuorum(servers).finally(() => (finding = undefined));
-      known = await unlessAborted(timeout.signal, () => timedOut("the RedLock's servers", false), finding);
+      const waiting = unlessAborted(timeout.signal, () => timedOut("the RedLock's servers", false), finding);
+      known = await duringFirstConnect(waiting, timeout.signal, servers[index]!.connectTimeout);
     }
     const { quorum, nodes: ids } = known;
     if (ids[index] !== undefined) return ids[index];

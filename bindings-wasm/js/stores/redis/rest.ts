@@ -5,7 +5,9 @@ import { deniesAccess, httpDenial, httpKind } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { HTTP_SILENCE } from "../optional-queries.js";
 import { type HttpOptions, httpAddress, httpSecrets, post } from "../post.js";
+import { preconnector } from "../preconnect.js";
 import { isTemporary } from "../self-check.js";
+import { connectTimeoutIn } from "../timeouts.js";
 import { type Answer, type Command, type Timeout, type Transport, toAnswer } from "./transport.js";
 
 /** Errors that the dialect understands, whatever their status. */
@@ -36,6 +38,14 @@ export function restTransport(url: string, options: HttpOptions): Transport {
     throw new StoreError({ kind: "unknown" }, message, { kind: httpKind(status), code: `${status}` });
   }
 
+  const connectTimeout = connectTimeoutIn(url);
+  const preconnect = preconnector(connectTimeout, (signal) => post(url, '["PING"]', signal, options));
   const connection = { send };
-  return { secrets: httpSecrets(url, options), silence: HTTP_SILENCE, connect: () => connection };
+  return {
+    secrets: httpSecrets(url, options),
+    silence: HTTP_SILENCE,
+    connectTimeout,
+    preconnect,
+    connect: () => connection,
+  };
 }

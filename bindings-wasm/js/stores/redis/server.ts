@@ -1,4 +1,5 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
+import { whenAborted } from "../../abort.js";
 import { entropy } from "../../entropy.js";
 import { StoreError } from "../../errors.js";
 import { isInstance } from "../../realms.js";
@@ -9,6 +10,7 @@ import { kindOf, naming, permanent, withServerError } from "../failures.js";
 import { isReleaseInPage } from "../keepalive.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
+import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { LastCommands } from "./last-commands.js";
 import type { Answer, Command, Connection, Location, Timeout, Transport } from "./transport.js";
@@ -40,7 +42,7 @@ interface RunOptions {
   converse?: typeof run;
 }
 
-/** How long each node of a cluster has for its check, so that one that is down blocks no lock. In ms. */
+/** How long the other nodes of a cluster have once one is checked, so that one that is down blocks no lock. In ms. */
 const NODE_TIMEOUT = 2_000;
 
 const MAX_REDIRECTIONS = 3;
@@ -60,6 +62,7 @@ export class RedisServer {
   /** The server's random ID, if its check revealed it. */
   runId: string | undefined;
   readonly #transport: Transport;
+  readonly #warn: Warn;
   readonly #check: SelfCheck;
   readonly #queries: OptionalQueries;
   readonly #lastCommands = new LastCommands();
@@ -68,20 +71,38 @@ export class RedisServer {
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
     this.keyspace = keyspace;
-    this.#check = new SelfCheck(warn);
+    this.#warn = warn;
+    this.#check = new SelfCheck(warn, transport.connectTimeout);
     this.#queries = new OptionalQueries(transport.silence);
-    this.waiters = transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn);
+    this.waiters =
+      transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn, transport.connectTimeout);
   }
 
   get keyPrefix(): string {
     return this.#transport.keyPrefix ?? "";
   }
 
+  get connectTimeout(): number {
+    return this.#transport.connectTimeout;
+  }
+
   get location(): Location {
     return this.#transport.location?.() ?? {};
   }
 
-  async run<Name extends Operation>(
+  run<Name extends Operation>(
+    operation: Name,
+    question: Question<Name>,
+    timeout: Timeout,
+    options: RunOptions,
+  ): Promise<Dialects[Name]["result"]> {
+    return this.#run(operation, question, timeout, options).catch((error: unknown) => {
+      if (hasTimedOut(timeout.signal)) this.#timedOut();
+      throw error;
+    });
+  }
+
+  async #run<Name extends Operation>(
     operation: Name,
     question: Question<Name>,
     timeout: Timeout,
@@ -168,7 +189,15 @@ export class RedisServer {
 
   #connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
     if (this.#isClosed) throw permanent("other", "the store was closed");
-    return this.#transport.connect(name, timeout);
+    const connection = this.#transport.connect(name, timeout);
+    return "then" in connection ? this.#check.connecting(connection, timeout.signal) : connection;
+  }
+
+  #timedOut(): void {
+    const transport = this.#transport;
+    this.waiters?.resubscribe();
+    transport.preconnect?.();
+    if (transport.timeoutWarning) this.#warn(transport.timeoutWarning);
   }
 
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
@@ -189,13 +218,13 @@ export class RedisServer {
   async #ensure(connection: Connection, name: string, timeout: Timeout): Promise<void> {
     const { nodes } = connection;
     const check = (signal: AbortSignal) => {
-      if (nodes) return this.#readCluster(nodes());
+      if (nodes) return this.#readCluster(nodes(), signal);
       return this.#read((query) =>
         this.keyspace.quorum ? sendQuery(connection, query, signal) : this.#query(connection, name, query, signal),
       );
     };
     try {
-      await this.#check.ensure(timeout.signal, check, connection);
+      await this.#check.ensure(timeout.signal, check, connection, connection.connectTime);
       // The check may have revealed a cluster, which has other keys.
       this.#lastCommands.clear();
     } catch (error) {
@@ -232,12 +261,14 @@ export class RedisServer {
   }
 
   /** Replicas count, because they may take over. */
-  async #readCluster(nodes: Connection[]): Promise<Findings> {
+  async #readCluster(nodes: Connection[], timeout: AbortSignal): Promise<Findings> {
     this.keyspace.cluster = true;
-    const signal = AbortSignal.timeout(NODE_TIMEOUT);
-    const results = await Promise.allSettled(
-      nodes.map((node) => this.#read((query) => sendQuery(node, query, signal))),
-    );
+    const stragglers = new AbortController();
+    const giveUp = () => stragglers.abort();
+    whenAborted(timeout, giveUp);
+    const checks = nodes.map((node) => this.#read((query) => sendQuery(node, query, stragglers.signal)));
+    Promise.any(checks).then(() => whenAborted(AbortSignal.timeout(NODE_TIMEOUT), giveUp), giveUp);
+    const results = await Promise.allSettled(checks);
     const [first] = results;
     if (first?.status === "rejected" && results.every(({ status }) => status === "rejected")) throw first.reason;
     const lines = results.map((result) =>

@@ -5,13 +5,12 @@ import type { StoreError } from "../../errors.js";
 import { onAbort } from "../../store.js";
 import { builtin } from "../builtin.js";
 import { networkError, timedOut } from "../failures.js";
+import { KEEPALIVE } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
 import type { Endpoint } from "./address.js";
+import { dial, isNode } from "./dial.js";
 import { Resp } from "./resp.js";
 import type { Answer, Command, Connection, Timeout } from "./transport.js";
-
-/** The timeout for connecting and logging in, in ms. It does not depend on the timeout of a request. */
-const CONNECT_TIMEOUT = 5_000;
 
 /** A younger connection is kept even if its server is unusable, so that waiters do not reconnect in a loop. In ms. */
 const MIN_AGE = 1_000;
@@ -34,6 +33,7 @@ export class RedisSocket implements Connection {
   /** Resolves once the server has accepted or refused the login. */
   readonly opened: Promise<this>;
   isOpen = false;
+  connectTime = 0;
   /** Set once no more commands should be sent. */
   retired = false;
   refusal: Answer | undefined;
@@ -42,8 +42,9 @@ export class RedisSocket implements Connection {
   readonly #resp = new Resp(builtin("node:buffer").Buffer);
   readonly #endpoint: Endpoint;
   readonly #listener: Listener | undefined;
-  readonly #socket: Socket;
   readonly #pending: Pending[] = [];
+  readonly #stopDialling: (() => void) | undefined;
+  #socket: Socket | undefined;
   #corked = false;
 
   /** With a `listener`, this is a connection for subscriptions. */
@@ -51,26 +52,33 @@ export class RedisSocket implements Connection {
     this.#endpoint = endpoint;
     this.#listener = listener;
     const { tls, target } = endpoint;
-    const connected = () => this.#receive({});
     // TLS does not allow an IP address as the server's name.
     const named = "host" in target && !builtin("node:net").isIP(target.host) && { servername: target.host };
-    const socket = (this.#socket = tls
-      ? builtin("node:tls").connect({ ...target, ...named, ...tls() }, connected)
-      : builtin("node:net").connect({ ...target, ...this.#directReads() }, connected));
-    socket.setNoDelay(true);
-    if (listener) socket.unref();
-    socket.on("data", (chunk: Buffer) => this.#decode(chunk));
-    socket.on("error", (error) => this.#close(error));
-    socket.on("close", () => this.#close(new Error("the connection was closed")));
     this.opened = this.#logIn();
     // Every caller may have given up.
     this.opened.catch(() => {});
+    this.#stopDialling = dial(target, {
+      open: (address, ready) => {
+        const socket = tls
+          ? builtin("node:tls").connect({ ...address, ...named, ...tls() }, ready)
+          : builtin("node:net").connect({ ...address, ...this.#directReads() }, ready);
+        if (listener) socket.unref();
+        return socket;
+      },
+      connected: (socket) => this.#adopt(socket),
+      failed: (error) => this.#close(error),
+    });
+  }
+
+  /** The time since it began to connect, in ms. */
+  get age(): number {
+    return Math.floor(performance.now() - this.#created);
   }
 
   send(command: Command, timeout?: Timeout): Promise<Answer> {
     if (this.refusal) return Promise.resolve(this.refusal);
     const socket = this.#socket;
-    if (socket.destroyed) return Promise.reject(this.#error(new Error("the connection was closed"), false));
+    if (!socket || socket.destroyed) return Promise.reject(this.#error(new Error("the connection was closed"), false));
     if (this.#pending.length === 0) {
       if (!this.#listener) socket.ref();
     } else if (!this.#corked) {
@@ -87,22 +95,32 @@ export class RedisSocket implements Connection {
   }
 
   rejected(): void {
-    if (performance.now() - this.#created > MIN_AGE) this.retire();
+    if (this.age > MIN_AGE) this.retire();
   }
 
   /** Closes the connection once every caller has its reply or has given up. */
   retire(): void {
     this.retired = true;
-    if (!this.#pending.some(({ settle }) => settle)) this.#socket.destroy();
+    if (!this.#pending.some(({ settle }) => settle)) this.#socket?.destroy();
   }
 
   destroy(): void {
-    this.#socket.destroy();
+    this.#close(new Error("the connection was closed"));
+  }
+
+  #adopt(socket: Socket): void {
+    this.#socket = socket;
+    socket.setNoDelay(true);
+    socket.setKeepAlive(true, KEEPALIVE);
+    socket.on("data", (chunk: Buffer) => this.#decode(chunk));
+    socket.on("error", (error) => this.#close(error));
+    socket.on("close", () => this.destroy());
+    this.#receive({});
   }
 
   /** In Node, this skips the stream and a new buffer for each reply. Other runtimes emit `data` events. */
   #directReads() {
-    if ("Bun" in globalThis || "Deno" in globalThis || "WebSocketPair" in globalThis) return {};
+    if (!isNode()) return {};
     const buffer = (readBuffer ??= builtin("node:buffer").Buffer.allocUnsafe(2 ** 14));
     const callback = (length: number) => {
       this.#decode(buffer.subarray(0, length));
@@ -112,7 +130,9 @@ export class RedisSocket implements Connection {
   }
 
   async #logIn(): Promise<this> {
-    const timer = setTimeout(() => this.#close(new Error("the connection timed out")), CONNECT_TIMEOUT);
+    const { connectTimeout } = this.#endpoint;
+    const message = `the connection timed out after ${connectTimeout} ms (connect_timeout)`;
+    const timer = setTimeout(() => this.#close(new Error(message)), connectTimeout);
     timer.unref?.();
     try {
       await this.#nextReply();
@@ -124,6 +144,7 @@ export class RedisSocket implements Connection {
         break;
       }
       this.isOpen = true;
+      this.connectTime = this.age;
       return this;
     } finally {
       clearTimeout(timer);
@@ -163,7 +184,7 @@ export class RedisSocket implements Connection {
     }
     pending.settle?.();
     pending.resolve(answer);
-    if (this.#pending.length === 0) this.#socket.unref();
+    if (this.#pending.length === 0) this.#socket?.unref();
     // A former primary keeps its connections, and its name may lead to the new one.
     if (answer.error && READ_ONLY.test(answer.error)) this.rejected();
     if (this.retired) this.retire();
@@ -171,7 +192,8 @@ export class RedisSocket implements Connection {
 
   #close(cause: unknown): void {
     this.retired = true;
-    this.#socket.destroy();
+    this.#stopDialling?.();
+    this.#socket?.destroy();
     for (const { settle, reject } of this.#pending.splice(0)) {
       settle?.();
       reject(this.#error(cause, this.isOpen));

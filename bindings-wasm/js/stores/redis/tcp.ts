@@ -10,10 +10,16 @@ import type { Answer, Connection, Location, Timeout, Transport } from "./transpo
 interface Node {
   endpoint: Endpoint;
   socket?: RedisSocket;
+  /** A second connect, beside a `socket` that is slow to open. */
+  spare?: RedisSocket | undefined;
 }
+
+/** A connect that has taken this long may hang, so it gets a rival, and other nodes are asked first. In ms. */
+const SLOW_CONNECT = 4_500;
 
 export class TcpTransport implements Transport {
   readonly secrets: string[];
+  readonly connectTimeout: number;
   readonly location: () => Location;
   /** The server in the address comes first, until it fails. Then the nodes of a cluster take turns. */
   readonly #nodes: Node[];
@@ -22,17 +28,14 @@ export class TcpTransport implements Transport {
   constructor({ endpoint, database, passwords }: RedisAddress) {
     this.#nodes = [{ endpoint }];
     this.secrets = passwords;
+    this.connectTimeout = endpoint.connectTimeout;
     this.location = () => ({ database, address: endpoint.name });
   }
 
   connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
     const node = (this.#owners.size > 0 && this.#owners.get(wasm().redis_slot(name))) || this.#nodes[0]!;
-    if (!node.socket || node.socket.retired) {
-      if (node.socket) this.#demote(node);
-      node.socket = new RedisSocket(node.endpoint);
-    }
-    if (node.socket.isOpen) return node.socket;
-    return unlessAborted(timeout.signal, () => timedOut(node.endpoint.name, false), node.socket.opened);
+    if (node.socket?.isOpen && !node.socket.retired) return node.socket;
+    return unlessAborted(timeout.signal, () => timedOut(node.endpoint.name, false), this.#open(node));
   }
 
   moved(name: string, error: string): void {
@@ -52,7 +55,33 @@ export class TcpTransport implements Transport {
   }
 
   close(): void {
-    for (const { socket } of this.#nodes) socket?.destroy();
+    for (const { socket, spare } of this.#nodes) for (const one of [socket, spare]) one?.destroy();
+  }
+
+  #open(node: Node): Promise<Connection> {
+    if (node.spare?.retired) node.spare = undefined;
+    if (!node.socket || node.socket.retired) {
+      if (node.socket) this.#demote(node);
+      [node.socket, node.spare] = [node.spare ?? this.#start(node), undefined];
+    }
+    if ((node.spare ?? node.socket).age > SLOW_CONNECT) {
+      this.#demote(node);
+      node.spare?.destroy();
+      node.spare = this.#start(node);
+    }
+    // The first connect decides, unless a rival has replaced it.
+    return node.socket.opened.catch((error: unknown) => (node.socket!.isOpen ? node.socket! : Promise.reject(error)));
+  }
+
+  /** The first of a node's connects to open ends the other. */
+  #start(node: Node): RedisSocket {
+    const socket = new RedisSocket(node.endpoint);
+    const won = () => {
+      for (const other of [node.socket, node.spare]) if (other !== socket) other?.destroy();
+      [node.socket, node.spare] = [socket, undefined];
+    };
+    socket.opened.then(won, () => {});
+    return socket;
   }
 
   /** A node that lost its connection may have been replaced, so others are asked about its slots. */

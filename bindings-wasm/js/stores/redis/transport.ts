@@ -30,6 +30,8 @@ export interface Connection {
   readonly refusal?: Answer | undefined;
   /** Set once no more commands should be sent. */
   readonly retired?: boolean;
+  /** How long it took to open, in ms. */
+  readonly connectTime?: number;
   /** The nodes to check instead of the connection itself, if it leads to a whole cluster. */
   nodes?(): Connection[];
   /** Reports that the server failed its check. Its name may lead to another server by now. */
@@ -53,6 +55,12 @@ export interface Transport {
   readonly warning?: string | undefined;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
   readonly silence?: number;
+  /** In ms. */
+  readonly connectTimeout: number;
+  /** The warning for a timeout, if the user's client would keep a connection that has gone silent. */
+  readonly timeoutWarning?: string | undefined;
+  /** Starts a connect after a timeout, if the request's own has ended with it. */
+  preconnect?(): void;
   /** Returns a connection for the lock or resource `name`. */
   connect(name: string, timeout: Timeout): Connection | Promise<Connection>;
   /** Follows a cluster's `MOVED` error for `name`. Without it, the client is expected to do that. */

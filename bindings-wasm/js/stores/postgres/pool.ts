@@ -1,0 +1,85 @@
+// Checks connections out of a `pg.Pool`. With `pool.query`, a silent connection would keep its place forever, and a
+// statement that waits for a place would run after its caller has given up.
+import { type Call, onAbort } from "../../store.js";
+import { timedOut } from "../failures.js";
+import { hasTimedOut } from "../timeouts.js";
+
+/** @internal */
+export interface PgPool {
+  idleCount: number;
+  connect(): Promise<Pooled>;
+}
+
+interface Pooled {
+  query(text: string, values: unknown[]): Promise<Rows>;
+  release(error?: unknown): void;
+  on?(event: "error", listener: (error: unknown) => void): unknown;
+  off?(event: "error", listener: (error: unknown) => void): unknown;
+  connection?: { stream?: { destroy?(): void } };
+}
+
+type Rows = { rows: object[] };
+type Timeout = Pick<Call, "signal">;
+
+/** How long an idle connection has to show that it works, in ms. */
+const PING_TIMEOUT = 5_000;
+
+/** @internal */
+export function isPgPool(client: object): client is PgPool {
+  const { connect, idleCount } = client as Partial<PgPool>;
+  return typeof connect === "function" && typeof idleCount === "number";
+}
+
+/** Waits for a connection. One that arrives after the timeout stays in the pool, for the next attempt. @internal */
+export function checkOut(pool: PgPool, timeout: Timeout): Promise<Pooled> {
+  return new Promise((resolve, reject) => {
+    let abandoned = false;
+    const settle = onAbort(timeout, () => {
+      abandoned = true;
+      reject(timedOut("PostgreSQL", false));
+    });
+    pool
+      .connect()
+      .then((client) => (abandoned ? client.release() : resolve(client)), reject)
+      .then(settle);
+  });
+}
+
+/** Sends a statement and returns the connection. As in `pool.query`, any failure removes it from the pool. @internal */
+export async function queryAndRelease(
+  client: Pooled,
+  text: string,
+  values: unknown[],
+  timeout: Timeout,
+): Promise<Rows> {
+  let fail!: (error: unknown) => void;
+  let settle!: () => void;
+  try {
+    const result = await new Promise<Rows>((resolve, reject) => {
+      fail = reject;
+      settle = onAbort(timeout, () => reject(timedOut("PostgreSQL", true)));
+      client.on?.("error", fail);
+      client.query(text, values).then(resolve, reject);
+    });
+    client.release();
+    return result;
+  } catch (error) {
+    client.release(error);
+    // With `pipeline: true`, the client would wait for the reply before it closes.
+    if (hasTimedOut(timeout.signal)) client.connection?.stream?.destroy?.();
+    throw error;
+  } finally {
+    settle();
+    client.off?.("error", fail);
+  }
+}
+
+/** Removes the idle connections that are silent. They tend to die together, and each would cost an attempt. @internal */
+export function pingIdle(pool: PgPool): void {
+  for (let left = pool.idleCount; left > 0; left--) {
+    pool
+      .connect()
+      .then((client) => queryAndRelease(client, "SELECT 1", [], { signal: AbortSignal.timeout(PING_TIMEOUT) }))
+      .catch(() => {});
+  }
+}
