@@ -90,7 +90,7 @@ test("a timeout during the login sends nothing, and the login goes on", async (t
 
 test("a login that is never answered times out", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const { ask } = await server(t, () => (t.mock.timers.tick(5_000), ""), "user:password@");
+  const { ask } = await server(t, () => (t.mock.timers.tick(15_000), ""), "user:password@");
   await assert.rejects(ask(), { failure: { kind: "notSent" } });
 });
 

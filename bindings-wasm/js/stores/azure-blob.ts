@@ -4,10 +4,10 @@ import type { Store } from "../store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
-import { preconnector } from "./preconnect.js";
 import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check.js";
-import { connectTimeoutIn, hasTimedOut } from "./timeouts.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 /**
  * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
@@ -18,9 +18,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
   httpAddress(container, options);
   const connectTimeout = connectTimeoutIn(container);
   const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
-  const preconnect = preconnector(connectTimeout, (signal) =>
-    send(container, { method: "GET", headers: {}, signal }, options),
-  );
+  options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
   const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
     explained(container, options, readError, operation);
   const ensure = (signal: AbortSignal, http: HttpOptions) =>
@@ -53,7 +51,7 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
           call,
           keepingMetadata(overHttp(container, outlivingPage(call, http), call.signal)),
         );
-      }).finally(() => hasTimedOut(call.signal) && check.hasPassed() && preconnect()),
+      }),
   });
 }
 

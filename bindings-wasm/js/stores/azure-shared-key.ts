@@ -6,7 +6,7 @@ const SIGNED =
   "if-modified-since if-match if-none-match if-unmodified-since range";
 
 /** Returns a `fetch` for the Blob service. A body must be bytes. */
-export function signedFetch(account: string, key: string): typeof fetch {
+export function signedFetch(account: string, key: string, fetch = globalThis.fetch): typeof fetch {
   if (!/^[A-Za-z\d+/]+={0,2}$/.test(key) || key.length % 4 !== 0) throw new TypeError("the account key is not Base64");
   const secret = Uint8Array.from(atob(key), (letter) => letter.charCodeAt(0));
   return async (address, init = {}) => {

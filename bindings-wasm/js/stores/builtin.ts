@@ -19,3 +19,8 @@ export function builtin<Name extends keyof Modules>(name: Name): Modules[Name] {
   }
   return found as Modules[Name];
 }
+
+/** Other runtimes offer Node's modules too, but behave differently. */
+export function isNode(): boolean {
+  return "process" in globalThis && !("Bun" in globalThis || "Deno" in globalThis || "WebSocketPair" in globalThis);
+}

@@ -5,6 +5,7 @@ import type { Store } from "../store.js";
 import { parsed } from "./address.js";
 import { etcd } from "./etcd.js";
 import { networkError } from "./failures.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import type { StoreOptions } from "./self-check.js";
 import { STAGGER } from "./timeouts.js";
 
@@ -25,6 +26,7 @@ export function etcdCluster(
   options: StoreOptions,
 ): Store {
   const members = addresses.map((address) => parsed(address).origin);
+  const fetch = lingeringFetch(connectTimeout);
   let current = 0;
   let hasAnswered = members.length === 1;
   let token: string | undefined;

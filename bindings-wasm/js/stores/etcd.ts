@@ -8,11 +8,11 @@ import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf, naming } from "./failures.js";
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
-import { preconnector } from "./preconnect.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, storeWarner } from "./self-check.js";
-import { connectTimeoutIn, hasTimedOut } from "./timeouts.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
@@ -32,9 +32,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const base = origin + pathname.replace(/\/+$/, "");
   const connectTimeout = connectTimeoutIn(url);
   const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
-  const preconnect = preconnector(connectTimeout, (signal) =>
-    post(`${base}/v3/maintenance/status`, "{}", signal, options),
-  );
+  options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
   const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
     explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =
@@ -57,9 +55,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
       path.endsWith("/revoke") ? forLock(call, options)(path, body) : new TextEncoder().encode(NO_KEY),
     );
   const execute = (call: Call, operation: (http: HttpOptions) => Promise<Reply>) =>
-    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke).finally(
-      () => hasTimedOut(call.signal) && check.hasPassed() && preconnect(),
-    );
+    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke);
   const readers: Store = {
     waiting: "queue",
     ask: (call) =>

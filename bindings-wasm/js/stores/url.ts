@@ -4,6 +4,7 @@ import { decoded, parsed, unsupported } from "./address.js";
 import { azureBlob } from "./azure-blob.js";
 import { signedFetch } from "./azure-shared-key.js";
 import { type EtcdLogin, etcdCluster } from "./etcd-cluster.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { passwordFile } from "./option-file.js";
 import { redlock } from "./redis/redlock.js";
 import { redis } from "./redis/store.js";
@@ -60,7 +61,11 @@ export function storeFromUrl(address: string, { onWarning }: StoreOptions = {}):
     const host = plain || /[.:]/.test(hosts) ? hosts : `${hosts}.blob.core.windows.net`;
     const container = `http${plain ? "" : "s"}://${host}${rest}`;
     const [account, key] = splitLogin(login);
-    if (key) return azureBlob(container, { ...options, fetch: signedFetch(account || hosts.split(".")[0]!, key) });
+    if (key)
+      return azureBlob(container, {
+        ...options,
+        fetch: signedFetch(account || hosts.split(".")[0]!, key, lingeringFetch(connectTimeoutIn(rest))),
+      });
     if (parsed(container).searchParams.has("sig")) return azureBlob(container, options);
     throw new TypeError("the address has no key or signature: for Microsoft Entra, call azureBlob(url, { headers })");
   }

@@ -2,7 +2,7 @@
 // so it cannot reach a distant server whose last address is dead.
 import type { Socket } from "node:net";
 
-import { builtin } from "../builtin.js";
+import { builtin, isNode } from "../builtin.js";
 import { networkError } from "../failures.js";
 import { STAGGER } from "../timeouts.js";
 import type { Endpoint } from "./address.js";
@@ -12,10 +12,6 @@ export interface Dialer {
   open(target: Endpoint["target"], ready: () => void): Socket;
   connected(socket: Socket): void;
   failed(error: unknown): void;
-}
-
-export function isNode(): boolean {
-  return !("Bun" in globalThis || "Deno" in globalThis || "WebSocketPair" in globalThis);
 }
 
 /** Returns a function that ends the attempts that have not won. Call it also after `failed`. */

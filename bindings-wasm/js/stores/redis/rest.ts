@@ -1,11 +1,12 @@
 // Redis over HTTP, as hosted services such as Upstash offer it: a POST of the command as a JSON array, answered by
 // `{"result": …}` or `{"error": "…"}`.
 import { StoreError } from "../../errors.js";
+import { onAbort } from "../../store.js";
 import { deniesAccess, httpDenial, httpKind } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
+import { lingeringFetch } from "../lingering-fetch.js";
 import { HTTP_SILENCE } from "../optional-queries.js";
 import { type HttpOptions, httpAddress, httpSecrets, post } from "../post.js";
-import { preconnector } from "../preconnect.js";
 import { isTemporary } from "../self-check.js";
 import { connectTimeoutIn } from "../timeouts.js";
 import { type Answer, type Command, type Timeout, type Transport, toAnswer } from "./transport.js";
@@ -18,10 +19,19 @@ const QUERY = /^(INFO|CONFIG|PUBSUB)$/;
 
 export function restTransport(url: string, options: HttpOptions): Transport {
   httpAddress(url, options, ", or in Node with redis:// or rediss://");
+  const connectTimeout = connectTimeoutIn(url);
+  options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
 
-  async function send(command: Command, timeout: Timeout): Promise<Answer> {
+  /** Each request has its own signal, because that of a fence's caller would collect the listeners of all. */
+  function send(command: Command, timeout: Timeout): Promise<Answer> {
+    const own = new AbortController();
+    const settle = onAbort(timeout, () => own.abort(timeout.signal.reason));
+    return exchange(command, timeout, own.signal).finally(settle);
+  }
+
+  async function exchange(command: Command, timeout: Timeout, signal: AbortSignal): Promise<Answer> {
     if (command.some((argument) => typeof argument !== "string")) throw new TypeError("over HTTP, values are strings");
-    const response = await post(url, JSON.stringify(command), timeout.signal, outlivingPage(timeout, options));
+    const response = await post(url, JSON.stringify(command), signal, outlivingPage(timeout, options));
     const { status } = response;
     const body = Object(await response.json().catch(() => undefined)) as { error?: unknown; result?: unknown };
     const { error } = body;
@@ -38,14 +48,6 @@ export function restTransport(url: string, options: HttpOptions): Transport {
     throw new StoreError({ kind: "unknown" }, message, { kind: httpKind(status), code: `${status}` });
   }
 
-  const connectTimeout = connectTimeoutIn(url);
-  const preconnect = preconnector(connectTimeout, (signal) => post(url, '["PING"]', signal, options));
   const connection = { send };
-  return {
-    secrets: httpSecrets(url, options),
-    silence: HTTP_SILENCE,
-    connectTimeout,
-    preconnect,
-    connect: () => connection,
-  };
+  return { secrets: httpSecrets(url, options), silence: HTTP_SILENCE, connectTimeout, connect: () => connection };
 }

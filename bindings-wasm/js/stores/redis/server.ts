@@ -97,7 +97,9 @@ export class RedisServer {
     options: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     return this.#run(operation, question, timeout, options).catch((error: unknown) => {
-      if (hasTimedOut(timeout.signal)) this.#timedOut();
+      if (!hasTimedOut(timeout.signal)) throw error;
+      this.waiters?.resubscribe();
+      if (this.#transport.timeoutWarning) this.#warn(this.#transport.timeoutWarning);
       throw error;
     });
   }
@@ -191,13 +193,6 @@ export class RedisServer {
     if (this.#isClosed) throw permanent("other", "the store was closed");
     const connection = this.#transport.connect(name, timeout);
     return "then" in connection ? this.#check.connecting(connection, timeout.signal) : connection;
-  }
-
-  #timedOut(): void {
-    const transport = this.#transport;
-    this.waiters?.resubscribe();
-    transport.preconnect?.();
-    if (transport.timeoutWarning) this.#warn(transport.timeoutWarning);
   }
 
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {

@@ -3,12 +3,12 @@ import type { Socket } from "node:net";
 
 import type { StoreError } from "../../errors.js";
 import { onAbort } from "../../store.js";
-import { builtin } from "../builtin.js";
+import { builtin, isNode } from "../builtin.js";
 import { networkError, timedOut } from "../failures.js";
 import { KEEPALIVE } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
 import type { Endpoint } from "./address.js";
-import { dial, isNode } from "./dial.js";
+import { dial } from "./dial.js";
 import { Resp } from "./resp.js";
 import type { Answer, Command, Connection, Timeout } from "./transport.js";
 

@@ -62,7 +62,7 @@ export class TcpTransport implements Transport {
     if (node.spare?.retired) node.spare = undefined;
     if (!node.socket || node.socket.retired) {
       if (node.socket) this.#demote(node);
-      [node.socket, node.spare] = [node.spare ?? this.#start(node), undefined];
+      node.socket = this.#start(node);
     }
     if ((node.spare ?? node.socket).age > SLOW_CONNECT) {
       this.#demote(node);
@@ -80,7 +80,8 @@ export class TcpTransport implements Transport {
       for (const other of [node.socket, node.spare]) if (other !== socket) other?.destroy();
       [node.socket, node.spare] = [socket, undefined];
     };
-    socket.opened.then(won, () => {});
+    // Overlapping connects would keep the process alive for as long as a release is retried.
+    socket.opened.then(won, () => node.socket === socket && node.spare?.destroy());
     return socket;
   }
 

@@ -59,8 +59,6 @@ export interface Transport {
   readonly connectTimeout: number;
   /** The warning for a timeout, if the user's client would keep a connection that has gone silent. */
   readonly timeoutWarning?: string | undefined;
-  /** Starts a connect after a timeout, if the request's own has ended with it. */
-  preconnect?(): void;
   /** Returns a connection for the lock or resource `name`. */
   connect(name: string, timeout: Timeout): Connection | Promise<Connection>;
   /** Follows a cluster's `MOVED` error for `name`. Without it, the client is expected to do that. */
