@@ -31,6 +31,7 @@ mod languages;
 mod links;
 mod model;
 mod mutants;
+mod network;
 mod oldest_rust;
 mod ordinary_user;
 mod package;
@@ -70,9 +71,9 @@ Test tiers
   ci --repeat N [--copies K] [FILTER]
                           run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
-                          load, store-mutants, interop, chaos, crowd, elections, failover, command,
-                          compat, package, wheel, forks, examples, c, dotnet, go, drivers, dist,
-                          portability
+                          load, store-mutants, interop, chaos, crowd, elections, failover, network,
+                          command, compat, package, wheel, forks, examples, c, dotnet, go, drivers,
+                          dist, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
@@ -112,6 +113,9 @@ Single steps
   failover [--deployment NAME] [--operation NAME] [--command PATH]
                           `tenure run` on replicated deployments during switchovers, crashes,
                           freezes, restarts and password changes
+  network [--deployment NAME] [--operation NAME] [--command PATH]
+                          `tenure run` and Node behind dropped packets, forgotten connections,
+                          delay and a slow name server
   interop                 contend with other projects' locks
   cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
                           Debian's compiler
@@ -198,6 +202,7 @@ fn main() -> ExitCode {
         ["crowd", args @ ..] => crowd::run_with(args),
         ["elections", args @ ..] => elections::run_with(args),
         ["failover", args @ ..] => failover::run_with(args),
+        ["network", args @ ..] => network::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
         ["c", args @ ..] => c::run_with(args),
         ["dotnet", "pack", options @ ..] => languages::dotnet::pack(options),

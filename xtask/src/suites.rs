@@ -9,7 +9,7 @@ use crate::{
     cross::{self, Compiler},
     crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz, interop,
     languages::{dotnet, go},
-    model, ordinary_user, package, portability, python, readme,
+    model, network, ordinary_user, package, portability, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -152,7 +152,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 25] = [
+const LONG: [(&str, Steps); 26] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -175,6 +175,7 @@ const LONG: [(&str, Steps); 25] = [
     ("crowd", |report, _| crowd::steps(report, &[])),
     ("elections", |report, length| elections::steps(report, &["--rounds", length.election_rounds])),
     ("failover", |report, _| failover::steps(report, &[])),
+    ("network", |report, _| network::steps(report, &[])),
     ("command", |report, _| command(report)),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
@@ -201,8 +202,10 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
-    let has_own_setup =
-        |name| ["ci", "failover", "dist", "portability", "dotnet", "go", "drivers"].contains(name);
+    let has_own_setup = |name| {
+        ["ci", "failover", "network", "dist", "portability", "dotnet", "go", "drivers"]
+            .contains(name)
+    };
     let needing_setup = names.iter().filter(|name| **name != "quick");
     if needing_setup.clone().all(has_own_setup) {
         needing_setup.clone().try_for_each(|name| setup::require(name))?;

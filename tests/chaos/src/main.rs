@@ -16,9 +16,11 @@ mod elections;
 mod failover;
 mod faults;
 mod log;
+mod network;
 mod picture;
 mod registers;
 mod run;
+mod runs;
 mod sharing;
 mod stores;
 mod trials;
@@ -47,6 +49,8 @@ fn main() -> ExitCode {
         }
         Some((first, args)) if first == elections::ROLE => elections::main(args),
         Some((first, args)) if first == failover::ROLE => failover::main(args),
+        Some((first, args)) if first == network::ROLE => network::main(args),
+        Some((first, [millis])) if first == runs::job::ROLE => runs::job::main(millis),
         Some((first, args)) if first == crowd::ROLE => crowd::main(args),
         Some((first, job)) if first == sharing::WORKER => sharing::work(job),
         Some((first, args)) if first == sharing::ROLE => {

@@ -129,6 +129,17 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "failover" => {
             all(&["redis", "postgres", "etcd"], &[System(ZOOKEEPER), System(system::HAPROXY)])?
         }
+        "network" => all(
+            &["redis", "postgres", "mysql", "etcd"],
+            &[
+                System(system::IPROUTE),
+                System(system::OPENSSL_COMMAND),
+                System(NODE),
+                System(system::BINARYEN),
+                CrossTargets,
+                Npm(NpmTree::Package),
+            ],
+        )?,
         "dist-tools" if cfg!(target_os = "linux") => vec![System(PYTHON), Need::DistTools],
         "dist-tools" => vec![Need::DistTools],
         "dist-build" => all(
@@ -144,6 +155,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[
                 "ci",
                 "failover",
+                "network",
                 "embedded",
                 "postgres-18",
                 "redis-8",

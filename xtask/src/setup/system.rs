@@ -25,6 +25,7 @@ pub(super) const POSTGRES: &[Package] =
 pub(super) const PROCESS_TOOLS: &[Package] =
     &[("procps", File("/bin/ps")), ("tini", Runs("tini", VERSION))];
 pub(super) const HAPROXY: &[Package] = &[("haproxy", File("/usr/sbin/haproxy"))];
+pub(super) const IPROUTE: &[Package] = &[("iproute2", Runs("ip", &["-V"]))];
 pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
 pub(super) const ETCD: &[Package] =
     &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];

@@ -1,87 +1,52 @@
 //! `tenure run` on replicated deployments, during their ordinary operations.
 //!
-//! One job holds a lock throughout, and a second run waits for it. Three workers start one short job
-//! after another under a second lock. Each operation is timed so that a renewal, a release and a
-//! new connection fall into its outage.
+//! Each operation is timed so that a renewal, a release and a new connection fall into its outage.
 
 mod deployment;
 mod deployments;
-mod history;
-mod job;
-mod verdict;
-mod workers;
 
 use std::{
-    env, fs,
-    path::{Path, PathBuf},
+    fs,
+    path::Path,
     process::{Command, ExitCode},
     thread::{self, sleep},
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
-use libtest_mimic::{Arguments, Trial};
+use anyhow::{Context as _, Result, ensure};
 use tenure_servers::output;
 
 use self::{
     deployment::{Deployment, FIRST_PASSWORD, OUTAGE, Operation, SECOND_PASSWORD},
     deployments::{CONTROL, DEPLOYMENTS, Start},
-    history::Lock,
-    verdict::{Finding, Period},
-    workers::Workers,
 };
-use crate::{log::now, picture};
+use crate::{
+    log::now,
+    picture,
+    runs::{
+        history::Lock,
+        options::{Options, choose},
+        verdict::{self, Excuse, Finding, Period},
+        workers::{LEAD_TIME, NEWCOMER_DELAY, Workers},
+    },
+};
 
 /// The first argument of this mode.
 pub(crate) const ROLE: &str = "failover";
 
-const USAGE: &str = "failover [--deployment NAME] [--operation NAME] [--command PATH]";
-
-/// The time from a renewal to the start of an operation. The next one is due 2 or 3 s later.
-const LEAD_TIME: Duration = Duration::from_secs(7);
-
-/// The time from the start of an operation to that of an additional run.
-const NEWCOMER_DELAY: Duration = Duration::from_secs(1);
-
-#[derive(Clone)]
-struct Options {
-    tenure: PathBuf,
-    operation: Option<String>,
-}
-
 pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
-    if let [role, millis] = args
-        && role == job::ROLE
-    {
-        return job::main(millis);
-    }
-    let tenure = env::current_exe()?.with_file_name("tenure");
-    let (mut only, mut options) = (None, Options { tenure, operation: None });
-    for pair in args.chunks(2) {
-        match pair {
-            [option, name] if option == "--deployment" => only = Some(name.as_str()),
-            [option, name] if option == "--operation" => options.operation = Some(name.clone()),
-            [option, path] if option == "--command" => options.tenure = path.into(),
-            _ => bail!(USAGE),
-        }
-    }
-    ensure!(only.is_some() || options.operation.is_none(), "--operation needs --deployment");
-    let chosen = DEPLOYMENTS.into_iter().filter(|(name, _)| only.is_none_or(|only| only == *name));
-    let trial = |(name, start)| {
-        let options = options.clone();
-        Trial::test(name, move || test(name, start, &options).map_err(|e| format!("{e:#}").into()))
-    };
-    let trials: Vec<_> = chosen.map(trial).collect();
-    let names = DEPLOYMENTS.map(|(name, _)| name).join(", ");
-    ensure!(!trials.is_empty(), "there is no such deployment: there are {names}");
-    // They wait most of the time.
-    let threads = Arguments { test_threads: Some(trials.len()), ..Arguments::default() };
-    Ok(libtest_mimic::run(&threads, trials).exit_code())
+    let options = Options::parse(args)?;
+    ensure!(
+        options.deployment.is_some() || options.operation.is_none(),
+        "--operation needs --deployment"
+    );
+    options.test_each(&DEPLOYMENTS, test)
 }
 
 fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     let mut deployment = start()?;
-    let operations = choose(deployment.operations(), options.operation.as_deref())?;
+    let operations =
+        choose(deployment.operations(), Operation::name, options.operation.as_deref())?;
     let folder = tempfile::tempdir()?;
     let password = folder.path().join("password");
     write_password(&password, FIRST_PASSWORD)?;
@@ -116,14 +81,6 @@ fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     performed.context(see)
 }
 
-fn choose(all: &[Operation], only: Option<&str>) -> Result<Vec<Operation>> {
-    let is_chosen = |operation: &Operation| only.is_none_or(|only| only == operation.name());
-    let chosen: Vec<_> = all.iter().copied().filter(is_chosen).collect();
-    let names: Vec<_> = all.iter().map(|operation| operation.name()).collect();
-    ensure!(!chosen.is_empty(), "there is no such operation: there are {}", names.join(", "));
-    Ok(chosen)
-}
-
 /// Performs `operation`, and adds its period. It starts and returns just after a renewal.
 fn perform(
     operation: Operation,
@@ -140,7 +97,11 @@ fn perform(
     workers.wait_for_job()?;
     workers.note(&format!("{} begins", operation.name()));
     let index = periods.len();
-    periods.push(Period { operation: Some(operation), ..Period::quiet(now()) });
+    let excuse =
+        [(Operation::Restart, Excuse::Restart), (Operation::NewPassword, Excuse::NewPassword)]
+            .into_iter()
+            .find_map(|(excused, excuse)| (excused == operation).then_some(excuse));
+    periods.push(Period { name: operation.name(), excuse, ..Period::quiet(now()) });
     let period = &mut periods[index];
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -163,9 +124,7 @@ fn perform(
     period.may_lose =
         deployment.is_asynchronous() && (promotes || deployment.primary()? != primary);
     workers.note("the deployment has recovered");
-    workers.wait_for_short_runs()?;
-    workers.wait_for_job()?;
-    workers.wait_for_renewal()
+    workers.wait_for_recovery()
 }
 
 /// Replaces the file atomically.

@@ -12,9 +12,11 @@ use tenure_servers::{
     until,
 };
 
-use crate::failover::{
-    deployment::{Deployment, FIRST_PASSWORD, Operation, SECOND_PASSWORD, crash, freeze, hosts},
-    history::Lock,
+use crate::{
+    failover::deployment::{
+        Deployment, FIRST_PASSWORD, Operation, SECOND_PASSWORD, crash, freeze, hosts,
+    },
+    runs::history::Lock,
 };
 
 /// How long a primary may be silent. It is shorter than an outage, so the replica is promoted.

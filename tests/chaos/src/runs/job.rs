@@ -12,11 +12,11 @@ use anyhow::{Context as _, Result};
 use crate::log::{Act, Event, now};
 
 /// The argument before its duration in milliseconds.
-pub(super) const ROLE: &str = "job";
+pub(crate) const ROLE: &str = "job";
 
 const HEARTBEAT: Duration = Duration::from_millis(20);
 
-pub(super) fn main(millis: &str) -> Result<ExitCode> {
+pub(crate) fn main(millis: &str) -> Result<ExitCode> {
     let end = now() + millis.parse::<u64>()? * 1_000;
     let token = env::var("TENURE_TOKEN").context("TENURE_TOKEN is not set")?;
     loop {

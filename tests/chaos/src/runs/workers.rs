@@ -24,6 +24,12 @@ use crate::{
     verdict::token,
 };
 
+/// The time from a renewal to the start of an operation. The next one is due 2 or 3 s later.
+pub(crate) const LEAD_TIME: Duration = Duration::from_secs(7);
+
+/// The time from the start of an operation to that of an additional run.
+pub(crate) const NEWCOMER_DELAY: Duration = Duration::from_secs(1);
+
 const WORKERS: [(Lock, &str); 5] = [
     (Lock::Long, "long-1"),
     (Lock::Long, "long-2"),
@@ -35,7 +41,7 @@ const WORKERS: [(Lock, &str); 5] = [
 /// The pause between a worker's runs, which lets the others take their turn.
 const PAUSE: Duration = Duration::from_millis(500);
 
-pub(super) struct Workers {
+pub(crate) struct Workers {
     tenure: PathBuf,
     url: String,
     folder: PathBuf,
@@ -55,13 +61,13 @@ struct State {
 
 impl Workers {
     /// The runs keep their state in `folder`, and all that they print goes to `log`.
-    pub(super) fn new(tenure: &Path, url: String, folder: &Path, log: &Path) -> Result<Self> {
+    pub(crate) fn new(tenure: &Path, url: String, folder: &Path, log: &Path) -> Result<Self> {
         let (tenure, folder, log) = (tenure.into(), folder.into(), File::create(log)?);
         Ok(Self { tenure, url, folder, log, start: now(), state: Mutex::default() })
     }
 
     /// Keeps the workers busy during `operations`. Returns its result and the runs until then.
-    pub(super) fn during<T>(&self, operations: impl FnOnce() -> T) -> Result<(T, Vec<Run>)> {
+    pub(crate) fn during<T>(&self, operations: impl FnOnce() -> T) -> Result<(T, Vec<Run>)> {
         thread::scope(|scope| {
             for (lock, worker) in WORKERS {
                 scope.spawn(move || {
@@ -82,14 +88,14 @@ impl Workers {
         })
     }
 
-    pub(super) fn run_once(&self, lock: Lock, worker: &str) {
+    pub(crate) fn run_once(&self, lock: Lock, worker: &str) {
         if let Err(error) = self.follow(lock, worker) {
             self.state().error.get_or_insert(error);
         }
     }
 
     /// Waits until the next short job starts.
-    pub(super) fn wait_for_job(&self) -> Result<()> {
+    pub(crate) fn wait_for_job(&self) -> Result<()> {
         let from = now();
         let is_new = |run: &Run| {
             run.lock == Lock::Short && run.job.as_ref().is_some_and(|job| job.first > from)
@@ -98,7 +104,7 @@ impl Workers {
     }
 
     /// Waits until the long job's lease is next renewed, and any that lost the lock has exited.
-    pub(super) fn wait_for_renewal(&self) -> Result<()> {
+    pub(crate) fn wait_for_renewal(&self) -> Result<()> {
         let from = Some(now());
         let is_new = |run: &Run| run.lock == Lock::Long && run.job.is_some() && run.renewed > from;
         until("the long job's lease is renewed", || Ok(self.state().runs.iter().any(is_new)))?;
@@ -106,15 +112,19 @@ impl Workers {
         until("one long job runs", || Ok(self.state().runs.iter().filter(runs).count() == 1))
     }
 
-    /// Waits until the short runs that have started by now have exited.
-    pub(super) fn wait_for_short_runs(&self) -> Result<()> {
+    /// Waits until the short runs that have started by now have exited, and both locks work again.
+    pub(crate) fn wait_for_recovery(&self) -> Result<()> {
         let started = self.state().runs.len();
         let is_done = |run: &Run| run.lock == Lock::Long || run.exit.is_some();
-        until("the short runs have exited", || Ok(self.state().runs[..started].iter().all(is_done)))
+        until("the short runs have exited", || {
+            Ok(self.state().runs[..started].iter().all(is_done))
+        })?;
+        self.wait_for_job()?;
+        self.wait_for_renewal()
     }
 
     /// Adds a line to the log.
-    pub(super) fn note(&self, text: &str) {
+    pub(crate) fn note(&self, text: &str) {
         let seconds = Duration::from_micros(now() - self.start).as_secs_f64();
         // The verdict does not depend on the log.
         let _ = (&self.log).write_all(format!("{seconds:8.3} {text}\n").as_bytes());
@@ -165,7 +175,7 @@ impl Workers {
         let mut run = Command::new("setpriv");
         run.args(["--pdeathsig=KILL", "--"]).arg(&self.tenure);
         run.args(["run", "--verbose", "--ttl", "30s", "--wait", wait, lock.name(), "--"]);
-        run.arg(env::current_exe()?).args(["failover", job::ROLE, job_millis]);
+        run.arg(env::current_exe()?).args([job::ROLE, job_millis]);
         // Each worker stands for a machine of its own.
         run.env("TENURE_STORE", &self.url).env("XDG_STATE_HOME", self.folder.join(worker));
         run.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -2,10 +2,7 @@
 
 use std::{fmt, ops::Range, time::Duration};
 
-use super::{
-    deployment::Operation,
-    history::{Exit, Job, Lock, Run},
-};
+use super::history::{Exit, Job, Lock, Run};
 use crate::{
     log::{Act, Event},
     verdict::exclusive,
@@ -25,41 +22,49 @@ const LOST: i32 = 70;
 
 /// The time from the start of one operation to that of the next.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Period {
-    pub(super) operation: Option<Operation>,
-    pub(super) start: u64,
-    pub(super) outage: Duration,
+pub(crate) struct Period {
+    pub(crate) name: &'static str,
+    pub(crate) excuse: Option<Excuse>,
+    pub(crate) start: u64,
+    pub(crate) outage: Duration,
     /// An asynchronous replica was promoted, so the short lock's latest grants may be lost.
-    pub(super) may_lose: bool,
+    pub(crate) may_lose: bool,
+}
+
+/// Why the stores' pages allow some failures in a period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Excuse {
+    /// Leases may expire if it takes too long.
+    Restart,
+    /// New runs are refused until their password file has changed.
+    NewPassword,
+    /// Session locks are lost with their connections.
+    EndedSessions,
 }
 
 impl Period {
-    pub(super) fn quiet(start: u64) -> Self {
-        Self { operation: None, start, outage: Duration::ZERO, may_lose: false }
+    pub(crate) fn quiet(start: u64) -> Self {
+        Self { name: "none", excuse: None, start, outage: Duration::ZERO, may_lose: false }
     }
 
     fn has_overrun(&self) -> bool {
-        self.operation == Some(Operation::Restart) && self.outage > SURVIVABLE_RESTART
-    }
-
-    fn name(&self) -> &'static str {
-        self.operation.map_or("none", Operation::name)
+        self.excuse == Some(Excuse::Restart) && self.outage > SURVIVABLE_RESTART
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Verdict {
+pub(crate) struct Verdict {
     period: Period,
     /// The longest time between the starts of two short jobs.
     longest_gap: Duration,
     /// What must not happen.
-    pub(super) findings: Vec<Finding>,
+    pub(crate) findings: Vec<Finding>,
     /// What the store's page says can happen in this operation.
     allowed: Vec<Finding>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Finding {
+pub(crate) enum Finding {
     Overlap(String),
     TokenWentBack(String),
     /// A run failed after its job had started.
@@ -83,7 +88,7 @@ impl fmt::Display for Finding {
 }
 
 /// Judges each period. The last one lasts until `end`.
-pub(super) fn judge(periods: &[Period], runs: &[Run], end: u64) -> Vec<Verdict> {
+pub(crate) fn judge(periods: &[Period], runs: &[Run], end: u64) -> Vec<Verdict> {
     let ends = periods.iter().skip(1).map(|next| next.start).chain([end]);
     periods
         .iter()
@@ -92,7 +97,7 @@ pub(super) fn judge(periods: &[Period], runs: &[Run], end: u64) -> Vec<Verdict> 
         .collect()
 }
 
-pub(super) fn table(verdicts: &[Verdict]) -> String {
+pub(crate) fn table(verdicts: &[Verdict]) -> String {
     let row = |verdict: &Verdict| {
         let Verdict { period, longest_gap, findings, allowed } = verdict;
         let count =
@@ -104,7 +109,7 @@ pub(super) fn table(verdicts: &[Verdict]) -> String {
         };
         format!(
             "  {:16} {:5.1} s {:9.1} s {:>7} {:8} {:12} {:13} {:>8}\n",
-            period.name(),
+            period.name,
             period.outage.as_secs_f64(),
             longest_gap.as_secs_f64(),
             aim,
@@ -119,8 +124,8 @@ pub(super) fn table(verdicts: &[Verdict]) -> String {
 }
 
 /// Returns the first few findings, one on each line.
-pub(super) fn complaints(verdict: &Verdict) -> String {
-    let line = |finding| format!("{}: {finding}\n", verdict.period.name());
+pub(crate) fn complaints(verdict: &Verdict) -> String {
+    let line = |finding| format!("{}: {finding}\n", verdict.period.name);
     verdict.findings.iter().take(4).map(line).collect()
 }
 
@@ -133,7 +138,8 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
     for lock in [Lock::Long, Lock::Short] {
         // The long job's grant was replicated long ago.
         let may_lose = period.may_lose && lock == Lock::Short;
-        let may_expire = may_lose || period.has_overrun();
+        let may_expire =
+            may_lose || period.has_overrun() || period.excuse == Some(Excuse::EndedSessions);
         let jobs = jobs(runs, lock);
         if let Some(overlap) = overlap(&jobs, &time) {
             add(overlap, may_lose);
@@ -157,7 +163,7 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
                 add(Finding::Stopped(text), may_expire && *code == Some(LOST));
             } else {
                 // A run that does not hold the lock yet reports a wrong password at once.
-                let has_old_password = period.operation == Some(Operation::NewPassword)
+                let has_old_password = period.excuse == Some(Excuse::NewPassword)
                     && Duration::from_micros(at - period.start) < period.outage + AIM;
                 add(Finding::NotStarted(text), has_old_password && *code == Some(UNAVAILABLE));
             }
@@ -211,10 +217,10 @@ mod tests {
     }
 
     /// Judges an operation from second 10 to 30, with an outage of 5 s.
-    fn verdict(operation: Operation, may_lose: bool, runs: &[Run]) -> Verdict {
-        let (operation, outage) = (Some(operation), Duration::from_secs(5));
+    fn verdict(excuse: Option<Excuse>, may_lose: bool, runs: &[Run]) -> Verdict {
+        let (name, outage) = ("operation", Duration::from_secs(5));
         let periods =
-            [Period::quiet(0), Period { operation, start: 10 * SECOND, outage, may_lose }];
+            [Period::quiet(0), Period { name, excuse, start: 10 * SECOND, outage, may_lose }];
         judge(&periods, runs, 30 * SECOND).remove(1)
     }
 
@@ -222,7 +228,7 @@ mod tests {
     fn the_longest_gap_includes_one_that_began_earlier_or_never_ends() {
         let gap = |starts: &[u64]| {
             let runs: Vec<_> = starts.iter().map(|&at| ran(Lock::Short, at, at..at, 0)).collect();
-            let verdict = verdict(Operation::Crash, false, &runs);
+            let verdict = verdict(None, false, &runs);
             assert_eq!(verdict.findings, []);
             verdict.longest_gap.as_secs()
         };
@@ -245,16 +251,24 @@ mod tests {
             (vec![gave_up(12, UNAVAILABLE)], "was not started", false),
             (vec![unreleased], "was not released", true),
         ] {
-            let found = complaints(&verdict(Operation::Crash, false, &runs));
+            let found = complaints(&verdict(None, false, &runs));
             assert!(found.contains(complaint), "{complaint}: {found}");
-            let after_a_loss = verdict(Operation::Crash, true, &runs);
+            let after_a_loss = verdict(None, true, &runs);
             assert_eq!(after_a_loss.findings.is_empty(), is_allowed_after_a_loss, "{found}");
         }
     }
 
     #[test]
+    fn an_ended_session_excuses_a_stopped_job_but_no_overlap() {
+        let findings = |runs| verdict(Some(Excuse::EndedSessions), false, runs).findings.len();
+        let runs = [ran(Lock::Long, 1, 1..12, LOST), ran(Lock::Long, 2, 11..13, 0)];
+        assert_eq!(findings(&runs[..1]), 0);
+        assert_eq!(findings(&runs), 1);
+    }
+
+    #[test]
     fn a_run_may_be_refused_only_while_its_password_is_out_of_date() {
-        let findings = |run| verdict(Operation::NewPassword, false, &[run]).findings.len();
+        let findings = |run| verdict(Some(Excuse::NewPassword), false, &[run]).findings.len();
         assert_eq!(findings(gave_up(12, UNAVAILABLE)), 0);
         assert_eq!(findings(gave_up(25, UNAVAILABLE)), 1);
         assert_eq!(findings(gave_up(12, 75)), 1);
