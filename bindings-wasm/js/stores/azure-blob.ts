@@ -4,8 +4,10 @@ import type { Store } from "../store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 /**
  * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
@@ -14,7 +16,9 @@ import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check
  */
 export function azureBlob(container: string, options: HttpOptions = {}): Store & Closable {
   httpAddress(container, options);
-  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
+  const connectTimeout = connectTimeoutIn(container);
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
+  options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
   const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
     explained(container, options, readError, operation);
   const ensure = (signal: AbortSignal, http: HttpOptions) =>

@@ -2,6 +2,7 @@
 
 interface Modules {
   "node:buffer": typeof import("node:buffer");
+  "node:dns": typeof import("node:dns");
   "node:fs": typeof import("node:fs");
   "node:net": typeof import("node:net");
   "node:path": typeof import("node:path");
@@ -17,4 +18,9 @@ export function builtin<Name extends keyof Modules>(name: Name): Modules[Name] {
     );
   }
   return found as Modules[Name];
+}
+
+/** Other runtimes offer Node's modules too, but behave differently. */
+export function isNode(): boolean {
+  return "process" in globalThis && !("Bun" in globalThis || "Deno" in globalThis || "WebSocketPair" in globalThis);
 }

@@ -8,9 +8,11 @@ import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf, naming } from "./failures.js";
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, storeWarner } from "./self-check.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
 const PAUSE = 1_000;
@@ -24,10 +26,13 @@ const NO_KEY = '{"header":{"revision":"1"}}';
  */
 export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const { origin, pathname, searchParams } = httpAddress(url, options);
+  searchParams.delete("connect_timeout");
   const [option] = searchParams;
-  if (option) throw unsupported(...option, "an etcd URL takes no options");
+  if (option) throw unsupported(...option, "an etcd URL takes only connect_timeout");
   const base = origin + pathname.replace(/\/+$/, "");
-  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]));
+  const connectTimeout = connectTimeoutIn(url);
+  const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
+  options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
   const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
     explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =

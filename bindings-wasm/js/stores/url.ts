@@ -4,11 +4,13 @@ import { decoded, parsed, unsupported } from "./address.js";
 import { azureBlob } from "./azure-blob.js";
 import { signedFetch } from "./azure-shared-key.js";
 import { type EtcdLogin, etcdCluster } from "./etcd-cluster.js";
+import { lingeringFetch } from "./lingering-fetch.js";
 import { passwordFile } from "./option-file.js";
 import { redlock } from "./redis/redlock.js";
 import { redis } from "./redis/store.js";
 import type { StoreOptions } from "./self-check.js";
 import { normalise } from "./spelling.js";
+import { connectTimeoutIn } from "./timeouts.js";
 
 const URLS =
   "redis://HOST:PORT, redlock://HOST,HOST,HOST, etcd://HOST:PORT or azure-blob://ACCOUNT/CONTAINER?SIGNATURE";
@@ -52,14 +54,18 @@ export function storeFromUrl(address: string, { onWarning }: StoreOptions = {}):
   }
   if (/^etcds?$/.test(scheme)) {
     const members = hosts.split(",").map((host) => `http${secure}://${/:\d+$/.test(host) ? host : `${host}:2379`}`);
-    return etcdCluster(members, etcdLogin(login, rest), options);
+    return etcdCluster(members, etcdLogin(login, rest), connectTimeoutIn(rest), options);
   }
   if (/^azure-blob(\+http)?$/.test(scheme)) {
     const plain = scheme.endsWith("+http");
     const host = plain || /[.:]/.test(hosts) ? hosts : `${hosts}.blob.core.windows.net`;
     const container = `http${plain ? "" : "s"}://${host}${rest}`;
     const [account, key] = splitLogin(login);
-    if (key) return azureBlob(container, { ...options, fetch: signedFetch(account || hosts.split(".")[0]!, key) });
+    if (key)
+      return azureBlob(container, {
+        ...options,
+        fetch: signedFetch(account || hosts.split(".")[0]!, key, lingeringFetch(connectTimeoutIn(rest))),
+      });
     if (parsed(container).searchParams.has("sig")) return azureBlob(container, options);
     throw new TypeError("the address has no key or signature: for Microsoft Entra, call azureBlob(url, { headers })");
   }
