@@ -25,6 +25,8 @@ pub(crate) struct Holders {
     pub(crate) waiting_writer: Option<Holder>,
     /// For each limit of a semaphore, the waiter that is next.
     waiting_permits: BTreeMap<u32, Holder>,
+    /// The slots that are taken although the lock itself is free.
+    reserved_slots: Vec<Holder>,
 }
 
 #[derive(Debug)]
@@ -81,25 +83,30 @@ impl Holders {
         limit: u8,
     ) -> Result<(), StoreError> {
         tracing::debug!(lock = %name, limit, "reading the lock's slots");
-        self.add(read_each(store, name, (0..limit.into()).map(Role::Slot)).await?);
+        let mut permits = Vec::new();
+        for slot in read_each(store, name, (0..limit.into()).map(Role::Slot)).await? {
+            let slot = Self::listed(slot);
+            permits.extend(slot.all);
+            self.warnings.extend(slot.warnings);
+        }
+        permits.sort_by_key(Holder::slot);
+        self.warnings.sort();
+        self.merge(permits);
         Ok(())
     }
 
-    /// Adds the holders of a semaphore's slots and queues.
-    pub(crate) fn add(&mut self, locks: Vec<LockStatus>) {
-        let mut permits = Vec::new();
+    /// Adds the queues and slots that are in the way of a permit, but do not hold the lock.
+    pub(crate) fn add_obstacles(&mut self, locks: Vec<LockStatus>) {
         for lock in locks {
             let (role, found) = (Role::split(lock.name.as_bytes()).1, Self::listed(lock));
             self.warnings.extend(found.warnings);
             if let Role::Queue(limit) = role {
                 self.waiting_permits.extend(found.all.into_iter().map(|it| (limit, it)));
             } else {
-                permits.extend(found.all);
+                self.reserved_slots.extend(found.all);
             }
         }
-        permits.sort_by_key(Holder::slot);
-        self.warnings.sort();
-        self.merge(permits);
+        self.reserved_slots.sort_by_key(Holder::slot);
     }
 
     /// A permit is a slot and a shared hold. They are joined if only one process can own both.
@@ -151,6 +158,8 @@ impl Holders {
         let writer = self.writer();
         lines
             .extend(writer.map(|it| format!("a writer is waiting{it}, and holds off new readers")));
+        let reserved = |slot: &Holder| format!("a slot is reserved: {}", slot.details());
+        lines.extend(self.reserved_slots.iter().map(reserved));
         lines.extend(self.waiting_permits.iter().map(|(limit, waiter)| {
             format!("a waiter is first in line for --limit {limit}: {}", waiter.details())
         }));
@@ -220,6 +229,7 @@ impl Holders {
             fields
         });
         object["waiting_permits"] = waiting.collect();
+        object["reserved_slots"] = self.reserved_slots.iter().map(Holder::fields).collect();
         object["name"] = String::from_utf8_lossy(name.as_bytes()).into();
         object["store"] = store.into();
         object

@@ -24,7 +24,7 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let mut holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
     if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
         match semaphore_locks(&store, &name, &holders).await {
-            Ok(locks) => holders.add(locks),
+            Ok(locks) => holders.add_obstacles(locks),
             Err(error) => tracing::debug!(%error, "cannot read the lock's waiters"),
         }
     }

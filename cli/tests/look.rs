@@ -93,5 +93,7 @@ fn status_shows_what_is_in_the_way_of_a_permit() {
     assert_eq!(home.objects(&["status", "--json", "n"])[0]["waiting_permits"][0]["limit"], 3);
 
     let _slot = home.hold(&["n~slot~1"]);
-    assert!(stdout(&home.output(["status", "n"])).starts_with("held by 1 permit"));
+    let status = home.output(["status", "n"]);
+    assert!(stdout(&status).starts_with("free\na slot is reserved: ") && status.status.success());
+    assert_eq!(home.objects(&["status", "--json", "n"])[0]["reserved_slots"][0]["slot"], 1);
 }

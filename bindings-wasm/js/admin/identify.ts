@@ -58,7 +58,7 @@ export function recording(
     ask,
     ticketRecorder(name, token) {
       const one = held.get(`${token} ${name}`);
-      return one && (async () => void (await record([{ ...one, record: asDetached(one.record) }])));
+      return one && (() => briefly(record([{ ...one, record: asDetached(one.record) }]), MAX_DELAY));
     },
   };
 }

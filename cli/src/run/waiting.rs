@@ -65,7 +65,12 @@ pub(super) async fn connect(
     };
     let first = limit.max(SHORTEST_CONNECT).max(attempt_timeout.unwrap_or_default());
     let mut error = match timeout(first, address.connect()).await {
-        Ok(Ok(store)) => return Ok((store, wait)),
+        Ok(Ok(store)) => {
+            // A slow connect counts, but leaves time to ask for the lock.
+            let taken = SystemClock::default().now().saturating_since(started);
+            let left = limit.saturating_sub(taken.saturating_sub(SHORT_WAIT));
+            return Ok((store, Some(left.max(limit.min(SHORTEST_CONNECT)))));
+        }
         Ok(Err(error)) => error,
         Err(_) => {
             let failure = Failure::unavailable(format_args!("{address}: no connection in time"));

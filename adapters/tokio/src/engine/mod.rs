@@ -539,7 +539,8 @@ impl Engine {
         let waiting = self.token.is_none() && self.phase == Phase::Active;
         let Some(contended) = contended.filter(|_| waiting) else { return };
         let history = self.history.get_or_insert_default();
-        history.found_busy = true;
+        // One node's answer says nothing about a majority.
+        history.found_busy |= self.context.store.nodes().is_none();
         if history.contended.replace(contended).is_none() {
             metrics::contended();
         }
