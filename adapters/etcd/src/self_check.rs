@@ -28,7 +28,7 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
             return Err(ConnectError::Unreachable(diagnose(client.address(), error).await));
         }
     };
-    let soon = Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4, limit);
+    let soon = Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4);
     let named = join_all(client.address().members().iter().map(|member| async move {
         let settings = match Connection::open(client.address(), member, soon).await {
             Ok(connection) => settings::read(&connection, soon).await,
@@ -37,7 +37,7 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
         (member.to_string(), settings)
     }));
     // Behind a load balancer, the connection in use may lead elsewhere than the new ones.
-    let (in_use, named) = join(settings::read(&connection, deadline), named).await;
+    let (in_use, named) = join(settings::read(&connection, deadline.max(soon)), named).await;
     let guarantees = judge(in_use, &named)?;
     let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
     let Some(id) = cluster else {

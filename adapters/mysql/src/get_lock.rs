@@ -18,6 +18,7 @@ use tenure_support::{
         Channel as _, LockSession, Response, Session, SessionLockBackend, SessionLockStore, run,
         unknown_state,
     },
+    timeouts,
 };
 use tokio::time::Instant;
 
@@ -56,6 +57,7 @@ impl MySqlGetLockStore {
     /// for a cluster member or a proxy.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
+        let started = tokio::time::Instant::now();
         let connecting = async {
             let (locks, guarantees) = connecting::hedged(|| UserLocks::open(&address)).await?;
             let described = describe(&address, &locks.session, guarantees).await;
@@ -63,7 +65,14 @@ impl MySqlGetLockStore {
         };
         let (locks, (guarantees, scope)) =
             connecting::within(&address, address.connect_timeout, connecting).await?;
-        let database = Database::new(address, Kind::GetLock, None);
+        // On a slow link, the first fence check or status would not have time to connect.
+        let mut first = None;
+        if started.elapsed() > timeouts::DEFAULT / 2 {
+            let opening = open_checked(&address, Tenancy::Term, &[]);
+            let opened = connecting::within(&address, address.connect_timeout, opening).await;
+            first = opened.ok().map(|(connection, _)| Session::start(connection));
+        }
+        let database = Database::new(address, Kind::GetLock, first);
         Ok(Self(SessionLockStore::new(database, locks, guarantees, scope)))
     }
 }

@@ -7,6 +7,7 @@ mod converse;
 mod environment;
 mod errors;
 pub mod fence;
+mod hosts;
 mod init;
 mod lease;
 mod login;

@@ -9,21 +9,19 @@ use std::{
 };
 
 use futures_util::{TryStreamExt as _, future::try_join_all};
-use tenure_core::Failure;
 use tenure_dialects::{
     postgres::replication,
     sql::{Cell, Conversation, Statement, Step},
 };
-use tenure_store::{ErrorKind, StoreError};
+use tenure_store::StoreError;
 use tenure_support::{
-    connecting, race_connect,
     sql::{Datum, Rows},
     timeouts,
 };
 use tokio::{
     sync::{Mutex, OnceCell, watch},
     task::AbortHandle,
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{Instant, sleep, timeout},
 };
 use tokio_postgres::{AsyncMessage, Client, Error, Row, error::SqlState};
 
@@ -31,7 +29,8 @@ use crate::{
     address::Address,
     converse::{Channel, converse},
     errors::{not_connected, statement_failed, unreplicated},
-    login::{CONNECT_STAGGER, Login, LoginError, Server, log_in},
+    hosts::connect,
+    login::{Login, Server},
     notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
     socket::UserTimeout,
@@ -280,55 +279,6 @@ impl Channel for Session {
         }
         rows
     }
-}
-
-/// Connects to the first host that accepts.
-async fn connect(address: &Address) -> Result<Login, StoreError> {
-    let tls = address.tls.connector();
-    // It ends before the caller's timeout, which could not name the silent hosts.
-    let deadline = Instant::now() + connecting::just_within(address.total_timeout());
-    let mut attempts = Vec::new();
-    for (place, host) in address.hosts() {
-        let connecting = log_in(host, &tls);
-        attempts.push(async move {
-            let deadline = deadline.min(Instant::now() + address.connect_timeout);
-            let connected = timeout_at(deadline, connecting).await.map_err(|_| (host, None))?;
-            connected.inspect(|_| address.answered(place)).map_err(|error| (host, Some(error)))
-        });
-    }
-    let errors = match race_connect(attempts, CONNECT_STAGGER).await {
-        Ok(connected) => return Ok(connected),
-        Err(errors) => errors,
-    };
-    if errors.iter().any(|(_, error)| matches!(error, Some(LoginError::WrongKind { .. }))) {
-        let _ = timeout_at(deadline, sleep(MIN_RECONNECT_INTERVAL)).await;
-    }
-    let errors = errors.iter().map(|(host, error)| {
-        let host = address.shown_as(host);
-        let silent = || {
-            StoreError::not_sent(format!(
-                "{host}: no answer within {:?}; check the host, the port and any firewall, or \
-                 raise connect_timeout",
-                address.connect_timeout
-            ))
-        };
-        error.as_ref().map_or_else(silent, |error| error.explain(&host))
-    });
-    Err(of_all_hosts(&errors.collect::<Vec<_>>()))
-}
-
-/// Lists each host's error, with the kind and code of the most specific one.
-fn of_all_hosts(errors: &[StoreError]) -> StoreError {
-    let text = errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    let Some(error) = errors.iter().max_by_key(|error| error.kind() != ErrorKind::Unreachable)
-    else {
-        return StoreError::not_sent("the address has no host");
-    };
-    // A host that is down may accept the login later.
-    let unanimous = errors.iter().all(|other| other.failure() == error.failure());
-    let failure = if unanimous { error.failure() } else { Failure::NotSent };
-    let all = StoreError::new(failure, text).with_kind(error.kind());
-    error.code().into_iter().fold(all, StoreError::with_code)
 }
 
 impl Drop for Session {

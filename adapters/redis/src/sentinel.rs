@@ -100,9 +100,7 @@ impl Sentinels {
         let mut queries = Pipeline::new();
         queries.cmd("SENTINEL").arg("MASTER").arg(name);
         queries.cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name);
-        // Before the timeout for the primary, which is itself just within that of the store.
-        let session =
-            sentinel.get_within(just_within(just_within(address.connect_timeout))).await?;
+        let session = sentinel.get_within(just_within(address.connect_timeout)).await?;
         let replies = timeout(TIMEOUT, session.send_all(&queries, Some(TIMEOUT))).await;
         let replies = replies.unwrap_or_else(|_| Err(timed_out(address, TIMEOUT)));
         let replies = replies.map_err(before_request)?;

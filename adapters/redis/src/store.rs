@@ -6,7 +6,7 @@ use tenure_store::{
     Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
     Leaders, LockName, Permits, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
 };
-use tenure_support::{connecting, race_connect};
+use tenure_support::{connecting, race_connect, timeouts};
 use tokio::time::Instant;
 
 use crate::{
@@ -78,15 +78,9 @@ impl RedisStore {
     /// - [`ConnectError::Unsafe`] if it or another node of its cluster may evict the token
     ///   counter, or if a `redis://` URL names a Sentinel, or a replica outside a cluster.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let url = Url::parse(url)?;
-        let shown = url.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let limit = url.servers.first().map_or(connecting::TIMEOUT, |it| it.connect_timeout);
-        connecting::within(&shown, limit, Self::connect_to(url, limit)).await
-    }
-
-    async fn connect_to(url: Url, limit: Duration) -> Result<Self, ConnectError> {
+        let Url { servers, sentinels, keys, fair, findings } = Url::parse(url)?;
+        let limit = servers.first().map_or(connecting::TIMEOUT, |it| it.connect_timeout);
         let started = Instant::now();
-        let Url { servers, sentinels, keys, fair, findings } = url;
         let queue_id = fair.then(queue::new_id).transpose()?;
         let wakeups = Arc::new(Wakeups::new(keys.clone(), queue_id));
         let attempts = servers.iter().map(|address| {
@@ -96,10 +90,7 @@ impl RedisStore {
                 connector = connector.through(Sentinels::new(name, sentinels.clone()));
             }
             let server = Arc::new(Server::new(connector));
-            async move {
-                let connected = server.get_within(connecting::just_within(limit)).await;
-                connected.map(|connection| (server, connection))
-            }
+            async move { server.get_within(limit).await.map(|connection| (server, connection)) }
         });
         let connected = race_connect(attempts.collect::<Vec<_>>(), CONNECT_STAGGER).await;
         let (server, connection) = connected.map_err(|errors| connect_error(combine(&errors)))?;
@@ -117,15 +108,17 @@ impl RedisStore {
         let nodes = Arc::new(Nodes::new(Arc::clone(&server)));
         let mut place = server.address().scope();
         if layout == Layout::Cluster {
-            let known = nodes.join_cluster(&connection).await.map_err(ConnectError::Unreachable)?;
-            let limit = connecting::time_for_others(started, NODE_TIMEOUT, limit);
+            let known = timeouts::reply(server.address(), nodes.join_cluster(&connection)).await;
+            let known = known.map_err(ConnectError::Unreachable)?;
+            let limit = connecting::time_for_others(started, NODE_TIMEOUT);
             self_check::check_cluster(&known, limit, &mut guarantees).await?;
             place = format!("the cluster of {}", server.address());
         }
         if !sentinels.is_empty() {
             self_check::allow_for_sentinels(&mut guarantees);
         }
-        self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees).await?;
+        let tokens = self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees);
+        connecting::within(server.address(), limit, tokens).await?;
         guarantees.sharing = Sharing::Turnstile;
         if fair {
             (guarantees.fairness, guarantees.sharing) = (Fairness::Fifo, Sharing::Queued);

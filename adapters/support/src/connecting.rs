@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Stands for no timeout, and can still be added to an instant.
-pub const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3_600);
+const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Shorter than the default attempt timeout, so that each retry of a request meets a new attempt.
 const HEDGE_INTERVAL: Duration = Duration::from_millis(4_500);
@@ -66,12 +66,11 @@ pub fn just_within(limit: Duration) -> Duration {
 }
 
 /// Returns how long a self-check waits for the other servers, now that enough have answered a
-/// connect that began at `started`. Those that are up take about as long, and one that is down must
-/// leave time for the rest of `limit`.
+/// connect that began at `started`. Those that are up take about as long. The connect timeout must not
+/// shorten this, or a healthy server would go unchecked.
 #[must_use]
-pub fn time_for_others(started: Instant, at_least: Duration, limit: Duration) -> Duration {
-    let taken = started.elapsed();
-    at_least.max(2 * taken).min(limit.saturating_sub(taken).mul_f32(0.75))
+pub fn time_for_others(started: Instant, at_least: Duration) -> Duration {
+    at_least.max(2 * started.elapsed())
 }
 
 /// Runs `attempt`, and starts further attempts beside it for as long as it has no result.

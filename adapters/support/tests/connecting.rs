@@ -113,7 +113,7 @@ fn connect_timeout_is_in_seconds_unless_it_has_a_unit() {
         ["30", "2.5", "7s", "250ms", ""].map(read),
         [30_000, 2_500, 7_000, 250, 15_000].map(Some)
     );
-    assert_eq!(["0", "-1", "1e300"].map(read), [Some(connecting::UNLIMITED.as_millis()); 3]);
+    assert_eq!(["0", "-1", "1e300"].map(read), [Some(365 * 86_400_000); 3]);
     assert_eq!(["soon", "nan", "5m"].map(read), [None; 3]);
 }
 

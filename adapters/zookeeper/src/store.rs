@@ -68,28 +68,26 @@ impl ZooKeeperStore {
         let address = Address::parse(url)?;
         let (begun, limit) = (tokio::time::Instant::now(), address.connect_timeout);
         let server = address.to_string();
-        connecting::within(&server, limit, async {
-            let opened = open(&address, DEFAULT_TERM, connecting::just_within(limit)).await;
-            let (client, started) = opened.map_err(ConnectError::Unreachable)?;
-            let probe_time = || connecting::time_for_others(begun, PROBE_TIME, limit);
-            Self::check(address, client, started, probe_time).await
-        })
-        .await
+        let opened = open(&address, DEFAULT_TERM, limit).await;
+        let (client, started) = opened.map_err(ConnectError::Unreachable)?;
+        let probe_time = connecting::time_for_others(begun, PROBE_TIME);
+        let rest = limit.saturating_sub(begun.elapsed()).max(timeouts::DEFAULT + 2 * probe_time);
+        connecting::within(&server, rest, Self::check(address, client, started, probe_time)).await
     }
 
     async fn check(
         address: Address,
         client: Client,
         started: Instant,
-        probe_time: impl Fn() -> Duration,
+        probe_time: Duration,
     ) -> Result<Self, ConnectError> {
         check_rights(&client, address.acls).await?;
         let voters = count_voters(&client).await?;
         if voters == Some(0) {
-            check_one_server(&client, &address, probe_time()).await?;
+            check_one_server(&client, &address, probe_time).await?;
         }
         let scope = address.scope();
-        let survey = survey(&address, probe_time()).await;
+        let survey = survey(&address, probe_time).await;
         let SetUp { guarantees, tick } = assess(survey, address.tick, voters);
 
         let attempts = Arc::<Attempts>::default();

@@ -14,6 +14,7 @@ const TIMEOUTS: &[&str] = &[
     r"(it|the store) did not answer( the check of its settings)? in time",
     r"no answer, so the request may have run: timed out after [\d.]+m?s",
     r"\S+ accepts connections: check that it is a ZooKeeper server [^;\n]* maxClientCnxns",
+    "no answer to the login",
     "no reply; it may have been executed",
     // The loss and denial reasons that follow from those, by name and by message.
     r"(Lost\(|Lost \{ reason: )(Expired|SessionUnknown)|TooLate",

@@ -26,9 +26,7 @@ pub(super) async fn check_each(
         passed += usize::from(result.is_ok());
         results.insert(index, result);
     }
-    // Each node applies its own timeout.
-    let rest =
-        connecting::time_for_others(started, timeouts::before_sending(None), connecting::UNLIMITED);
+    let rest = connecting::time_for_others(started, timeouts::before_sending(None));
     let deadline = Instant::now() + rest;
     while let Ok(Some((index, result))) = timeout_at(deadline, running.next()).await {
         results.insert(index, result);

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use tenure::ErrorKind;
+use tenure::{ErrorKind, LockName, Store as _};
 use tokio::time::timeout;
 
 use crate::{
@@ -24,6 +24,8 @@ async fn connections_that_take_longer_than_a_request_are_used(ground: &Ground) -
     let (address, proxies) = ground.proxied_address().await?;
     proxies.stall_new_connections(Duration::from_millis(5_200));
     let client = ground.client_at(&with_timeout(&address, 90)).await?;
+    // A program that asks only once has no second attempt.
+    client.inspect(&LockName::new(ground.name())?).await?;
     proxies.cut();
     let lock = ground.builder(client, ground.name()).attempt_timeout(Duration::from_secs(5));
     give_back(take(&lock.build()?).await?).await
