@@ -57,7 +57,7 @@ impl MySqlGetLockStore {
     /// for a cluster member or a proxy.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        let started = tokio::time::Instant::now();
+        let started = Instant::now();
         let connecting = async {
             let (locks, guarantees) = connecting::hedged(|| UserLocks::open(&address)).await?;
             let described = describe(&address, &locks.session, guarantees).await;

@@ -129,3 +129,15 @@ async fn a_member_of_another_cluster_that_was_down_at_connect_is_not_used() {
         assert!(reply.is_err(), "{reply:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connect_that_uses_most_of_its_timeout_still_checks_every_member() {
+    let (servers, mut hosts) = ([server(), server()], Vec::new());
+    for server in &servers {
+        let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+        proxy.stall_new_connections(Duration::from_secs(7));
+        hosts.push(format!("127.0.0.1:{}", proxy.port()));
+    }
+    let refused = EtcdStore::connect(&format!("etcd://{}", hosts.join(","))).await;
+    assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
+}

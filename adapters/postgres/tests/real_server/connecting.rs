@@ -398,3 +398,14 @@ impl Authority {
         (params.signed_by(&key, &self.0).unwrap().pem(), key.serialize_pem())
     }
 }
+
+#[tokio::test]
+async fn a_silent_host_does_not_hide_a_refusal_even_without_a_timeout() {
+    let database = Database::new().await;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = url_of_two(silent.local_addr().unwrap().port(), database.port(), "missing");
+    let url = format!("{url}?connect_timeout=0");
+    let connected = timeout(Duration::from_secs(60), PostgresStore::connect(&url));
+    let error = connected.await.expect("it still waits").unwrap_err();
+    assert_eq!(error.code(), Some("3D000"), "{error}");
+}
