@@ -26,6 +26,10 @@ async fn connections_that_take_longer_than_a_request_are_used(ground: &Ground) -
     let client = ground.client_at(&with_timeout(&address, 90)).await?;
     // A program that asks only once has no second attempt.
     client.inspect(&LockName::new(ground.name())?).await?;
+    // Plain HTTP has no handshake, so this proxy would slow down the request and not the connect.
+    if address.contains("http://") {
+        proxies.stall_new_connections(Duration::ZERO);
+    }
     proxies.cut();
     let lock = ground.builder(client, ground.name()).attempt_timeout(Duration::from_secs(5));
     give_back(take(&lock.build()?).await?).await
