@@ -4,18 +4,20 @@ use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Waiting};
 
 use crate::common::span;
 
-const HOUR: LeaseConfigBuilder = LeaseConfig::builder().term(span(3_600_000));
+fn hour() -> LeaseConfigBuilder {
+    LeaseConfig::builder().term(span(3_600_000))
+}
 
 #[test]
 fn it_is_the_shortest_that_fits_the_store_and_the_attempt_timeout() {
     for (builder, shortest, ttl) in [
-        (HOUR, 0, 16_000),
-        (HOUR, 20_000, 20_000),
-        (HOUR.quantum(span(3_000)), 0, 21_000),
-        (HOUR.attempt_timeout(span(20_000)), 0, 62_000),
-        (HOUR.attempt_timeout(span(10)), 0, 3_000),
-        (HOUR.term(span(1_500)), 0, 1_500),
-        (HOUR.assurance(Assurance::Session), 0, 3_600_000),
+        (hour(), 0, 16_000),
+        (hour(), 20_000, 20_000),
+        (hour().quantum(span(3_000)), 0, 21_000),
+        (hour().attempt_timeout(span(20_000)), 0, 62_000),
+        (hour().attempt_timeout(span(10)), 0, 3_000),
+        (hour().term(span(1_500)), 0, 1_500),
+        (hour().assurance(Assurance::Session), 0, 3_600_000),
     ] {
         let config = builder.build().unwrap();
         let short = config.for_waiter(span(shortest));
@@ -26,12 +28,15 @@ fn it_is_the_shortest_that_fits_the_store_and_the_attempt_timeout() {
 #[test]
 fn the_queue_of_whole_permits_is_shorter_only_in_a_fast_store() {
     let ttl = |it: LeaseConfigBuilder| it.build().unwrap().for_permit_queue(span(0)).term();
-    assert_eq!([HOUR, HOUR.attempt_timeout(span(20_000))].map(ttl), [span(3_000), span(62_000)]);
+    assert_eq!(
+        [hour(), hour().attempt_timeout(span(20_000))].map(ttl),
+        [span(3_000), span(62_000)]
+    );
 }
 
 #[test]
 fn slots_get_short_entries_in_a_queue_if_that_halves_the_ttl() {
-    let queued = HOUR.waiting(Waiting::Queue);
+    let queued = hour().waiting(Waiting::Queue);
     let is_short = |it: LeaseConfigBuilder| it.build().unwrap().for_slot_wait(span(0)).is_some();
-    assert_eq!([queued, queued.term(span(30_000)), HOUR].map(is_short), [true, false, false]);
+    assert_eq!([queued, queued.term(span(30_000)), hour()].map(is_short), [true, false, false]);
 }
