@@ -18,7 +18,7 @@ pub struct HolderInfo {
     pub label: Option<String>,
     /// When the lock was acquired, by the holder's clock.
     pub since: SystemTime,
-    /// Whether the lease was detached, so that it belongs to whoever has its ticket.
+    /// Whether the lease was detached, so that it belongs to a ticket and not to a process.
     pub detached: bool,
 }
 
