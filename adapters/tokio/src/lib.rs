@@ -14,6 +14,7 @@ mod engine;
 mod error;
 mod guard;
 mod identify;
+mod local_queue;
 mod lock;
 mod lock_request;
 mod machine;

@@ -185,3 +185,9 @@ pub(crate) fn timed_out() -> StoreError {
 pub(crate) fn closed() -> StoreError {
     StoreError::refused("the store is closed: connect again").with_kind(ErrorKind::Closed)
 }
+
+/// Returns `error` for another caller, without its source.
+pub(crate) fn copy(error: &StoreError) -> StoreError {
+    let copy = StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
+    error.code().into_iter().fold(copy, StoreError::with_code)
+}

@@ -1,11 +1,10 @@
 //! The waiters of one process for a semaphore, or for a lock that has its most readers.
 
 use std::{
-    collections::HashMap,
     future::poll_fn,
     pin::pin,
     sync::{
-        Arc, Mutex, Weak,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     task::Waker,
@@ -14,21 +13,21 @@ use std::{
 
 use futures_util::future::poll_immediate;
 use tenure_core::{Access, Wait};
-use tenure_store::{LockName, StoreError};
+use tenure_store::StoreError;
 use tenure_support::locked;
 use tokio::{sync::Semaphore, time::timeout};
 
-use super::{lease, window::Window};
+use super::lease;
 use crate::{
     context::{Contended, LockContext, Options},
     error::AcquireError,
     guard::Guard,
-    process::fork::{Generation, PerProcess},
-    request,
+    local_queue::{Key, Registered, Registry, Window},
+    request::{self, copy},
 };
 
 /// The queues that have a holder or a waiter.
-static QUEUES: PerProcess<Mutex<HashMap<Key, Weak<Queue>>>> = PerProcess::new();
+static QUEUES: Registry<Queue> = Registry::new();
 
 /// Admits as many callers as the store can grant, in FIFO order. The others send nothing.
 ///
@@ -39,16 +38,7 @@ pub(super) struct LocalQueue {
     places: u32,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Key {
-    store: usize,
-    name: LockName,
-    access: Access,
-}
-
 struct Queue {
-    key: Key,
-    generation: Generation,
     places: Semaphore,
     state: Mutex<State>,
 }
@@ -69,7 +59,7 @@ struct State {
 
 /// A caller's admission. Dropping it admits the next caller.
 pub(super) struct Place {
-    queue: Arc<Queue>,
+    queue: Arc<Registered<Queue>>,
     /// A caller that cannot wait is admitted beyond the limit.
     counted: bool,
     waited: AtomicBool,
@@ -86,7 +76,7 @@ pub(super) struct Wanting<'a> {
 
 impl LocalQueue {
     pub(super) fn new(lock: &LockContext, access: Access, places: u32) -> Self {
-        Self { key: Key { store: lock.store.instance(), name: lock.name.clone(), access }, places }
+        Self { key: Key::new(lock, access), places }
     }
 
     /// Makes a lock with these `options` report its outcomes. A waiter that times out in the queue can
@@ -132,10 +122,8 @@ impl LocalQueue {
         Ok(place)
     }
 
-    fn open(&self) -> Arc<Queue> {
-        let mut queues = locked(QUEUES.get());
-        let entry = queues.entry(self.key.clone()).or_default();
-        entry.upgrade().unwrap_or_else(|| {
+    fn open(&self) -> Arc<Registered<Queue>> {
+        QUEUES.open(self.key.clone(), || {
             let state = State {
                 ungranted: self.places,
                 users: Vec::new(),
@@ -144,14 +132,7 @@ impl LocalQueue {
                 refusals: 0,
                 window: Window::new(),
             };
-            let queue = Arc::new(Queue {
-                key: self.key.clone(),
-                generation: Generation::current(),
-                places: Semaphore::new(self.places as usize),
-                state: Mutex::new(state),
-            });
-            *entry = Arc::downgrade(&queue);
-            queue
+            Queue { places: Semaphore::new(self.places as usize), state: Mutex::new(state) }
         })
     }
 
@@ -162,8 +143,7 @@ impl LocalQueue {
 
     /// Notes that an admitted caller was refused, or that its request failed.
     pub(super) fn record(&self, outcome: Result<(), StoreError>) {
-        let queue = locked(QUEUES.get()).get(&self.key).and_then(Weak::upgrade);
-        if let Some(queue) = queue {
+        if let Some(queue) = QUEUES.find(&self.key) {
             let mut state = locked(&queue.state);
             state.refusals += u64::from(outcome.is_ok());
             state.latest = Some(outcome);
@@ -297,19 +277,4 @@ impl Drop for Place {
         next.into_iter().for_each(Waker::wake);
         self.queue.places.add_permits(self.counted.into());
     }
-}
-
-impl Drop for Queue {
-    fn drop(&mut self) {
-        let mut queues = locked(QUEUES.get());
-        // A new queue may have taken the key already.
-        if queues.get(&self.key).is_some_and(|queue| queue.strong_count() == 0) {
-            queues.remove(&self.key);
-        }
-    }
-}
-
-fn copy(error: &StoreError) -> StoreError {
-    let copy = StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
-    error.code().into_iter().fold(copy, StoreError::with_code)
 }

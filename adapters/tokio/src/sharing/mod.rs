@@ -17,7 +17,6 @@ mod rw_lock;
 mod semaphore;
 mod slots;
 mod whole_permit;
-mod window;
 mod writer;
 
 pub(crate) use self::lease::derived_name;
