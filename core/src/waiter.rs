@@ -1,4 +1,5 @@
-//! The timing of a wait: which failures its deadline causes, and the TTL of its entries in the store.
+//! The timing of a wait: which failures its deadline causes, the TTL of its entries in the store, and its
+//! pauses behind other callers of its process.
 
 use core::time::Duration;
 
@@ -76,6 +77,21 @@ impl LeaseConfig {
         (self.waiting() == Waiting::Queue)
             .then(|| self.for_waiter(shortest))
             .filter(|short| short.spans().term <= self.spans().term.part(2))
+    }
+
+    /// Returns how long a process leaves a lock free after passing it among its own waiters for `elapsed`,
+    /// if it is time for that (L13). A waiter elsewhere that is woken needs a round trip. One that polls
+    /// must happen to ask during a pause, so those are longer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pause_for_others(&self, elapsed: Duration) -> Option<Duration> {
+        let (spans, elapsed) = (self.spans(), Micros::of(elapsed));
+        let pause = if self.waiting() == Waiting::PollAndWatch {
+            elapsed.part(10).min(spans.poll_floor.times(5))
+        } else {
+            elapsed.part(4)
+        };
+        (elapsed >= spans.poll_ceiling).then(|| pause.min(spans.poll_ceiling).get())
     }
 
     fn with_timing(&self, ttl: Duration, attempt_timeout: Duration) -> Option<Self> {

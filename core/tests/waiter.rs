@@ -1,4 +1,4 @@
-//! The TTL of a waiter's entries.
+//! The TTL of a waiter's entries, and its pauses behind other callers of its process.
 
 use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Waiting};
 
@@ -39,4 +39,14 @@ fn slots_get_short_entries_in_a_queue_if_that_halves_the_ttl() {
     let queued = hour().waiting(Waiting::Queue);
     let is_short = |it: LeaseConfigBuilder| it.build().unwrap().for_slot_wait(span(0)).is_some();
     assert_eq!([queued, queued.term(span(30_000)), hour()].map(is_short), [true, false, false]);
+}
+
+#[test]
+fn other_processes_get_a_longer_pause_if_they_must_poll() {
+    let pauses = |waiting| {
+        let config = hour().waiting(waiting).build().unwrap();
+        [999, 1_000, 60_000].map(|elapsed| config.pause_for_others(span(elapsed)))
+    };
+    assert_eq!(pauses(Waiting::Poll), [None, Some(span(250)), Some(span(1_000))]);
+    assert_eq!(pauses(Waiting::PollAndWatch), [None, Some(span(100)), Some(span(100))]);
 }

@@ -88,7 +88,7 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Returns a number that the clones of this store share, and that no other store has while this
-    /// one exists. Waiters for a semaphore queue locally if their stores have the same number.
+    /// one exists. Waiters share a local queue only if their stores have the same number.
     ///
     /// The default is the address of `self`, so clones queue separately unless they share an `Arc`.
     fn instance(&self) -> usize {

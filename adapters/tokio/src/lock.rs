@@ -7,17 +7,20 @@ use tracing::Instrument;
 use crate::{
     client::Client,
     context::{Contended, Identity, LockContext, Options},
-    driver::Driver,
+    driver::{Driver, Purpose},
     engine::Usage,
     error::{AcquireError, LockError},
     guard::Guard,
     identify::identify,
+    local_queue::Mode,
 };
 
 /// A named lock in a store.
 ///
 /// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
-/// acquires in one process exclude each other just as two processes do.
+/// acquires in one process exclude each other just as two processes do. With a store from
+/// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally in FIFO order,
+/// and only the first asks the store.
 ///
 /// [`with`](Self::with) runs work under the lock and then releases it. [`acquire`](Self::acquire)
 /// returns a guard instead, for a lease that outlives a scope.
@@ -147,7 +150,9 @@ impl Lock {
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
-        let (driver, token) = Driver::acquire(&self.context, wait, value).instrument(span).await?;
+        let purpose = value.map_or(Purpose::Lock(Mode::Plain), Purpose::Campaign);
+        let (driver, token) =
+            Driver::acquire(&self.context, wait, purpose).instrument(span).await?;
         if self.context.identity().is_some() {
             Box::pin(identify(driver.view())).await;
         }
@@ -285,8 +290,8 @@ impl LockBuilder {
         self
     }
 
-    /// Sets a callback that runs whenever the store replies that the lock is held. By default,
-    /// there is none.
+    /// Sets a callback that runs whenever the store replies that the lock is held, and when a
+    /// waiter starts to wait behind others of its process. By default, there is none.
     ///
     /// The callback must not block. With a store from [`connect`](crate::connect) it runs on
     /// Tenure's thread, and otherwise in the waiting task.

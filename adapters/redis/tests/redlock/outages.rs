@@ -97,3 +97,34 @@ async fn an_acquire_that_is_dropped_leaves_nothing_behind() {
     servers.nothing_is_left().await;
     assert!(ours.try_acquire().await.is_ok());
 }
+
+#[tokio::test]
+async fn a_waiter_in_the_local_queue_finds_the_lock_busy_only_while_a_majority_answers() {
+    let mut servers = Servers::start(3);
+    let _elsewhere = servers.lock().await.acquire().await.unwrap();
+    let urls = servers.urls();
+    let store = tenure::connect_with(move || Redlock::connect(urls.clone())).await.unwrap();
+    let ours = tenure::Lock::new(store, "nightly").unwrap();
+    let behind = async {
+        for (dead, is_busy) in [(0, true), (1, false)] {
+            servers[dead].kill();
+            if !is_busy {
+                // A waiter polls only one server while the lock is held there.
+                servers[2].raw::<()>(&["DEL", "nightly"]).await;
+            }
+            let mut in_a_row = 0;
+            eventually("a steady outcome", async || {
+                let error = ours.acquire_timeout(Duration::from_millis(50)).await.unwrap_err();
+                let is_expected = matches!(error, AcquireError::Busy(_)) == is_busy;
+                in_a_row = if is_expected { in_a_row + 1 } else { 0 };
+                in_a_row == 20
+            })
+            .await;
+        }
+    };
+    tokio::select! {
+        biased;
+        first = ours.acquire() => panic!("{first:?}"),
+        () = behind => {}
+    }
+}

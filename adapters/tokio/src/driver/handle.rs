@@ -12,6 +12,7 @@ use crate::{
     context::LockContext,
     engine::{Engine, Milestone},
     error::AcquireError,
+    local_queue::Mode,
     process::thread,
     status::Released,
 };
@@ -25,14 +26,24 @@ pub(crate) struct Driver {
     view: LeaseView,
 }
 
+/// What a lease is acquired for.
+pub(crate) enum Purpose {
+    /// A caller's lock. Its waiter takes turns with the others of the process.
+    Lock(Mode),
+    /// A part of a composed lock, whose caller has had its turn.
+    Part,
+    /// A campaign, with the value to publish.
+    Campaign(Arc<[u8]>),
+}
+
 impl Driver {
-    /// Acquires a lease, or campaigns if there is a `value`. This method is cancel-safe.
+    /// Acquires a lease. This method is cancel-safe.
     pub(crate) async fn acquire(
         context: &Arc<LockContext>,
         wait: Wait,
-        value: Option<Arc<[u8]>>,
+        purpose: Purpose,
     ) -> Result<(Self, Token), AcquireError> {
-        let driver = Self::start(context, wait, value)?;
+        let driver = Self::start(context, wait, purpose)?;
         let token = driver.granted().await?;
         Ok((driver, token))
     }
@@ -41,7 +52,7 @@ impl Driver {
     pub(crate) fn start(
         context: &Arc<LockContext>,
         wait: Wait,
-        value: Option<Arc<[u8]>>,
+        purpose: Purpose,
     ) -> Result<Self, AcquireError> {
         let entropy = context.entropy().map_err(AcquireError::Entropy)?;
         let scheduler = if context.background {
@@ -49,7 +60,15 @@ impl Driver {
         } else {
             schedulers::of(&Handle::current())
         };
-        let engine = Engine::new(Arc::clone(context), entropy, wait, value);
+        let (mode, value) = match purpose {
+            Purpose::Lock(mode) => (Some(mode), None),
+            Purpose::Part => (None, None),
+            Purpose::Campaign(value) => (None, Some(value)),
+        };
+        let mut engine = Engine::new(Arc::clone(context), entropy, wait, value);
+        if let Some(mode) = mode {
+            engine.queue_locally(mode, wait);
+        }
         let driver =
             Self { view: LeaseView(LeaseTask::new(Arc::clone(context), engine, scheduler)) };
         if context.background {

@@ -19,7 +19,7 @@ mod waker;
 pub(crate) use self::{
     closing::{DelayClose, end_leases_of_closed_stores},
     group::GroupView,
-    handle::Driver,
+    handle::{Driver, Purpose},
     stop_signal::JobPart,
     view::LeaseView,
 };

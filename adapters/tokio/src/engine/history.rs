@@ -3,19 +3,23 @@ use std::time::SystemTime;
 use tenure_core::{DenyReason, Instant, Nonce};
 use tenure_store::StoreError;
 
-use crate::{context::Contended, error::AcquireError, status::TokenWentBack};
+use crate::{context::Contended, error::AcquireError, local_queue::Waiter, status::TokenWentBack};
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
-/// if it has a timeout or needs the `nonce`.
+/// if it has a timeout or a `waiter`, or needs the `nonce`.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
+    /// Whether `contended` has come from the store, or a writer in the local queue must act as if it had.
+    pub(super) was_refused: bool,
     /// Whether the caller has met another holder, and no request has failed by itself since. The
     /// machine knows that only of its own requests, and a composed lock runs one after another.
     pub(super) found_busy: bool,
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
+    /// The place in the local queue, until the wait ends.
+    pub(super) waiter: Option<Waiter>,
     /// The quorum attempt that `contended` was last reported for.
     pub(super) contended_attempt: Option<Nonce>,
     pub(super) denial: Option<DenyReason>,

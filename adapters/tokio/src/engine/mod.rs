@@ -3,11 +3,13 @@
 mod detach;
 mod history;
 mod in_flight;
+mod local_queue;
 mod metrics;
 mod publisher;
 mod telemetry;
 
 use std::{
+    future::ready,
     sync::Arc,
     task::Context,
     time::{Duration, SystemTime},
@@ -22,6 +24,7 @@ use tenure_store::{ErrorKind, Notices, StoreError};
 use self::{
     history::History,
     in_flight::{Entry, InFlight},
+    local_queue::Announced,
     publisher::StatusPublisher,
 };
 use crate::{
@@ -57,6 +60,7 @@ pub(crate) struct Engine {
     /// Whether the lease is held for a job with a period, and so cannot be detached.
     pub(crate) has_period: bool,
     usage: Usage,
+    announced: Announced,
 }
 
 /// What closing the store does to an active lease.
@@ -153,6 +157,7 @@ impl Engine {
             detaching: false,
             has_period: false,
             usage: Usage::Acquiring,
+            announced: Announced::Never,
         }
     }
 
@@ -168,6 +173,9 @@ impl Engine {
         let mut step = Step::default();
         if self.context.store.is_closed() {
             self.close();
+        }
+        if let Some(waiting) = self.wait_for_turn(cx) {
+            return waiting;
         }
         self.receive(cx, inbox);
         for round in 1..=MAX_ROUNDS {
@@ -197,6 +205,7 @@ impl Engine {
             }
         }
         self.wake_detach();
+        self.announce_end();
         step
     }
 
@@ -268,6 +277,9 @@ impl Engine {
         let mut received = false;
         for notice in inbox.take_notices() {
             self.machine.handle(self.context.now(), notice);
+            if let Some(waiter) = self.waiter() {
+                waiter.woken();
+            }
             received = true;
         }
         received
@@ -328,8 +340,8 @@ impl Engine {
         let released = self.released.is_some() || self.phase == Phase::Closed;
         match milestone {
             Milestone::Answered => {
-                let contended = self.history.as_ref().is_some_and(|it| it.contended.is_some());
-                contended || self.has_reached(Milestone::Decided)
+                let refused = self.history.as_ref().is_some_and(|it| it.was_refused);
+                refused || self.has_reached(Milestone::Decided)
             }
             Milestone::Decided => {
                 self.token.is_some() || self.denial().is_some() || self.usage == Usage::Cancelled
@@ -414,6 +426,10 @@ impl Engine {
         inbox: &impl Inbox,
         batch: Option<&mut Option<DueRenewal>>,
     ) -> bool {
+        if let Some(answer) = self.waiter().and_then(|it| it.answer(&entry.request)) {
+            self.in_flight.add(Entry { future: Some(Box::pin(ready(answer))), ..entry });
+            return true;
+        }
         let Entry { op, respond_by, .. } = entry;
         telemetry::request_sent(&self.context.name, entry.request.name());
         let time_left = (respond_by != Instant::NEVER).then(|| respond_by.saturating_since(now));
@@ -425,7 +441,11 @@ impl Engine {
         {
             *batch = Some(DueRenewal { op, nonce: *nonce, term: *term, time_left });
         } else {
-            entry.future = Some(entry.request.send(&self.context, inbox.notices(), time_left));
+            let send = entry.request.send(&self.context, inbox.notices(), time_left);
+            entry.future = Some(match self.waiter() {
+                Some(waiter) => waiter.pace(&entry.request, send),
+                None => send,
+            });
         }
         let has_future = entry.future.is_some();
         self.in_flight.add(entry);
@@ -446,6 +466,9 @@ impl Engine {
                 }
                 if let Some(held) = self.machine.held(now) {
                     self.publisher.publish_basis(held.basis);
+                }
+                if let Some(waiter) = self.waiter().filter(|_| entry.request.acquires_or_renews()) {
+                    waiter.replied(&entry.request, &response, now.saturating_since(entry.sent));
                 }
                 self.note_contention(&entry.request, contended);
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
@@ -493,10 +516,16 @@ impl Engine {
 
     fn note_failure(&mut self, now: Instant, entry: &Entry, error: StoreError) {
         let (active, request) = (self.phase == Phase::Active, &entry.request);
+        let (times, until) =
+            ((entry.sent, entry.respond_by), self.until().unwrap_or(Instant::NEVER));
+        let is_cut_short = self.context.config.is_cut_short(error.failure(), times, until, now);
+        if request.acquires_or_renews()
+            && let Some(waiter) = self.waiter()
+        {
+            waiter.failed(request, &error, is_cut_short);
+        }
         if let Some(history) = self.history.as_mut().filter(|it| active && it.found_busy) {
-            let until = history.until.unwrap_or(Instant::NEVER);
-            let times = (entry.sent, entry.respond_by);
-            if self.context.config.is_cut_short(error.failure(), times, until, now) {
+            if is_cut_short {
                 return telemetry::request_failed(
                     &self.context.name,
                     request.name(),
@@ -539,6 +568,8 @@ impl Engine {
         let waiting = self.token.is_none() && self.phase == Phase::Active;
         let Some(contended) = contended.filter(|_| waiting) else { return };
         let history = self.history.get_or_insert_default();
+        history.was_refused |=
+            history.waiter.as_ref().is_none_or(|it| it.is_active() || it.needs_turnstile());
         // One node's answer says nothing about a majority.
         history.found_busy |= self.context.store.nodes().is_none();
         if history.contended.replace(contended).is_none() {
@@ -562,8 +593,9 @@ impl Engine {
             Event::Acquired { token, basis } => {
                 self.context.remember(token);
                 self.token = Some(token);
-                self.forget_failures();
                 self.publisher.publish(Status::Held { basis });
+                self.announce_grant(token);
+                self.forget_failures();
             }
             Event::AtRisk => self.publisher.publish(Status::AtRisk),
             Event::Recovered { basis } => {

@@ -1,4 +1,4 @@
-//! Which of a process's admitted callers may ask the store for a permit.
+//! Which of a process's callers may ask the store.
 
 use std::{
     collections::VecDeque,
@@ -16,11 +16,25 @@ pub(crate) struct Window {
     /// The slots that were freed here since the last refusal, and have not been taken again.
     freed: usize,
     extra: usize,
+    /// How many callers may always ask.
+    least: usize,
+    /// The value of `extra` until the store has answered.
+    first_extra: usize,
 }
 
 impl Window {
+    /// Creates a window in which all callers ask until one is refused.
     pub(crate) const fn new() -> Self {
-        Self { callers: VecDeque::new(), next_id: 0, freed: 0, extra: usize::MAX }
+        Self::with(1, usize::MAX)
+    }
+
+    /// Creates a window that starts with `least` callers, and never has fewer.
+    pub(super) const fn of(least: usize) -> Self {
+        Self::with(least, 0)
+    }
+
+    const fn with(least: usize, extra: usize) -> Self {
+        Self { callers: VecDeque::new(), next_id: 0, freed: 0, extra, least, first_extra: extra }
     }
 
     /// Adds a caller, and returns its ID.
@@ -32,14 +46,26 @@ impl Window {
 
     /// Is ready while the caller may ask.
     pub(crate) fn poll_turn(&mut self, id: u64, cx: &Context<'_>) -> Poll<()> {
-        let size = self.size();
-        match self.callers.iter_mut().skip(size).find(|(other, _)| *other == id) {
-            Some((_, waker)) => {
-                *waker = Some(cx.waker().clone());
+        match self.position(id).filter(|position| *position >= self.size()) {
+            Some(position) => {
+                self.callers[position].1 = Some(cx.waker().clone());
                 Poll::Pending
             }
             None => Poll::Ready(()),
         }
+    }
+
+    pub(super) fn admits(&self, id: u64) -> bool {
+        self.position(id).is_some_and(|position| position < self.size())
+    }
+
+    pub(super) fn has_others(&self) -> bool {
+        self.callers.len() > 1
+    }
+
+    /// Returns the wakers of all who wait for their turn.
+    pub(super) fn waiting(&mut self) -> Vec<Waker> {
+        self.callers.iter_mut().filter_map(|(_, waker)| waker.take()).collect()
     }
 
     /// Records that the caller got no slot, and returns whether it is the first.
@@ -62,9 +88,11 @@ impl Window {
 
     /// Removes a caller, and returns the wakers of those who may ask now.
     pub(crate) fn leave(&mut self, id: u64) -> Vec<Waker> {
-        self.callers.retain(|(other, _)| *other != id);
+        if let Some(position) = self.position(id) {
+            self.callers.remove(position);
+        }
         if self.callers.is_empty() {
-            self.extra = usize::MAX;
+            self.extra = self.first_extra;
         }
         self.admitted()
     }
@@ -74,7 +102,11 @@ impl Window {
         self.callers.iter_mut().take(size).filter_map(|(_, waker)| waker.take()).collect()
     }
 
+    fn position(&self, id: u64) -> Option<usize> {
+        self.callers.binary_search_by_key(&id, |(id, _)| *id).ok()
+    }
+
     fn size(&self) -> usize {
-        self.freed.max(1).saturating_add(self.extra)
+        self.freed.max(self.least).saturating_add(self.extra)
     }
 }

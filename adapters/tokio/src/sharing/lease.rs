@@ -8,14 +8,25 @@ use tracing::Instrument as _;
 
 use crate::{
     context::{Contended, LockContext, Options},
-    driver::Driver,
+    driver::{Driver, Purpose},
     error::{AcquireError, LockError},
     guard::Guard,
+    local_queue::Mode,
 };
 
 /// Acquires one lease. Its holder is not recorded yet.
 pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
-    let (driver, token) = grant(lock, wait).await?;
+    let (driver, token) = grant(lock, wait, Purpose::Part).await?;
+    Ok(Guard::new(driver, token))
+}
+
+/// Like [`acquire`], for a caller that must first wait for its turn in the process.
+pub(super) async fn acquire_in_turn(
+    lock: &Arc<LockContext>,
+    mode: Mode,
+    wait: Wait,
+) -> Result<Guard, AcquireError> {
+    let (driver, token) = grant(lock, wait, Purpose::Lock(mode)).await?;
     Ok(Guard::new(driver, token))
 }
 
@@ -23,9 +34,10 @@ pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard
 pub(super) async fn grant(
     lock: &Arc<LockContext>,
     wait: Wait,
+    purpose: Purpose,
 ) -> Result<(Driver, Token), AcquireError> {
     let span = tracing::debug_span!("acquire", lock = %lock.name);
-    Driver::acquire(lock, wait, None).instrument(span).await
+    Driver::acquire(lock, wait, purpose).instrument(span).await
 }
 
 /// Returns how long a caller waits at the slots before it joins their queue: five shortest polls.

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     context::{LockContext, Options},
     error::{AcquireError, LockError},
+    local_queue::Mode,
     lock::Lock,
 };
 
@@ -135,12 +136,14 @@ impl Member {
 impl Step {
     pub(super) async fn acquire(&self, wait: Wait) -> Result<Part, AcquireError> {
         match self {
-            Self::Exclusive(lock) => lease::acquire(lock, wait).await.map(Part::Exclusive),
+            Self::Exclusive(lock) => {
+                lease::acquire_in_turn(lock, Mode::Plain, wait).await.map(Part::Exclusive)
+            }
             Self::Writer { lock, turnstile, when } => {
                 writer::acquire(lock, turnstile, *when, wait).await.map(Part::Exclusive)
             }
             Self::Shared { shared, queue: None, .. } => {
-                lease::acquire(shared, wait).await.map(Part::Shared)
+                lease::acquire_in_turn(shared, Mode::Reader, wait).await.map(Part::Shared)
             }
             Self::Shared { lock, shared, queue: Some(queue) } => {
                 readers::acquire(lock, shared, queue, wait).await.map(Part::Shared)

@@ -113,6 +113,10 @@ impl Store for Readers {
         self.store.admin()
     }
 
+    fn instance(&self) -> usize {
+        self.store.instance()
+    }
+
     fn is_closed(&self) -> bool {
         self.store.is_closed()
     }

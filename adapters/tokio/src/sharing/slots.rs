@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     context::{Contended, LockContext, Options},
-    driver::Driver,
+    driver::{Driver, Purpose},
     error::AcquireError,
     guard::Guard,
     identify::identify,
@@ -126,7 +126,7 @@ impl Slots {
         for (number, slot) in starting_at(&self.slots, first) {
             waits.push(Box::pin(async move {
                 let refused = answered.load(Ordering::Relaxed) > 0;
-                let driver = Driver::start(slot, wait, None)?.after_busy(refused);
+                let driver = Driver::start(slot, wait, Purpose::Part)?.after_busy(refused);
                 driver.answered().await;
                 if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.plan.limit {
                     full.notify_one();
@@ -230,7 +230,8 @@ impl Slots {
 
     /// Acquires `lock` for a caller that got no slot on arrival.
     async fn wait_for(&self, lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
-        let driver = Driver::start(lock, wait, None)?.after_busy(self.local.was_answered());
+        let driver =
+            Driver::start(lock, wait, Purpose::Part)?.after_busy(self.local.was_answered());
         let token = driver.granted().await?;
         Ok(Guard::new(driver, token))
     }

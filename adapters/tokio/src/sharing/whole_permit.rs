@@ -17,6 +17,7 @@ use tokio::{
 use super::{holding::Part, lease, local_queue::LocalQueue};
 use crate::{
     context::{LockContext, Options},
+    driver::Purpose,
     error::AcquireError,
     guard::Guard,
     process::{fork::Generation, thread},
@@ -124,7 +125,7 @@ impl WholePermits {
         let lock = Arc::new(self.shared.derive(store.clone(), self.lock.name.clone(), options));
         self.shared.highest_token().into_iter().for_each(|token| lock.remember(token));
 
-        let (driver, token) = lease::grant(&lock, wait).await?;
+        let (driver, token) = lease::grant(&lock, wait, Purpose::Part).await?;
         self.shared.remember(token);
         let slot = locked(&store.permit).slot().unwrap_or_else(|| unreachable!("it was granted"));
         lock.set_slot(lease::derived_name(&lock.name, Role::Slot(slot.number)), slot.token);

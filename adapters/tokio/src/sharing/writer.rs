@@ -6,7 +6,12 @@ use tokio::time::{sleep, timeout};
 
 use super::lease;
 use crate::{
-    context::LockContext, driver::Driver, error::AcquireError, guard::Guard, identify::identify,
+    context::LockContext,
+    driver::{Driver, Purpose},
+    error::AcquireError,
+    guard::Guard,
+    identify::identify,
+    local_queue::Mode,
     request,
 };
 
@@ -36,8 +41,8 @@ pub(super) async fn acquire(
             Err(error) => busy = error.kind() == ErrorKind::Busy,
         }
     }
-    let driver = Driver::start(lock, if time_left.is_zero() { Wait::Once } else { wait }, None)?;
-    let driver = driver.after_busy(busy);
+    let wait = if time_left.is_zero() { Wait::Once } else { wait };
+    let driver = Driver::start(lock, wait, Purpose::Lock(Mode::Writer(when)))?.after_busy(busy);
     if !blocks {
         driver.answered().await;
     }
@@ -62,8 +67,11 @@ pub(super) async fn acquire(
 
 async fn until_readers_hold(lock: &LockContext) {
     let in_queue = lock.store.guarantees().sharing == Sharing::Queued;
-    let longest = if in_queue { LONGEST_PAUSE_IN_QUEUE } else { LONGEST_PAUSE };
-    let mut pause = FIRST_PAUSE;
+    let (mut pause, longest) = if in_queue {
+        (LONGEST_PAUSE, LONGEST_PAUSE_IN_QUEUE)
+    } else {
+        (FIRST_PAUSE, LONGEST_PAUSE)
+    };
     let inspect = || timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name));
     while !matches!(inspect().await, Ok(Ok(Inspection::Shared { .. }))) {
         sleep(pause).await;

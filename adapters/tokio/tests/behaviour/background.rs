@@ -96,7 +96,7 @@ fn a_callback_that_panics_does_not_hide_the_error() {
     assert!(error.to_string().contains("no permission"), "{error}");
 }
 
-fn client(store: &(impl Store + Clone)) -> Client {
+pub(crate) fn client(store: &(impl Store + Clone)) -> Client {
     let store = store.clone();
     block_on(tenure::connect_with(move || std::future::ready(Ok(store.clone())))).unwrap()
 }

@@ -10,6 +10,7 @@ mod acquire;
 mod background;
 mod blocking;
 mod closing;
+mod crowd;
 mod election;
 mod errors;
 mod holding;
@@ -19,6 +20,7 @@ mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod periods;
+mod plain_queue;
 mod queue;
 mod release;
 mod release_finds_gone;

@@ -1,0 +1,83 @@
+//! Which of a process's entries in a store's queue need to watch and poll.
+
+use std::{collections::BTreeMap, mem, task::Waker};
+
+/// How many entries are active. With several, the next ones set up their watches during a hand-off.
+const ACTIVE: usize = 4;
+
+/// The entries of one lock and mode. One that is behind several others cannot be granted next, and is
+/// dormant until they leave.
+///
+/// Only the store knows the order. But an entry is certainly behind those that were confirmed before it
+/// was requested, so both events are numbered.
+#[derive(Default)]
+pub(super) struct Entries {
+    events: u64,
+    /// When each entry was requested, by when it was confirmed.
+    confirmed: BTreeMap<u64, u64>,
+    /// By when they were requested.
+    dormant: BTreeMap<u64, Waker>,
+    /// Readers are granted together, so each grant activates one more.
+    pub(super) granted_readers: usize,
+}
+
+impl Entries {
+    pub(super) const fn next_event(&mut self) -> u64 {
+        self.events += 1;
+        self.events
+    }
+
+    /// Adds an entry that the store has confirmed, and returns its ID.
+    pub(super) fn add(&mut self, requested: u64, waker: &Waker) -> u64 {
+        if requested > self.last_active() {
+            self.dormant.insert(requested, waker.clone());
+        }
+        let id = self.next_event();
+        self.confirmed.insert(id, requested);
+        id
+    }
+
+    pub(super) fn is_dormant(&self, id: u64) -> bool {
+        self.confirmed.get(&id).is_some_and(|requested| self.dormant.contains_key(requested))
+    }
+
+    pub(super) fn activate(&mut self, id: u64) {
+        if let Some(requested) = self.confirmed.get(&id) {
+            self.dormant.remove(requested);
+        }
+    }
+
+    /// Removes an entry, and returns the wakers of those that become active.
+    pub(super) fn remove(&mut self, id: u64) -> Vec<Waker> {
+        self.activate(id);
+        self.confirmed.remove(&id);
+        let dormant = self.dormant.split_off(&self.last_active());
+        mem::replace(&mut self.dormant, dormant).into_values().collect()
+    }
+
+    /// Returns the event after which a requested entry is dormant.
+    fn last_active(&self) -> u64 {
+        self.confirmed.keys().nth(ACTIVE + self.granted_readers - 1).copied().unwrap_or(u64::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_is_dormant_only_while_enough_others_are_certainly_ahead() {
+        let mut entries = Entries::default();
+        let slow = entries.next_event();
+        let ids = [(); ACTIVE + 2].map(|()| {
+            let requested = entries.next_event();
+            entries.add(requested, Waker::noop())
+        });
+        let slow = entries.add(slow, Waker::noop());
+        assert!(!entries.is_dormant(slow), "the store may have it first");
+        assert_eq!(ids.map(|id| entries.is_dormant(id)), [false, false, false, false, true, true]);
+        assert!(entries.remove(slow).is_empty());
+        assert_eq!(entries.remove(ids[1]).len(), 1);
+        assert!(!entries.is_dormant(ids[4]) && entries.is_dormant(ids[5]));
+    }
+}

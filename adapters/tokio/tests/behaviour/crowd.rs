@@ -1,0 +1,110 @@
+//! Many waiters of one process in a store's own queue.
+
+use std::cell::RefCell;
+
+use futures_lite::future::poll_once;
+use futures_util::future::join_all;
+use tenure::{AcquireError, Lock, RwLock};
+use tenure_core::Waiting;
+use tenure_memory::{Fault, Gate, Kind};
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    time::soon,
+    world::{MS, SECOND, TERM, World, is_busy},
+    wrapped::Wrapped,
+};
+
+async fn visit(lock: Lock) {
+    lock.acquire().await.unwrap().release().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_first_few_watch_and_poll_and_the_order_among_processes_is_kept() {
+    let (world, order) = (World::new(Waiting::Queue), RefCell::new(Vec::new()));
+    let (here, other) =
+        (world.lock("a"), Wrapped::new(&world).builder(&world, "a").build().unwrap());
+    let holder = here.acquire().await.unwrap();
+    let task = async |number: u32| {
+        sleep(MS * number).await;
+        let lock = if number % 50 == 49 { &other } else { &here };
+        lock.with(async |_| order.borrow_mut().push(number)).await.unwrap();
+    };
+    let release = async {
+        sleep(2 * TERM).await;
+        assert_eq!(world.store.requests(Kind::Watch), 2 * 4);
+        assert!(world.store.requests(Kind::Claim) < 2_000);
+        holder.release().await;
+    };
+    tokio::join!(join_all((0..300).map(task)), release);
+    assert!(world.clock.elapsed() < 2 * TERM + SECOND, "a hand-off waited for a poll");
+    assert!(order.take().into_iter().eq(0..300));
+    assert_eq!(world.store.requests(Kind::Enqueue), 301);
+    world.is_left_empty().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_store_gets_few_enqueues_at_first_and_after_the_entries_have_expired() {
+    for silent_from in [0, 1] {
+        let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+        let _holder = world.lock("a").acquire().await.unwrap();
+        let crowd = async {
+            sleep(MS).await;
+            soon(join_all((0..300).map(|_| visit(world.lock("a"))))).await;
+        };
+        let outage = async {
+            sleep(silent_from * SECOND).await;
+            world.store.fail_all(Some(Fault::HoldRequest(gate.clone())));
+            let before = world.store.requests(Kind::Enqueue);
+            sleep(2 * TERM).await;
+            let enqueues = world.store.requests(Kind::Enqueue) - before;
+            assert!((8..=8 * 12).contains(&enqueues), "{enqueues}");
+            let behind = world.lock("a").acquire_timeout(SECOND).await;
+            assert!(matches!(behind, Err(AcquireError::Failed(_))), "{behind:?}");
+            world.store.fail_all(None);
+        };
+        tokio::join!(crowd, outage);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiters_that_time_out_are_busy_and_activate_those_behind() {
+    let world = World::new(Waiting::Queue);
+    let lock = Wrapped::new(&world).with_delay(100 * MS).builder(&world, "a").build().unwrap();
+    let holder = lock.acquire().await.unwrap();
+    let impatient = async {
+        let results = join_all((0..200).map(|_| lock.acquire_timeout(SECOND))).await;
+        assert!(results.into_iter().all(is_busy));
+        holder.release().await;
+    };
+    let last = async {
+        sleep(MS).await;
+        lock.acquire_timeout(3 * SECOND).await
+    };
+    assert!(tokio::join!(impatient, last).1.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiters_that_are_no_longer_polled_do_not_block_the_others() {
+    for delay in [0, 10] {
+        let world = World::new(Waiting::Queue);
+        let lock =
+            Wrapped::new(&world).with_delay(delay * MS).builder(&world, "a").build().unwrap();
+        let holder = lock.acquire().await.unwrap();
+        let mut forgotten: Vec<_> = (0..20).map(|_| Box::pin(lock.acquire())).collect();
+        for waiter in &mut forgotten {
+            assert!(poll_once(waiter).await.is_none());
+        }
+        holder.release().await;
+        assert!(lock.acquire_timeout(2 * TERM).await.is_ok(), "{delay}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_readers_are_granted_in_few_round_trips() {
+    let world = World::new(Waiting::Queue);
+    let lock = Wrapped::new(&world).with_delay(10 * MS).builder(&world, "a").build().unwrap();
+    let lock = RwLock::from_lock(lock).unwrap();
+    let readers = timeout(15 * 10 * MS, join_all((0..300).map(|_| lock.read()))).await.unwrap();
+    assert!(readers.iter().all(Result::is_ok));
+}

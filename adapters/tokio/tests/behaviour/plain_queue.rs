@@ -1,0 +1,230 @@
+//! The waiters of one process for a plain lock, on Tenure's thread and so in real time.
+
+use std::{
+    cell::{Cell, RefCell},
+    iter,
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_lite::future::poll_once;
+use futures_util::future::join_all;
+use tenure::{AcquireError, Client, ErrorKind, Guard, Lock, LockBuilder, Member, MultiLock};
+use tenure_core::{Role, Waiting};
+use tenure_memory::{Fault, Gate, Kind, MemoryStore};
+use tokio::{
+    sync::Notify,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    background::client,
+    world::{MS, SECOND, World, is_busy, name},
+    wrapped::Wrapped,
+};
+
+const RACING: [Waiting; 2] = [Waiting::Poll, Waiting::PollAndWatch];
+const HOUR: Duration = Duration::from_secs(3_600);
+
+fn store(waiting: Waiting) -> (MemoryStore, Client) {
+    let store = MemoryStore::builder().waiting(waiting).build();
+    (store.clone(), client(&store))
+}
+
+/// No poll and no renewal falls into a test.
+fn builder(client: &Client) -> LockBuilder {
+    Lock::builder(client.clone(), "a").ttl(HOUR).attempt_timeout(60 * SECOND).poll_pause(HOUR, HOUR)
+}
+
+fn lock(client: &Client) -> Lock {
+    builder(client).build().unwrap()
+}
+
+async fn soon<F: Future>(future: F) -> F::Output {
+    timeout(60 * SECOND, future).await.unwrap()
+}
+
+/// Returns an acquire that has reported that it waits.
+async fn waiting(
+    builder: LockBuilder,
+) -> Pin<Box<impl Future<Output = Result<Guard, AcquireError>>>> {
+    let waits = Arc::new(Notify::new());
+    let report = Arc::clone(&waits);
+    let lock = builder.on_contended(move |_| report.notify_one()).build().unwrap();
+    let mut acquire = Box::pin(async move { lock.acquire().await });
+    assert!(poll_once(&mut acquire).await.is_none());
+    soon(waits.notified()).await;
+    acquire
+}
+
+#[tokio::test]
+async fn a_crowd_is_granted_in_order_with_two_requests_each() {
+    let members: [fn(Lock) -> Member; 2] = [Member::from, Member::lazy_writer];
+    for (kind, member) in RACING.into_iter().flat_map(|kind| members.map(|it| (kind, it))) {
+        let ((store, client), grants) = (store(kind), RefCell::new(Vec::new()));
+        let task = async |number: u32| {
+            let guard = MultiLock::from(member(lock(&client))).acquire().await.unwrap();
+            grants.borrow_mut().push((number, guard.token("a")));
+            sleep(MS).await;
+            assert!(guard.release().await.confirmed);
+        };
+        soon(join_all((0..100).map(task))).await;
+        assert!(grants.take().is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1), "{kind:?}");
+        let requests = [Kind::Acquire, Kind::Release, Kind::Watch].map(|it| store.requests(it));
+        assert_eq!(requests, [100, 100, 0], "{kind:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_broken_lease_is_noticed_by_a_try_after_a_poll_pause_and_within_a_timeout() {
+    let (store, client) = store(Waiting::Poll);
+    let _first = lock(&client).acquire().await.unwrap();
+    let behind = waiting(builder(&client)).await;
+    assert!(is_busy(lock(&client).try_acquire().await));
+    store.break_lease(&name("a"));
+    let _second = lock(&client).try_acquire().await.unwrap();
+    drop(behind);
+    store.break_lease(&name("a"));
+    let polling = builder(&client).poll_pause(MS, 50 * MS).build().unwrap();
+    let _third = soon(polling.acquire()).await.unwrap();
+    store.break_lease(&name("a"));
+    assert!(lock(&client).acquire_timeout(6 * SECOND).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_cancellation_a_timeout_and_a_detach_each_admit_the_next() {
+    let (store, client) = store(Waiting::Poll);
+    let (lock, holder) = (lock(&client), lock(&client).acquire().await.unwrap());
+    let cancelled = waiting(builder(&client)).await;
+    let mut unpolled = Box::pin(lock.acquire_timeout(100 * MS));
+    drop(poll_once(&mut unpolled).await);
+    let Err(AcquireError::Busy(busy)) = lock.acquire_timeout(200 * MS).await else { panic!() };
+    assert_eq!(busy.holder, Some(holder.token()));
+    let next = waiting(builder(&client)).await;
+    drop(cancelled);
+    assert_eq!(store.requests(Kind::Acquire), 1);
+    store.break_lease(&name("a"));
+    holder.detach().await.unwrap();
+    assert!(soon(next).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_waiter_that_already_polls_asks_at_a_local_release() {
+    let (store, client) = store(Waiting::Poll);
+    let elsewhere = Lock::builder(store, "a").ttl(HOUR).build().unwrap().acquire().await.unwrap();
+    let polling = waiting(builder(&client)).await;
+    elsewhere.release().await;
+    drop(lock(&client).try_acquire().await.unwrap());
+    assert!(soon(polling).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_failing_store_is_reported_to_those_who_do_not_ask() {
+    let ((store, client), failed) = (store(Waiting::Poll), Arc::new(Notify::new()));
+    store.fail_all(Some(Fault::NotSent));
+    let (first, report) = (lock(&client), Arc::clone(&failed));
+    let second = builder(&client).on_failure(move |_| report.notify_one());
+    let second = second.on_contended(|_| panic!("nobody holds it")).build().unwrap();
+    let behind = tokio::select! {
+        biased;
+        first = first.acquire() => panic!("{first:?}"),
+        behind = second.acquire_timeout(200 * MS) => behind,
+    };
+    assert_eq!(behind.unwrap_err().kind(), ErrorKind::Unreachable);
+    soon(failed.notified()).await;
+}
+
+#[tokio::test]
+async fn closing_the_store_ends_every_local_wait() {
+    let (_, client) = store(Waiting::Poll);
+    let _holder = lock(&client).acquire().await.unwrap();
+    let waiters = [waiting(builder(&client)).await, waiting(builder(&client)).await];
+    client.close().await;
+    for waiter in waiters {
+        assert_eq!(soon(waiter).await.unwrap_err().kind(), ErrorKind::Closed);
+    }
+}
+
+/// The other process is so distant that it loses every race for a release.
+#[tokio::test]
+async fn another_process_gets_its_turn_beside_a_crowd() {
+    for (kind, hold) in RACING.into_iter().flat_map(|it| [(it, 50 * MS), (it, 600 * MS)]) {
+        let (world, done) = (World::new(kind), Cell::new(false));
+        let lock = builder(&client(&world.store)).poll_pause(20 * MS, 500 * MS).build().unwrap();
+        let distant = Wrapped::new(&world).with_delay(20 * MS).builder(&world, "a");
+        let distant = distant.poll_pause(80 * MS, 80 * MS).build().unwrap();
+        let task = async |_| {
+            while !done.get() {
+                lock.with(async |_| sleep(hold).await).await.unwrap();
+            }
+        };
+        let other = async {
+            for _ in 0..3 {
+                distant.acquire().await.unwrap().release().await;
+            }
+            done.set(true);
+        };
+        soon(async { tokio::join!(join_all((0..2).map(task)), other) }).await;
+    }
+}
+
+#[tokio::test]
+async fn a_writer_behind_a_plain_waiter_holds_off_readers() {
+    for writer in [Member::lazy_writer, Member::writer] {
+        let (store, client) = store(Waiting::Poll);
+        let reader = MultiLock::from(Member::reader(lock(&client)).unwrap());
+        let _reader = reader.acquire().await.unwrap();
+        let _plain = waiting(builder(&client)).await;
+        let writer = MultiLock::from(writer(lock(&client)));
+        let mut writer = Box::pin(writer.acquire());
+        let turnstile = name(&format!("a{}", Role::Turnstile));
+        soon(async {
+            while store.holder(&turnstile).is_none() {
+                assert!(timeout(MS, &mut writer).await.is_err());
+            }
+        })
+        .await;
+        assert!(is_busy(reader.try_acquire().await));
+    }
+}
+
+/// Calls `acquire_timeout` every 5 ms, until `is_done` accepts a result.
+async fn flood(
+    lock: &Lock,
+    limit: Duration,
+    mut is_done: impl FnMut(Result<(), AcquireError>) -> bool,
+) {
+    let mut callers = JoinSet::new();
+    while !iter::from_fn(|| callers.try_join_next()).any(|result| is_done(result.unwrap())) {
+        let lock = lock.clone();
+        callers.spawn(async move { lock.acquire_timeout(limit).await.map(drop) });
+        sleep(5 * MS).await;
+    }
+}
+
+#[tokio::test]
+async fn grants_go_on_while_more_callers_come_than_can_be_served() {
+    let store = Wrapped::new(&World::new(Waiting::Poll)).with_delay(50 * MS);
+    let mut grants = 0;
+    let count = |result: Result<(), _>| {
+        grants += u32::from(result.is_ok());
+        grants == 30
+    };
+    soon(flood(&lock(&client(&store)), SECOND, count)).await;
+}
+
+#[tokio::test]
+async fn a_store_that_goes_silent_does_not_stay_busy_for_callers_with_short_timeouts() {
+    let (store, client) = store(Waiting::Poll);
+    let _elsewhere = Lock::new(store.clone(), "a").unwrap().acquire().await.unwrap();
+    let (lock, mut is_silent) = (builder(&client).attempt_timeout(SECOND).build().unwrap(), false);
+    let is_failure = |result| {
+        let is_busy = is_busy(result);
+        is_silent |= is_busy;
+        store.fail_all(is_silent.then(|| Fault::HoldRequest(Gate::new())));
+        is_silent && !is_busy
+    };
+    soon(flood(&lock, 500 * MS, is_failure)).await;
+}
