@@ -54,13 +54,15 @@ impl Client {
         connection.send(operation, deadline).await
     }
 
-    /// Watches a key, and returns the events that follow etcd's confirmation.
+    /// Watches a key, and returns the connection and the events that follow etcd's confirmation.
     pub(crate) async fn watch(
         &self,
         key: &Bytes<'_>,
         deadline: Instant,
-    ) -> Result<Streaming<proto::WatchResponse>, StoreError> {
-        self.connection(deadline).await?.watch(key, deadline).await
+    ) -> Result<(Arc<Connection>, Streaming<proto::WatchResponse>), StoreError> {
+        let connection = self.connection(deadline).await?;
+        let events = connection.watch(key, deadline).await?;
+        Ok((connection, events))
     }
 
     /// Returns a healthy connection. After an error, the caller's request has not been sent.

@@ -18,7 +18,7 @@ use crate::{
     wire::Received,
 };
 
-/// How often a waiter checks whether its watch has missed an event.
+/// How often a waiter checks that it can still rely on its watch, and polls if it cannot.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Locks in an etcd cluster. Cheap to clone; all clones share one connection.
@@ -92,10 +92,10 @@ impl Shared {
         if let RequestKind::Unwatch { nonce } = call.request {
             self.watches.stop(nonce);
         }
-        // The previous response has already shown that others come first.
-        if let RequestKind::Claim { nonce, .. } = call.request
-            && self.seats.take_waits(nonce)
-            && self.watches.heard(nonce) != Some(true)
+        // The previous response or the watch shows that others come first.
+        if let RequestKind::Claim { nonce, term } = call.request
+            && (self.seats.take_waits(nonce) && self.watches.heard(nonce) != Some(true)
+                || self.watches.replaces_poll(nonce, term))
         {
             return Ok(self.not_yet(nonce).into());
         }
@@ -133,6 +133,7 @@ impl Shared {
             self.seats.waits(nonce);
         }
         if let Reply::NotYet { .. } = reply {
+            self.watches.confirm(nonce);
             reply = self.not_yet(nonce);
         }
         Ok(visit.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
@@ -151,8 +152,8 @@ impl Shared {
         notices: &Notices,
         deadline: Instant,
     ) -> Result<Received, StoreError> {
-        let events = self.client.watch(key, deadline).await?;
-        self.watches.start(nonce, events, notices.clone());
+        let (connection, events) = self.client.watch(key, deadline).await?;
+        self.watches.start(nonce, &connection, events, notices.clone());
         Ok(Received::Watching)
     }
 

@@ -2,18 +2,19 @@ use std::{
     collections::HashMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use tenure_core::Nonce;
 use tenure_store::Notices;
-use tenure_support::locked;
+use tenure_support::{locked, timeouts::WatchCheck};
 use tokio::task::JoinHandle;
 use tonic::Streaming;
 
-use crate::proto::WatchResponse;
+use crate::{connection::Connection, proto::WatchResponse};
 
 /// The watches under way, each by its attempt.
 #[derive(Default)]
@@ -25,11 +26,19 @@ struct Watch {
     task: Task,
     /// Before anybody is hinted at it.
     heard: Arc<AtomicBool>,
+    connection: Weak<Connection>,
+    check: WatchCheck,
 }
 
 impl Watches {
     /// Hints once, when `events` say something or end; whatever it is, it is worth a look.
-    pub(crate) fn start(&self, nonce: Nonce, events: Streaming<WatchResponse>, notices: Notices) {
+    pub(crate) fn start(
+        &self,
+        nonce: Nonce,
+        connection: &Arc<Connection>,
+        events: Streaming<WatchResponse>,
+        notices: Notices,
+    ) {
         let heard = Arc::new(AtomicBool::new(false));
         let hears = Arc::clone(&heard);
         let task = Task(tokio::spawn(async move {
@@ -39,12 +48,30 @@ impl Watches {
         }));
         let mut watches = self.watches();
         watches.retain(|_, watch| !watch.task.0.is_finished());
-        watches.insert(nonce, Watch { task, heard });
+        let (connection, check) = (Arc::downgrade(connection), WatchCheck::default());
+        watches.insert(nonce, Watch { task, heard, connection, check });
     }
 
     /// Whether the attempt's has heard something; `None` if it has none.
     pub(crate) fn heard(&self, nonce: Nonce) -> Option<bool> {
         self.watches().get(&nonce).map(|watch| watch.heard.load(Ordering::Acquire))
+    }
+
+    /// Returns whether the attempt can skip a poll, because its watch would have reported any change.
+    /// Its renewals reveal a connection that has gone silent.
+    pub(crate) fn replaces_poll(&self, nonce: Nonce, ttl: Duration) -> bool {
+        self.watches().get(&nonce).is_some_and(|watch| {
+            !watch.heard.load(Ordering::Acquire)
+                && watch.connection.upgrade().is_some_and(|connection| !connection.is_broken())
+                && !watch.check.is_due(ttl)
+        })
+    }
+
+    /// Records that a poll has found the attempt still waiting.
+    pub(crate) fn confirm(&self, nonce: Nonce) {
+        if let Some(watch) = self.watches().get_mut(&nonce) {
+            watch.check = WatchCheck::default();
+        }
     }
 
     pub(crate) fn stop(&self, nonce: Nonce) {

@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use tenure_store::StoreError;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// The timeout for a request that has none of its own.
 pub const DEFAULT: Duration = Duration::from_secs(5);
@@ -42,4 +42,24 @@ pub async fn reply<T, E: From<StoreError>>(
     timeout(DEFAULT, request).await.unwrap_or_else(|_| {
         Err(StoreError::unknown(format!("{server}: no reply within {DEFAULT:?}")).into())
     })
+}
+
+/// The time since a watch was known to have missed nothing. A poll reads the store's whole queue, so a
+/// waiter with a live watch sends one only once per TTL, and at least every 30 s.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct WatchCheck(Instant);
+
+impl WatchCheck {
+    /// Returns whether it is time for a poll.
+    #[must_use]
+    pub fn is_due(self, ttl: Duration) -> bool {
+        self.0.elapsed() >= ttl.min(Duration::from_secs(30))
+    }
+}
+
+impl Default for WatchCheck {
+    fn default() -> Self {
+        Self(Instant::now())
+    }
 }

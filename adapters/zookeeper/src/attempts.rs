@@ -1,7 +1,11 @@
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
 };
 
 use tenure_core::{Instant, Nonce, Reply, RequestKind, Token};
@@ -10,7 +14,7 @@ use tenure_dialects::zookeeper::{
     start, start_shared,
 };
 use tenure_store::{Notices, StoreError};
-use tenure_support::locked;
+use tenure_support::{locked, timeouts::WatchCheck};
 use tokio::task::AbortHandle;
 use zookeeper_client::OneshotWatcher;
 
@@ -148,11 +152,29 @@ impl Attempts {
     pub(crate) fn watch(&self, nonce: Nonce, watcher: OneshotWatcher) {
         if let Some(record) = self.records().get_mut(&nonce) {
             let notices = record.notices.clone();
+            let fired = Arc::new(AtomicBool::new(false));
+            let fires = Arc::clone(&fired);
             let task = tokio::spawn(async move {
                 watcher.changed().await;
+                fires.store(true, Ordering::Release);
                 notices.hint();
             });
-            record.watch = Some(Watch(task.abort_handle()));
+            record.watch =
+                Some(Watch { task: task.abort_handle(), fired, check: WatchCheck::default() });
+        }
+    }
+
+    /// Returns whether the attempt can skip a poll, because its watch would have reported any change.
+    pub(crate) fn watch_replaces_poll(&self, nonce: Nonce, ttl: Duration) -> bool {
+        let records = self.records();
+        let watch = records.get(&nonce).and_then(|record| record.watch.as_ref());
+        watch.is_some_and(|watch| !watch.fired.load(Ordering::Acquire) && !watch.check.is_due(ttl))
+    }
+
+    /// Records that a poll has found the attempt still waiting.
+    pub(crate) fn confirm_watch(&self, nonce: Nonce) {
+        if let Some(Record { watch: Some(watch), .. }) = self.records().get_mut(&nonce) {
+            watch.check = WatchCheck::default();
         }
     }
 
@@ -275,12 +297,16 @@ fn settle(records: &mut Records, conversation: &Conversation) {
     }
 }
 
-/// A task that ends with it.
-struct Watch(AbortHandle);
+/// A watch on the entry that an attempt waits for.
+struct Watch {
+    task: AbortHandle,
+    fired: Arc<AtomicBool>,
+    check: WatchCheck,
+}
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        self.0.abort();
+        self.task.abort();
     }
 }
 

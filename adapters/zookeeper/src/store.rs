@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Instant, Nonce, RequestKind, Waiting};
+use tenure_core::{Instant, Nonce, Reply, RequestKind, Waiting};
 use tenure_dialects::zookeeper::{Attempt, LockPath, Pulse, Session as SessionId, Step, start};
 use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
@@ -142,6 +142,11 @@ impl Shared {
         };
         let Some((session, attempt)) = known else { return self.unknown(lock, call.request) };
         session.connection().ready(limit).await?;
+        if let RequestKind::Claim { term, .. } = call.request
+            && self.attempts.watch_replaces_poll(nonce, term)
+        {
+            return Ok(Reply::NotYet { retry_after: None }.into());
+        }
         let layout = self.sessions.address().layout;
         let conversation =
             mode.start(layout, &lock, session.connection().session(), attempt, call.request);
@@ -149,7 +154,11 @@ impl Shared {
         if let Some(watcher) = outcome.watcher {
             self.attempts.watch(nonce, watcher);
         }
+        if let Reply::NotYet { .. } = outcome.reply {
+            self.attempts.confirm_watch(nonce);
+        }
         if outcome.woken {
+            self.attempts.unwatch(nonce);
             call.notices.hint();
         }
         Ok(match outcome.as_of {

@@ -3,6 +3,7 @@
 use std::{process::Stdio, time::Duration};
 
 use tenure::{Lock, LossReason};
+use tenure_core::{Reply, RequestKind};
 use tenure_etcd::EtcdStore;
 use tenure_servers::{Server, etcd};
 use tenure_store::{Inspection, Store as _};
@@ -246,4 +247,21 @@ async fn tokens_that_went_back_are_noticed() {
     let guard = again.acquire().await.unwrap();
     let went_back = guard.token_went_back().unwrap();
     assert!(went_back.got < went_back.seen, "{went_back:?}");
+}
+
+#[tokio::test]
+async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
+    let server = server();
+    let tap = Tap::before(server.port()).await;
+    let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
+    for request in [enqueue(1), enqueue(2), watch(2)] {
+        ask(&store, &name("deploy"), request).await.unwrap();
+    }
+    let before = tap.requests();
+    for (term, requests) in [(TERM, 0), (TERM, 0), (Duration::ZERO, 1)] {
+        let reply =
+            ask(&store, &name("deploy"), RequestKind::Claim { nonce: nonce(2), term }).await;
+        assert!(matches!(reply, Ok(Reply::NotYet { .. })), "{reply:?}");
+        assert_eq!(tap.requests() - before, requests);
+    }
 }

@@ -1,5 +1,7 @@
 //! Wake-ups: of who comes next, and of nobody else.
 
+use std::time::Duration;
+
 use tenure_core::{Input, Reply, RequestKind};
 
 use crate::asking::*;
@@ -75,4 +77,21 @@ async fn who_does_not_want_hints_gets_none() {
     ask(&store, &lock, release(1)).await.unwrap();
     token(ask(&store, &lock, claim(2)).await.unwrap());
     assert!(heard.try_recv().is_err());
+}
+
+#[tokio::test]
+async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
+    let server = server(&[]);
+    let (store, lock) = (store(server.port()).await, name("nightly"));
+    for request in [enqueue(1), enqueue(2), watch(2)] {
+        ask(&store, &lock, request).await.unwrap();
+    }
+    // Only a poll or a renewal shows that its own node is gone.
+    let client = client(server.port()).await;
+    let nodes = client.list_children("/nightly").await.unwrap();
+    let own = nodes.iter().find(|node| node.ends_with('1')).unwrap();
+    client.delete(&format!("/nightly/{own}"), None).await.unwrap();
+    assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
+    let overdue = RequestKind::Claim { nonce: nonce(2), term: Duration::ZERO };
+    assert_eq!(ask(&store, &lock, overdue).await.unwrap(), Reply::Gone);
 }
