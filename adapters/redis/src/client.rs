@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::redis::{self as dialect, Ask, Layout};
+use tenure_dialects::redis::{self as dialect, Ask, Layout, batch};
 use tenure_store::{Answer, Call, Executing, StoreError, TicketScope};
 use tenure_support::timeouts;
 use tokio::{spawn, time::timeout};
@@ -41,7 +41,14 @@ impl Client {
         }
         self.resubscribe();
         let start = || dialect::start(self.layout, lock, call.request);
-        Ok(self.run(start, call.time_left).await?.into())
+        let alone = || self.run(start, call.time_left);
+        if batch::accepts(lock, call.request)
+            && let Some(connection) = self.nodes.only_connection()
+            && let Some(batches) = connection.batches()
+        {
+            return Ok(batches.execute(&self.keys, call, alone).await?.into());
+        }
+        Ok(alone().await?.into())
     }
 
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.

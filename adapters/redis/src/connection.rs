@@ -15,6 +15,7 @@ use tokio::{sync::OnceCell, task::JoinSet, time::Instant};
 
 use crate::{
     address::Address,
+    batches::Batches,
     failure::{before_request, copy, error_in, is_permanent, server_error},
     fallback::{Fallbacks, Request},
     session::Session,
@@ -31,6 +32,7 @@ pub(crate) struct Connection {
     /// Tasks that end with the connection.
     pub(crate) tasks: JoinSet<()>,
     fallbacks: Fallbacks,
+    batches: Batches,
     opened: Instant,
     new: AtomicBool,
     /// The error is a permanent refusal, which is not asked for again.
@@ -71,8 +73,10 @@ impl Connection {
             let text = format!("{address}: {}", report.describe(concern));
             return Err(StoreError::not_sent(text).with_kind(ErrorKind::UnsafeSettings));
         }
+        let session = Arc::new(session);
         Ok(Self {
-            session: Arc::new(session),
+            batches: Batches::new(Arc::clone(&session)),
+            session,
             report,
             tasks: JoinSet::new(),
             fallbacks: Fallbacks::default(),
@@ -108,6 +112,11 @@ impl Connection {
             self.session.retire();
         }
         Ok(reply)
+    }
+
+    /// Returns `None` if scripts need a fallback, which batches do not have.
+    pub(crate) fn batches(&self) -> Option<&Batches> {
+        (!self.fallbacks.are_needed()).then_some(&self.batches)
     }
 
     /// Returns `true` only for the first call.

@@ -2,6 +2,7 @@
 
 mod address;
 mod admin;
+mod batches;
 mod client;
 mod connection;
 mod conversation;

@@ -73,6 +73,11 @@ impl Nodes {
         !entry.is_connecting() && entry.current().is_none_or(|open| open.needs_subscription())
     }
 
+    /// Returns the open connection to a server that is not in a cluster.
+    pub(crate) fn only_connection(&self) -> Option<Arc<Connection>> {
+        if self.in_cluster.load(Ordering::Relaxed) { None } else { self.seed.current() }
+    }
+
     /// Subscribes to wake-ups.
     pub(crate) async fn listen(&self, time_left: Option<Duration>) -> Result<(), StoreError> {
         let entry = self.entry();

@@ -208,7 +208,8 @@ impl Session {
         self.io.stop();
     }
 
-    fn timeout_guard(&self, time_left: Option<Duration>) -> Unanswered<impl FnOnce()> {
+    /// Returns what retires the session if it is dropped after a request has timed out.
+    pub(crate) fn timeout_guard(&self, time_left: Option<Duration>) -> Unanswered<impl FnOnce()> {
         Unanswered::new(time_left.unwrap_or(timeouts::DEFAULT), || self.retire())
     }
 

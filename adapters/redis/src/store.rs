@@ -32,6 +32,7 @@ const SCRIPTS: &[Script] = &[
     Script::RENEW,
     Script::RENEW_MANY,
     Script::RELEASE,
+    Script::BATCH,
     Script::QUEUE,
     Script::INSPECT,
 ];

@@ -47,6 +47,8 @@
 //! ```
 
 pub mod admin;
+#[doc(hidden)]
+pub mod batch;
 pub mod client;
 mod command;
 mod conversation;

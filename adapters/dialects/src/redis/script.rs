@@ -58,6 +58,21 @@ impl Script {
     pub const RELEASE: Self =
         script!(include_str!("release.lua"), "40dc99727d284299d22f43550419073646315889");
 
+    /// Acquires and releases a batch of locks, each as its own script would.
+    #[doc(hidden)]
+    pub const BATCH: Self = script!(
+        concat!(
+            include_str!("grant.lua"),
+            "local function acquire(KEYS, ARGV)\n",
+            include_str!("acquire.lua"),
+            "end\nlocal function release(KEYS, ARGV)\n",
+            include_str!("release.lua"),
+            "end\n",
+            include_str!("batch.lua")
+        ),
+        "3db8840b9c81aee69d1a1dd4956307652ece4de3"
+    );
+
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("queue.lua")),
@@ -156,6 +171,7 @@ impl Script {
             Self::RESET,
             Self::TICKET,
             Self::PERMIT,
+            Self::BATCH,
         ])
     }
 

@@ -3,6 +3,7 @@
 
 mod admin;
 mod asking;
+mod batches;
 mod clock_tokens;
 mod cluster;
 mod connection;
