@@ -1,6 +1,7 @@
 //! An uncontended acquire and release by Tenure, rslock and the raw client, side by side, on the Redis
 //! of `TENURE_STORE`.
 
+mod delay;
 mod raw;
 
 use std::{
@@ -20,6 +21,9 @@ use crate::raw::RawLock;
 /// Odd, so that there is a median.
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 1_500;
+
+/// The round trip of a network within one data centre.
+const DELAY: Duration = Duration::from_micros(400);
 
 /// The positions of the clients in a round.
 const CONNECT: usize = 0;
@@ -49,11 +53,17 @@ fn main() -> Result<()> {
     );
     println!("|---|---|---|---|---|---|---|");
     let other_thread = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let compare = |runtime| compare(runtime, url.clone(), other_thread.handle().clone());
+    let server = url.trim_start_matches("redis://").parse().context("not redis://IP:PORT")?;
+    let distant = format!("redis://{}", delay::relay(server, DELAY)?);
+    let compare = |runtime, url: &str| compare(runtime, url.into(), other_thread.handle().clone());
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(compare("multi-thread, in `main`"))?;
-    let ratio = runtime.block_on(runtime.spawn(compare("multi-thread, in a task")))??;
-    Builder::new_current_thread().enable_all().build()?.block_on(compare("current-thread"))?;
+    runtime.block_on(compare("multi-thread, in `main`", &url))?;
+    let ratio = runtime.block_on(runtime.spawn(compare("multi-thread, in a task", &url)))??;
+    runtime.block_on(runtime.spawn(compare("the same, with 0.4 ms of delay", &distant)))??;
+    Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(compare("current-thread", &url))?;
     let verdict = if ratio >= AIM { "met" } else { "**missed**" };
     println!("\nThe aim for `tenure::connect` in a task is at least {AIM} of rslock: {verdict}.");
     ensure!(ratio >= AIM, "{ratio:.2} of rslock's rate; the aim is at least {AIM}");

@@ -1,5 +1,5 @@
-//! Many tasks of one process at one semaphore on Redis, beside npm `redis-semaphore`. Prints tables in
-//! Markdown, and fails if a figure misses its aim.
+//! Many tasks of one process at one lock or semaphore on Redis, beside npm `redis-semaphore`. Prints
+//! tables in Markdown, and fails if a figure misses its aim.
 //!
 //! Usage: `crowd REDIS_PORT`, with a server on 127.0.0.1 that has no other client. Each run is a new
 //! process.
@@ -21,7 +21,7 @@ use std::{
 };
 
 use anyhow::{Result, bail, ensure};
-use tenure::Semaphore;
+use tenure::{Lock, Member, MultiLock, Semaphore};
 use tokio::{
     runtime::Runtime,
     task::JoinSet,
@@ -32,7 +32,7 @@ use crate::{aims::Aims, memory::memory_kib};
 
 const HOLD: Duration = Duration::from_millis(20);
 
-/// The tasks, the limit and the grants in all.
+/// The tasks, the limit and the grants in all. With a limit of 1, Tenure uses a plain lock.
 type Workload = [u32; 3];
 
 /// The most tasks with which the peer is run. It polls, and would not finish with more.
@@ -71,12 +71,15 @@ fn compare(port: u32) -> Result<()> {
         }
         anyhow::Ok(ours)
     };
+    let plain = beside_peer([100, 1, 500])?;
     let small = beside_peer([100, 4, 2_000])?;
     let large = beside_peer([1_000, 50, 2_000])?;
     let highest = beside_peer([1_000, 128, 2_000])?;
     let tenfold = beside_peer([10_000, 50, 20_000])?;
 
     let mut aims = Aims::default();
+    aims.at_most("100 tasks, plain lock: requests a grant", plain.requests, 2.0);
+    aims.at_most("100 tasks, plain lock: longest wait, in turns", plain.turns_waited, 2.0);
     aims.at_most("100 tasks, limit 4: requests a grant", small.requests, 4.0);
     aims.at_most("100 tasks, limit 4: longest wait, in turns", small.turns_waited, 2.0);
     aims.at_most("1,000 tasks, limit 50: requests a grant", large.requests, 4.0);
@@ -127,8 +130,11 @@ async fn take_turns(port: u32, [tasks, limit, grants]: Workload) -> Result<()> {
     let (left, mut running) = (Arc::new(AtomicI64::new(grants.into())), JoinSet::new());
     let (memory, started) = (memory_kib("VmRSS:")?, Instant::now());
     for _ in 0..tasks {
-        let (permits, left) =
-            (Semaphore::new(store.clone(), "bench-crowd", limit)?, Arc::clone(&left));
+        let member: Member = match limit {
+            1 => Lock::new(store.clone(), "bench-crowd")?.into(),
+            _ => Semaphore::new(store.clone(), "bench-crowd", limit)?.into(),
+        };
+        let (permits, left) = (MultiLock::from(member), Arc::clone(&left));
         running.spawn(async move {
             let mut longest = Duration::ZERO;
             while left.fetch_sub(1, Ordering::Relaxed) > 0 {

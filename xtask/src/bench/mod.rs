@@ -22,6 +22,7 @@ type Benchmark = fn(&mut String) -> Result<()>;
 /// Each name marks the place of its figures on the page. The list has the servers that it uses.
 const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("pairs", &["redis"], |figures| on_server("redis", "tenure-bench", figures)),
+    ("names", &["redis"], |figures| on_server("redis", "names", figures)),
     ("blocking", &["redis"], |figures| on_server("redis", "blocking", figures)),
     ("renewals", &["redis"], |figures| {
         as_text(figures, |text| on_server("redis", "renewals", text))
@@ -40,6 +41,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
     ("sharing", &["redis", "zookeeper"], sharing),
     ("crowd", &["redis"], crowd),
+    ("throttled", &["redis", "etcd", "zookeeper"], throttled),
 ];
 
 /// Runs the named benchmarks, or all.
@@ -148,13 +150,29 @@ fn sharing(printed: &mut String) -> Result<()> {
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
 
-/// Many tasks of one process at a semaphore, beside redis-semaphore.
+/// Many tasks of one process at a lock or a semaphore, beside redis-semaphore.
 fn crowd(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
     let mut bench = program("crowd");
     bench.arg(redis.port().to_string());
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
+}
+
+/// Many waiters on each server that has a queue, with a CPU limit.
+fn throttled(printed: &mut String) -> Result<()> {
+    printed.push_str("| server | CPU limit | grants in 80 s | time for 50 | time for all 500 |\n");
+    printed.push_str("|---|---|---|---|---|\n");
+    for (title, name, options, percent) in [
+        ("etcd", "etcd", "", "7"),
+        ("ZooKeeper", "zookeeper", "", "7"),
+        ("Redis, fair queue", "redis", "?queue=fair", "1"),
+    ] {
+        let (server, url) = servers::start(name)?;
+        let arguments = [title, &(url + options), &server.pid().to_string(), percent];
+        record(program("throttled").args(arguments), printed)?;
+    }
+    Ok(())
 }
 
 /// Keeps the figures also where they miss their aim.

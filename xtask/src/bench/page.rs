@@ -43,6 +43,13 @@ const HEADLINES: &[Headline] = &[
         unit: "times the rate of redis-semaphore or redlock, whichever is faster",
     },
     Headline {
+        title: "Acquire and release in Rust, with 0.4 ms of delay",
+        benchmark: "pairs",
+        row: "the same, with 0.4 ms of delay | `tenure::connect`",
+        column: "of rslock",
+        unit: "times rslock's rate",
+    },
+    Headline {
         title: "One lock among eight clients, in Redis's fair queue",
         benchmark: "hand-offs",
         row: "Tenure, Redis, fair queue",

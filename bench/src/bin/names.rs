@@ -1,0 +1,82 @@
+//! Many tasks of one process, each with its own name, beside rslock, on the Redis of `TENURE_STORE`.
+
+use std::{env, time::Duration};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use rslock::LockManager;
+use tenure::Lock;
+use tokio::{runtime::Runtime, task::JoinSet, time::Instant};
+
+/// Odd, so that there is a median.
+const ROUNDS: usize = 9;
+const PAIRS_PER_ROUND: u32 = 32_000;
+
+/// Of rslock's rate, with the most tasks.
+const AIM: f64 = 1.0;
+
+#[derive(Clone)]
+enum Client {
+    Tenure(tenure::Client),
+    Rslock(LockManager),
+}
+
+fn main() -> Result<()> {
+    let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
+    println!("| tasks | rslock, pairs/s | Tenure, pairs/s | ratio | least to most |");
+    println!("|---|---|---|---|---|");
+    let runtime = Runtime::new()?;
+    runtime.block_on(compare(&url, 16))?;
+    let ratio = runtime.block_on(compare(&url, 640))?;
+    let verdict = if ratio >= AIM { "met" } else { "**missed**" };
+    println!("\nThe aim for 640 tasks is a ratio of at least {AIM}: {verdict}.");
+    ensure!(ratio >= AIM, "{ratio:.2} of rslock's rate; the aim is at least {AIM}");
+    Ok(())
+}
+
+/// Prints a row, and returns its ratio.
+async fn compare(url: &str, tasks: u32) -> Result<f64> {
+    let clients =
+        [Client::Rslock(LockManager::new(vec![url])), Client::Tenure(tenure::connect(url).await?)];
+    let mut rounds = [[0.0; 2]; ROUNDS];
+    for (round, rates) in rounds.iter_mut().enumerate() {
+        // Each goes first in turn, so that a machine that slows down favours neither.
+        for at in [round % 2, 1 - round % 2] {
+            rates[at] = clients[at].pairs_per_second(tasks).await?;
+        }
+    }
+    let ratio = |[theirs, ours]: [f64; 2]| ours / theirs;
+    rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
+    let [theirs, ours] = rounds[ROUNDS / 2];
+    println!("| {tasks} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
+    Ok(median)
+}
+
+impl Client {
+    async fn pairs_per_second(&self, tasks: u32) -> Result<f64> {
+        let started = Instant::now();
+        let task = |task| self.clone().run(format!("bench-{task}"), PAIRS_PER_ROUND / tasks);
+        let running: JoinSet<_> = (0..tasks).map(task).collect();
+        running.join_all().await.into_iter().collect::<Result<()>>()?;
+        Ok(f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64())
+    }
+
+    async fn run(self, name: String, pairs: u32) -> Result<()> {
+        match self {
+            Self::Tenure(store) => {
+                let lock = Lock::new(store, name)?;
+                for _ in 0..pairs {
+                    let released = lock.acquire().await?.release().await;
+                    ensure!(released.confirmed, "a release was not confirmed");
+                }
+            }
+            Self::Rslock(manager) => {
+                for _ in 0..pairs {
+                    let held = manager.lock(name.as_str(), Duration::from_secs(30)).await;
+                    manager.unlock(&held.map_err(|error| anyhow!("rslock: {error}"))?).await;
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,82 @@
+//! Many waiters for one lock, on a server with a CPU limit. Prints a row of a table, and fails if the
+//! queue hardly moves. It needs Linux.
+//!
+//! Usage: `throttled TITLE URL PID PERCENT`. The server's process `PID` is suspended whenever it has used
+//! more than `PERCENT` of one processor.
+
+use std::{env, fs, time::Duration};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use tenure::Lock;
+use tokio::{
+    runtime::Runtime,
+    task::JoinSet,
+    time::{Instant, sleep, timeout_at},
+};
+
+const WAITERS: usize = 500;
+const HOLD: Duration = Duration::from_secs(15);
+const TIME_LIMIT: Duration = Duration::from_secs(80);
+
+/// Grants within the time limit.
+const AIM: usize = 50;
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let [title, url, pid, percent] = &arguments[..] else {
+        bail!("usage: throttled TITLE URL PID PERCENT");
+    };
+    let pid = Pid::from_raw(pid.parse()?).context("not a process ID")?;
+    let share = percent.parse::<f64>()? / 100.0;
+    let times = Runtime::new()?.block_on(async {
+        let lock = Lock::new(tenure::connect(url).await?, "bench-throttled")?;
+        tokio::select! {
+            times = take_turns(lock) => times,
+            failed = throttle(pid, share) => failed,
+        }
+    });
+    kill_process(pid, Signal::CONT)?;
+    let times = times?;
+    let [some, all] = [AIM, WAITERS].map(|count| {
+        times.get(count - 1).map_or_else(|| "–".into(), |it| format!("{:.1} s", it.as_secs_f64()))
+    });
+    println!("| {title} | {percent}% | {} | {some} | {all} |", times.len());
+    ensure!(times.len() >= AIM, "{title}: {} grants; the aim is at least {AIM}", times.len());
+    Ok(())
+}
+
+/// Returns the time from the first holder's release to the end of each turn.
+async fn take_turns(lock: Lock) -> Result<Vec<Duration>> {
+    let holder = lock.acquire().await?;
+    let turn = |lock: Lock| async move { anyhow::Ok(lock.acquire().await?.release().await) };
+    let mut waiters: JoinSet<_> = (0..WAITERS).map(|_| turn(lock.clone())).collect();
+    sleep(HOLD).await;
+    let (released, mut times) = (Instant::now(), Vec::new());
+    drop(holder);
+    while let Ok(Some(turn)) = timeout_at(released + TIME_LIMIT, waiters.join_next()).await {
+        turn??;
+        times.push(released.elapsed());
+    }
+    Ok(times)
+}
+
+/// Limits the process to `share` of a processor, as a container's runtime does. It ends only by an error.
+async fn throttle<T>(pid: Pid, share: f64) -> Result<T> {
+    const PERIOD: Duration = Duration::from_millis(20);
+    let mut quota = cpu_time(pid)?;
+    loop {
+        sleep(PERIOD).await;
+        let used = cpu_time(pid)?;
+        quota = (quota + PERIOD.mul_f64(share)).min(used + PERIOD);
+        kill_process(pid, if used > quota { Signal::STOP } else { Signal::CONT })?;
+    }
+}
+
+fn cpu_time(pid: Pid) -> Result<Duration> {
+    let stat = fs::read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero()))?;
+    let (_, fields) = stat.rsplit_once(") ").context("an unknown format of /proc/PID/stat")?;
+    // The user and system times, in ticks of 10 ms.
+    let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<u32>);
+    Ok(Duration::from_millis(10) * ticks.sum::<Result<u32, _>>()?)
+}
