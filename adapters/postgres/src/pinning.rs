@@ -18,31 +18,37 @@ use crate::{announced_pid::announced_pid, errors::not_connected, session::Sessio
 const LISTEN: &str =
     "DO $$ BEGIN EXECUTE format('LISTEN %I', 'tenure_v1_probe_' || pg_backend_pid()); END $$";
 
-/// Returns whether `session`, which must be idle, is proven to be pinned to its backend.
+/// Returns whether `session`, which must be idle, is proven to be pinned to its backend. `pid` is
+/// what `pg_backend_pid()` has returned in it.
 ///
 /// A pooler announces a process ID of its own at login, so the backend's ID proves a direct
 /// connection. Behind a pooler, the proof is a notification that arrives while the session is idle:
 /// a pooler that shares backends detaches an idle client, and so cannot deliver one.
-pub(crate) async fn is_pinned(session: &Session) -> Result<bool, StoreError> {
-    prove(session, None).await
+pub(crate) async fn is_pinned(session: &Session, pid: Option<i32>) -> Result<bool, StoreError> {
+    prove(session, pid, None).await
 }
 
 /// Like [`is_pinned`], for a caller that also works unpinned: it does not wait long for a pooler
 /// to provide a second connection.
-pub(crate) async fn is_soon_pinned(session: &Session) -> Result<bool, StoreError> {
-    prove(session, Some(Duration::from_millis(1500))).await
+pub(crate) async fn is_soon_pinned(
+    session: &Session,
+    pid: Option<i32>,
+) -> Result<bool, StoreError> {
+    prove(session, pid, Some(Duration::from_millis(1500))).await
 }
 
 /// Returns whether `session` reaches the server through a pooler, in any mode.
-pub(crate) async fn has_pooler(session: &Session) -> Result<bool, StoreError> {
-    let pid = backend(session).await.map_err(|error| not_connected(session.address(), &error))?;
-    Ok(pid != announced_pid(session.client()).await)
+pub(crate) async fn has_pooler(session: &Session, pid: Option<i32>) -> bool {
+    pid != announced_pid(session.client()).await
 }
 
-async fn prove(session: &Session, limit: Option<Duration>) -> Result<bool, StoreError> {
+async fn prove(
+    session: &Session,
+    pid: Option<i32>,
+    limit: Option<Duration>,
+) -> Result<bool, StoreError> {
     let failed = |error| not_connected(session.address(), &error);
-    let pid = backend(session).await.map_err(failed)?;
-    if pid.is_some() && pid == announced_pid(session.client()).await {
+    if pid.is_some() && !has_pooler(session, pid).await {
         return Ok(true);
     }
     let probe = async {
@@ -86,7 +92,8 @@ async fn hears_while_idle(
     Ok(pinned)
 }
 
-async fn backend(session: &Session) -> Result<Option<i32>, Error> {
+/// Returns the process ID of the backend that runs the next statement.
+pub(crate) async fn backend(session: &Session) -> Result<Option<i32>, Error> {
     let rows = session.client().query_typed("SELECT pg_backend_pid()", &[]).await?;
     rows.first().map(|row| row.try_get(0)).transpose()
 }

@@ -1,10 +1,11 @@
 //! Where a client's locks and token counter are.
 
 use tenure_store::{StoreError, TicketScope};
+use tokio_postgres::{Error, Row};
 
 use crate::{address::Address, errors::not_connected, session::Session};
 
-const QUERY: &str = "\
+pub(crate) const QUERY: &str = "\
 SELECT current_database()::text, current_schema()::text,
     (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('tenure_v1_lease')),
     ARRAY(SELECT nspname::text FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
@@ -23,17 +24,23 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
+    /// The number of columns that [`QUERY`] returns.
+    pub(crate) const COLUMNS: usize = 4;
+
     pub(crate) async fn read(session: &Session) -> Result<Self, StoreError> {
-        let read = async {
-            let row = session.client().query_typed_one(QUERY, &[]).await?;
-            Ok(Self {
-                database: row.try_get(0)?,
-                first_schema: row.try_get(1)?,
-                schema: row.try_get(2)?,
-                counters: row.try_get(3)?,
-            })
-        };
-        read.await.map_err(|error| not_connected(session.address(), &error))
+        let row = session.client().query_typed_one(QUERY, &[]).await;
+        row.and_then(|row| Self::from_row(&row))
+            .map_err(|error| not_connected(session.address(), &error))
+    }
+
+    /// Reads a row that starts with the columns of [`QUERY`].
+    pub(crate) fn from_row(row: &Row) -> Result<Self, Error> {
+        Ok(Self {
+            database: row.try_get(0)?,
+            first_schema: row.try_get(1)?,
+            schema: row.try_get(2)?,
+            counters: row.try_get(3)?,
+        })
     }
 
     /// Returns whether a schema other than the one that `init` uses has a token counter.

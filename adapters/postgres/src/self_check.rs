@@ -5,11 +5,10 @@ use tenure_store::{
 };
 
 use crate::{
-    address::Address,
     errors::{not_connected, not_initialised},
     parameter::cells,
     pinning::{has_pooler, is_pinned, is_soon_pinned},
-    scope::Scope,
+    scope::{self, Scope},
     session::Session,
 };
 
@@ -58,16 +57,15 @@ impl TokenCounter {
 
 /// Reads the server's settings, and refuses it if they are unsafe.
 pub(crate) async fn self_check(
-    address: &Address,
+    session: &Session,
     tenancy: Tenancy,
 ) -> Result<Checked, ConnectError> {
-    let session = Session::open(address, ()).await.map_err(ConnectError::Unreachable)?;
-    let mut settings = read_settings(&session).await.map_err(ConnectError::Unreachable)?;
+    let (scope, pid, mut settings) =
+        read_server(session).await.map_err(ConnectError::Unreachable)?;
     if settings.has_synchronous_standbys() {
         let seen = session.sees_notices().await.map_err(ConnectError::Unreachable)?;
         settings = settings.sees_notices(seen);
     }
-    let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
     // Only a server that is otherwise acceptable is probed.
     assess(settings, false, tenancy).map_err(|error| {
         if counter_concern(settings).is_some()
@@ -80,20 +78,18 @@ pub(crate) async fn self_check(
         }
     })?;
     let pinned = if tenancy == Tenancy::Session {
-        is_pinned(&session).await
+        is_pinned(session, pid).await
     } else {
-        is_soon_pinned(&session).await
+        is_soon_pinned(session, pid).await
     };
     let pooled = !pinned.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(settings, pooled, tenancy)?;
-    if tenancy == Tenancy::Session
-        && has_pooler(&session).await.map_err(ConnectError::Unreachable)?
-    {
+    if tenancy == Tenancy::Session && has_pooler(session, pid).await {
         guarantees.findings.push(Finding::new(POOLER));
     }
     if tenancy == Tenancy::Term && scope.schema.is_none() {
         // Behind a pooler no statement is prepared, so nothing else would notice.
-        return Err(ConnectError::Unreachable(not_initialised(address)));
+        return Err(ConnectError::Unreachable(not_initialised(session.address())));
     }
     let counter =
         TokenCounter { database: scope.database.clone(), concern: counter_concern(settings) };
@@ -103,7 +99,8 @@ pub(crate) async fn self_check(
 /// Repeats the checks for advisory locks on a new session, which may have reached another server
 /// or pooler. A standby is accepted, because it refuses each request and may be promoted.
 pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
-    let settings = read_settings(session).await?.advisory(true).pinned(is_pinned(session).await?);
+    let (_, pid, settings) = read_server(session).await?;
+    let settings = settings.advisory(true).pinned(is_pinned(session, pid).await?);
     let refused =
         settings.concerns().find(|concern| concern.is_unsafe() && *concern != Concern::Standby);
     refused.map_or(Ok(()), |concern| {
@@ -121,9 +118,18 @@ fn counter_concern(settings: Settings) -> Option<Concern> {
     concerns.find(|concern| matches!(concern, Concern::SeveralCounters | Concern::CounterElsewhere))
 }
 
-async fn read_settings(session: &Session) -> Result<Settings, StoreError> {
-    let row = session.client().query_typed_one(QUERY, &[]).await;
-    Ok(Settings::read(&cells(&row.map_err(|error| not_connected(session.address(), &error))?)))
+/// Reads the scope, the backend's process ID and the settings. They share one statement, because a
+/// session must not pipeline until it is proven to be pinned.
+async fn read_server(session: &Session) -> Result<(Scope, Option<i32>, Settings), StoreError> {
+    let query = format!(
+        "SELECT scope.*, pg_backend_pid(), settings.* FROM ({}) AS scope, ({QUERY}) AS settings",
+        scope::QUERY
+    );
+    let read = session.client().query_typed_one(&query, &[]).await.and_then(|row| {
+        let (scope, pid) = (Scope::from_row(&row)?, row.try_get(Scope::COLUMNS)?);
+        Ok((scope, pid, Settings::read(&cells(&row)[Scope::COLUMNS + 1..])))
+    });
+    read.map_err(|error| not_connected(session.address(), &error))
 }
 
 /// Returns the guarantees of a server with these settings.

@@ -121,20 +121,18 @@ impl Session {
         })
     }
 
-    /// Prepares `statements`. The session must be pinned to its backend.
-    pub(crate) async fn prepare(&mut self, statements: &[&'static str]) -> Result<(), StoreError> {
-        let prepare = |text: &&'static str| {
-            let (text, client) = (*text, &self.client);
-            async move { Ok((text, client.prepare(text).await?.into())) }
-        };
-        let prepared = try_join_all(statements.iter().map(prepare)).await;
-        self.prepared = prepared.map_err(|error| not_connected(&self.address, &error))?;
-        Ok(())
-    }
-
-    /// Has more statements prepared when they are first used. An older schema cannot prepare them.
+    /// Has `statements` prepared when they are first used. The session must be pinned to its backend.
     pub(crate) fn prepare_on_first_use(&mut self, statements: &[&'static str]) {
         self.prepared.extend(statements.iter().map(|text| (*text, OnceCell::new())));
+    }
+
+    /// Prepares those statements now, in one round trip. This also checks that their tables exist.
+    pub(crate) async fn prepare_now(&self) -> Result<(), Error> {
+        let mut preparing = Vec::new();
+        for (text, prepared) in &self.prepared {
+            preparing.push(prepared.get_or_try_init(|| self.client.prepare(text)));
+        }
+        try_join_all(preparing).await.map(drop)
     }
 
     /// Sends one statement at a time from now on. A pooler that sees the reply to one statement

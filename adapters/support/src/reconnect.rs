@@ -58,8 +58,14 @@ impl<C: Connector> Reconnecting<C> {
     /// Creates the slot with a connection that is already open.
     pub fn with_connection(connector: C, connection: C::Connection) -> Self {
         let this = Self::new(connector);
-        *locked(&this.shared.connection) = Some(Arc::new(connection));
+        this.set(connection);
         this
+    }
+
+    /// Fills the slot with a connection that is already open.
+    #[doc(hidden)]
+    pub fn set(&self, connection: C::Connection) {
+        *locked(&self.shared.connection) = Some(Arc::new(connection));
     }
 
     /// Returns the connector.

@@ -26,7 +26,7 @@ use super::{
     gates::Gates,
     pool::{Attempt, Holding, LockConnection, Mode, PendingAttempt, Pool},
 };
-use crate::{address::Address, errors::overloaded};
+use crate::errors::overloaded;
 
 /// The most non-blocking acquires in flight. Renewals share their sessions, and a renewal that times
 /// out behind them ends every lock of its session.
@@ -41,10 +41,8 @@ pub(super) struct Backend {
 }
 
 impl Backend {
-    pub(super) async fn connect(address: Address) -> Result<Self, StoreError> {
-        let pool = Pool::new(address);
-        pool.open_first().await?;
-        Ok(Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) })
+    pub(super) fn new(pool: Arc<Pool>) -> Self {
+        Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) }
     }
 
     pub(super) async fn execute(&self, call: Call<'_>, shared: bool) -> Result<Reply, StoreError> {

@@ -8,12 +8,13 @@ use std::{
 };
 
 use foldhash::HashMap;
+use futures_util::future::join5;
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
     postgres::advisory::{self, STATEMENTS},
     sql::Key,
 };
-use tenure_store::{Notices, StoreError};
+use tenure_store::{ConnectError, Notices, StoreError, Tenancy};
 use tenure_support::{ConnectGate, connecting, locked, sql::silence, timeouts};
 use tokio::{
     runtime::Handle,
@@ -24,7 +25,7 @@ use super::{heartbeat, silence_limit::SilenceLimit};
 use crate::{
     address::Address,
     errors::not_connected,
-    self_check::check_advisory_session,
+    self_check::{Checked, check_advisory_session, self_check},
     session::{Session, SessionListener},
 };
 
@@ -202,11 +203,17 @@ impl Pool {
         self.state().connections.iter().any(Entry::is_idle)
     }
 
-    /// Opens the first session. The caller sets the timeout.
-    pub(crate) async fn open_first(&self) -> Result<(), StoreError> {
-        let connection = connecting::hedged(|| self.open()).await?;
+    /// Opens the first session, and runs the self-check on it. The caller sets the timeout.
+    pub(crate) async fn open_first(&self) -> Result<Checked, ConnectError> {
+        let open = || async {
+            let (id, session) = self.log_in().await.map_err(ConnectError::Unreachable)?;
+            let checked = self_check(&session, Tenancy::Session).await?;
+            let connection = self.set_up(id, session).await.map_err(ConnectError::Unreachable)?;
+            Ok::<_, ConnectError>((connection, checked))
+        };
+        let (connection, checked) = connecting::hedged(open).await?;
         self.state().add(connection);
-        Ok(())
+        Ok(checked)
     }
 
     /// Returns a session that is not waiting, for a statement that takes no advisory lock.
@@ -272,19 +279,37 @@ impl Pool {
     }
 
     async fn open(&self) -> Result<Arc<LockConnection>, StoreError> {
+        let (id, session) = self.log_in().await?;
+        check_advisory_session(&session).await?;
+        self.set_up(id, session).await
+    }
+
+    async fn log_in(&self) -> Result<(u64, Session), StoreError> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let listener = EndListener { pool: Weak::clone(&self.me), id };
-        let mut session = Session::open(&self.address, listener).await?;
-        check_advisory_session(&session).await?;
-        session.prepare(&STATEMENTS).await?;
+        Ok((id, Session::open(&self.address, listener).await?))
+    }
+
+    /// Makes a checked session ready for locks, in one round trip.
+    async fn set_up(
+        &self,
+        id: u64,
+        mut session: Session,
+    ) -> Result<Arc<LockConnection>, StoreError> {
+        session.prepare_on_first_use(&STATEMENTS);
         let (silence_limit, set_limit) = SilenceLimit::initial();
-        let set = session.client().batch_execute(&format!("{SETTINGS}; {set_limit}")).await;
-        set.map_err(|error| not_connected(&self.address, &error))?;
-        // Not every server platform supports this setting.
-        let _ = session.client().batch_execute(CHECK_CLIENT).await;
-        let _ = session.client().batch_execute(advisory::LEARN_RESERVE).await;
-        let row = session.client().query_typed_one(LONGEST_WAIT, &[]).await;
-        let millis = row.and_then(|row| row.try_get::<_, i64>(0));
+        let client = session.client();
+        // They are sent in this order. `LEARN_RESERVE` needs the settings, and may fail.
+        let (prepared, set, _, _, row) = join5(
+            session.prepare_now(),
+            client.batch_execute(&format!("{SETTINGS}; {set_limit}")),
+            // Not every server platform supports this setting.
+            client.batch_execute(CHECK_CLIENT),
+            client.batch_execute(advisory::LEARN_RESERVE),
+            client.query_typed_one(LONGEST_WAIT, &[]),
+        )
+        .await;
+        let millis = prepared.and(set).and(row).and_then(|row| row.try_get::<_, i64>(0));
         let millis = millis.map_err(|error| not_connected(&self.address, &error))?;
         let longest_wait = Duration::from_millis(millis.unsigned_abs());
         let connection = Arc::new(LockConnection { id, session, longest_wait, silence_limit });

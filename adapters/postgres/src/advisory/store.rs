@@ -3,7 +3,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use tenure_core::{Nonce, Token, Waiting};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
-    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store, Tenancy,
+    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store,
 };
 use tenure_support::{
     connecting,
@@ -11,12 +11,8 @@ use tenure_support::{
     timeouts,
 };
 
-use super::backend::Backend;
-use crate::{
-    address::Address,
-    self_check::{Checked, self_check},
-    tables::delegate_tables,
-};
+use super::{backend::Backend, pool::Pool};
+use crate::{address::Address, self_check::Checked, tables::delegate_tables};
 
 /// A store that uses session-level advisory locks, with fencing tokens. Clones are cheap and share
 /// their connections.
@@ -54,11 +50,10 @@ impl PostgresAdvisoryStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let Checked { guarantees, scope, .. } =
-            connecting::hedged(|| self_check(&address, Tenancy::Session)).await?;
-        let scope = scope.of_advisory_locks(&address);
-        let backend = Backend::connect(address).await.map_err(ConnectError::Unreachable)?;
-        let tables = TableService::new(Arc::new(backend));
+        let pool = Pool::new(address);
+        let Checked { guarantees, scope, .. } = pool.open_first().await?;
+        let scope = scope.of_advisory_locks(pool.address());
+        let tables = TableService::new(Arc::new(Backend::new(pool)));
         Ok(Self(Arc::new(Shared { tables, guarantees, scope })))
     }
 

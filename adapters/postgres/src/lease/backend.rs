@@ -24,8 +24,8 @@ use tenure_support::{
 };
 use tokio::{sync::Semaphore, time::timeout};
 
-use super::connection::{LeaseConnector, Waiter};
-use crate::{address::Address, errors::overloaded, self_check::TokenCounter};
+use super::connection::{Connection, LeaseConnector, Waiter};
+use crate::{errors::overloaded, self_check::TokenCounter};
 
 /// The most shared acquires in flight. Each takes a commit of its own, and renewals queue behind them
 /// on the same connection.
@@ -39,15 +39,10 @@ pub(super) struct Backend {
 }
 
 impl Backend {
-    pub(super) async fn connect(
-        address: Address,
-        pooled: bool,
-        counter: TokenCounter,
-    ) -> Result<Self, StoreError> {
-        let limit = address.total_timeout();
-        let scheduler = Scheduler::new(LeaseConnector { address, pooled, waiters: Arc::default() });
-        scheduler.connection().get_within(limit).await?;
-        Ok(Self { scheduler: Arc::new(scheduler), joins: Semaphore::new(MAX_JOINS), counter })
+    pub(super) fn new(connector: LeaseConnector, first: Connection, counter: TokenCounter) -> Self {
+        let scheduler = Scheduler::new(connector);
+        scheduler.connection().set(first);
+        Self { scheduler: Arc::new(scheduler), joins: Semaphore::new(MAX_JOINS), counter }
     }
 
     /// Runs an operation that no state machine waits for.

@@ -1,11 +1,12 @@
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures_util::future::join;
 use tenure_core::Reply;
 use tenure_dialects::{
     postgres::{CHANNEL, batches, lease, permit},
     sql::Key,
 };
-use tenure_store::StoreError;
+use tenure_store::{ConnectError, StoreError, Tenancy};
 use tenure_support::{
     Connector, Waiters,
     admission::{LeaseConnection, Operation, Request},
@@ -16,7 +17,8 @@ use super::batches::execute_batch;
 use crate::{
     address::Address,
     errors::not_connected,
-    pinning::is_soon_pinned,
+    pinning::{backend, is_soon_pinned},
+    self_check::{Checked, self_check},
     session::{READ_ONLY, Session, SessionListener},
 };
 
@@ -31,7 +33,7 @@ SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('sync
 
 /// Opens connections to the lease table.
 pub(super) struct LeaseConnector {
-    pub(super) address: Address,
+    address: Address,
     /// The first connection was not proven to keep its backend.
     pub(super) pooled: bool,
     pub(super) waiters: Arc<Waiters<(Key, Waiter)>>,
@@ -53,20 +55,29 @@ pub(super) struct Connection {
 }
 
 impl LeaseConnector {
+    /// Opens the first connection, and runs the self-check on it.
+    pub(super) async fn open_first(
+        address: &Address,
+    ) -> Result<(Self, Connection, Checked), ConnectError> {
+        let waiters = Arc::default();
+        let session = Session::open(address, Wakeups(Arc::clone(&waiters))).await;
+        let session = session.map_err(ConnectError::Unreachable)?;
+        let checked = self_check(&session, Tenancy::Term).await?;
+        let connection = Connection::set_up(session, !checked.pooled).await;
+        let connector = Self { address: address.clone(), pooled: checked.pooled, waiters };
+        Ok((connector, connection.map_err(ConnectError::Unreachable)?, checked))
+    }
+
     /// Opens a connection that does not listen yet.
     pub(super) async fn open(&self) -> Result<Connection, StoreError> {
-        let mut session = Session::open(&self.address, Wakeups(Arc::clone(&self.waiters))).await?;
+        let session = Session::open(&self.address, Wakeups(Arc::clone(&self.waiters))).await?;
         // A new connection may lead through a pooler although the first one did not.
-        let pinned = !self.pooled && is_soon_pinned(&session).await?;
-        if pinned {
-            session.prepare(&[&lease::STATEMENTS, batches::STATEMENTS].concat()).await?;
-            session.prepare_on_first_use(&permit::STATEMENTS);
-            let set = session.client().batch_execute(SETTINGS).await;
-            set.map_err(|error| not_connected(&self.address, &error))?;
-        } else {
-            session.stop_pipelining();
-        }
-        Ok(Connection { session, runtime: Handle::current(), pinned, listening: OnceCell::new() })
+        let pinned = !self.pooled && {
+            let pid = backend(&session).await;
+            let pid = pid.map_err(|error| not_connected(session.address(), &error))?;
+            is_soon_pinned(&session, pid).await?
+        };
+        Connection::set_up(session, pinned).await
     }
 }
 
@@ -99,6 +110,20 @@ impl fmt::Display for LeaseConnector {
 }
 
 impl Connection {
+    async fn set_up(mut session: Session, pinned: bool) -> Result<Self, StoreError> {
+        if pinned {
+            session.prepare_on_first_use(&[&lease::STATEMENTS, batches::STATEMENTS].concat());
+            let (prepared, set) =
+                join(session.prepare_now(), session.client().batch_execute(SETTINGS)).await;
+            prepared.and(set).map_err(|error| not_connected(session.address(), &error))?;
+            // An older schema cannot prepare these.
+            session.prepare_on_first_use(&permit::STATEMENTS);
+        } else {
+            session.stop_pipelining();
+        }
+        Ok(Self { session, runtime: Handle::current(), pinned, listening: OnceCell::new() })
+    }
+
     /// Starts listening for releases, unless it already does.
     pub(super) async fn listen(&self) -> Result<(), StoreError> {
         const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };

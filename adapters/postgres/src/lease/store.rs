@@ -2,13 +2,13 @@ use std::fmt;
 
 use tenure_core::Token;
 use tenure_dialects::postgres::advisory;
-use tenure_store::{ConnectError, Store as _, StoreError, Tenancy};
+use tenure_store::{ConnectError, Store as _, StoreError};
 use tenure_support::{connecting, delegate_sql_store, sql::LeaseStore, timeouts};
 
-use super::backend::Backend;
+use super::{backend::Backend, connection::LeaseConnector};
 use crate::{
     address::Address,
-    self_check::{Checked, TokenCounter, self_check},
+    self_check::{Checked, TokenCounter},
     tables::delegate_tables,
 };
 
@@ -43,15 +43,14 @@ impl PostgresStore {
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {
-        let Checked { guarantees, pooled, counter, scope: found } =
-            connecting::hedged(|| self_check(&address, Tenancy::Term)).await?;
+        let (connector, first, Checked { guarantees, counter, scope: found, .. }) =
+            connecting::hedged(|| LeaseConnector::open_first(&address)).await?;
         let mut scope = found.of_leases(&address);
         if counter.concern.is_some() {
             scope = format!("{scope} (advisory locks are refused here: {})", found.counters());
         }
         let tickets = found.of_tickets(&address);
-        let backend = Backend::connect(address, pooled, counter).await;
-        let backend = backend.map_err(ConnectError::Unreachable)?;
+        let backend = Backend::new(connector, first, counter);
         Ok(Self(LeaseStore::with_tickets(backend, guarantees, scope, tickets)))
     }
 
