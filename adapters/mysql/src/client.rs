@@ -3,9 +3,11 @@
 use std::{borrow::Cow, fmt, io, net::IpAddr, time::Duration};
 
 use mysql_async::{
-    Conn, Error, Opts, OptsBuilder, Params, Row, Statement, Value, prelude::Queryable,
+    Column, Conn, Error, Opts, OptsBuilder, QueryResult, Row, Statement, Value,
+    consts::ColumnType,
+    prelude::{Protocol, Queryable},
 };
-use tenure_dialects::mysql::{SESSION, SILENCE};
+use tenure_dialects::mysql::{SILENCE, get_lock::ANNOUNCE};
 use tenure_store::{ConnectError, StoreError};
 use tenure_support::{
     race_connect,
@@ -40,24 +42,22 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Logs in and applies Tenure's session settings.
-    pub(crate) async fn open(address: &Address) -> Result<Self, ConnectError> {
+    /// Logs in. The caller must apply Tenure's session settings next.
+    pub(crate) async fn log_in(address: &Address) -> Result<Self, ConnectError> {
         let address = address.with_current_credentials();
-        let opening = async {
-            let mut conn = address.log_in(connect).await?;
-            conn.query_drop(SESSION).await?;
-            Ok(conn)
-        };
         // Boxed, because the future of a login is large.
-        let conn = Box::pin(opening).await.map_err(|error| connect_error(&address, &error))?;
+        let conn = Box::pin(address.log_in(connect)).await;
+        let conn = conn.map_err(|error| connect_error(&address, &error))?;
         Ok(Self { conn, address, with_parameter: None, keepalive_limit: None })
     }
 
-    /// Reads the value for [`Client::fixed_silence_limit`].
-    pub(crate) async fn read_keepalive_limit(&mut self) -> Result<(), ConnectError> {
-        let row = self.conn.query_first::<Row, _>(KEEPALIVE_LIMIT).await;
-        let row = row.map_err(|error| connect_error(&self.address, &error))?;
-        let seconds = row.and_then(|row| row.get_opt::<u64, _>(0)?.ok());
+    /// Reads the value for [`Client::fixed_silence_limit`], and takes the marker locks. Those only
+    /// help other clients, so a server that refuses them is still usable.
+    pub(crate) async fn set_up_for_locks(&mut self) -> Result<(), ConnectError> {
+        let results = query_together(&mut self.conn, &[KEEPALIVE_LIMIT, ANNOUNCE]).await;
+        let rows = results.and_then(|results| results.into_iter().next().transpose());
+        let rows = rows.map_err(|error| connect_error(&self.address, &error))?;
+        let seconds = rows.and_then(|rows| rows.first()?.get_opt::<u64, _>(0)?.ok());
         self.keepalive_limit = seconds.filter(|seconds| *seconds > 0).map(Duration::from_secs);
         Ok(())
     }
@@ -115,6 +115,7 @@ impl fmt::Display for Connection {
 }
 
 /// Executes one statement. `server` starts an error's message, from which `password` is removed.
+/// Only a statement with values is prepared.
 pub(crate) async fn query(
     connection: &mut impl Queryable,
     server: &(impl fmt::Display + Sync + ?Sized),
@@ -123,22 +124,52 @@ pub(crate) async fn query(
     values: Vec<Datum>,
 ) -> Result<Response, StoreError> {
     let values: Vec<_> = values.into_iter().map(parameter).collect();
-    let params = if values.is_empty() { Params::Empty } else { Params::Positional(values) };
     let executing = async {
-        let result = connection.exec_iter(text, params).await?;
-        let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
-        let rows: Vec<Row> = result.collect_and_drop().await?;
-        Ok(if rows.is_empty() {
-            Response::Done { changed, last_id }
+        if values.is_empty() {
+            response(connection.query_iter(text).await?).await
         } else {
-            Response::Rows(rows.into_iter().map(cells).collect())
-        })
+            response(connection.exec_iter(text, values).await?).await
+        }
     };
     match executing.await {
         Ok(response) => Ok(response),
         Err(Error::Server(error)) => Ok(Response::Error(server_error(&error, password))),
         Err(error) => Err(connection_lost(server, &describe(&error, password))),
     }
+}
+
+/// Sends `statements` in one round trip, and returns the rows of each one that has a result set.
+/// The server stops at its first error, which is then the last item.
+pub(crate) async fn query_together(
+    conn: &mut Conn,
+    statements: &[&str],
+) -> Result<Vec<Result<Vec<Row>, Error>>, Error> {
+    let mut results = Vec::new();
+    let reading = async {
+        let mut reply = conn.query_iter(statements.join(";")).await?;
+        while let Some(columns) = reply.columns() {
+            let rows = reply.collect().await?;
+            results.extend((!columns.is_empty()).then_some(Ok(rows)));
+        }
+        // The library keeps a later statement's error for the next read.
+        reply.next().await
+    };
+    match reading.await {
+        Ok(_) => {}
+        Err(error @ Error::Server(_)) => results.push(Err(error)),
+        Err(error) => return Err(error),
+    }
+    Ok(results)
+}
+
+async fn response(result: QueryResult<'_, 'static, impl Protocol>) -> Result<Response, Error> {
+    let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
+    let rows: Vec<Row> = result.collect_and_drop().await?;
+    Ok(if rows.is_empty() {
+        Response::Done { changed, last_id }
+    } else {
+        Response::Rows(rows.into_iter().map(cells).collect())
+    })
 }
 
 fn parameter(datum: Datum) -> Value {
@@ -151,15 +182,31 @@ fn parameter(datum: Datum) -> Value {
 }
 
 pub(crate) fn cells(row: Row) -> Vec<Datum> {
-    let cell = |value| match value {
+    let columns = row.columns();
+    let cell = |(value, column)| match value {
         Value::Int(number) => Datum::Integer(number),
         Value::UInt(number) => i64::try_from(number).map_or(Datum::Null, Datum::Integer),
+        // A statement that is not prepared returns its numbers as text.
+        Value::Bytes(digits) if is_integer(column) => {
+            String::from_utf8_lossy(&digits).parse().map_or(Datum::Null, Datum::Integer)
+        }
         Value::Bytes(bytes) => Datum::Bytes(bytes),
         Value::NULL | Value::Float(_) | Value::Double(_) | Value::Date(..) | Value::Time(..) => {
             Datum::Null
         }
     };
-    row.unwrap_raw().into_iter().flatten().map(cell).collect()
+    row.unwrap_raw().into_iter().flatten().zip(columns.iter()).map(cell).collect()
+}
+
+fn is_integer(column: &Column) -> bool {
+    matches!(
+        column.column_type(),
+        ColumnType::MYSQL_TYPE_TINY
+            | ColumnType::MYSQL_TYPE_SHORT
+            | ColumnType::MYSQL_TYPE_INT24
+            | ColumnType::MYSQL_TYPE_LONG
+            | ColumnType::MYSQL_TYPE_LONGLONG
+    )
 }
 
 async fn connect(opts: Opts) -> Result<Conn, Error> {

@@ -21,7 +21,8 @@ use crate::{
     address::Address,
     client::Connection,
     error::connect_error,
-    self_check::{assess, gather},
+    literals::with_literals,
+    self_check::{assess, set_up_and_gather},
 };
 
 /// The maximum size of a leader's value. A longer statement would exceed the client library's
@@ -37,8 +38,8 @@ pub(crate) async fn open_checked(
     statements: &[&'static str],
 ) -> Result<(Connection, Guarantees), ConnectError> {
     let failed = |error| connect_error(address, &error);
-    let mut connection = Connection::open(address).await?;
-    let settings = Box::pin(gather(&mut connection.conn)).await.map_err(failed)?;
+    let mut connection = Connection::log_in(address).await?;
+    let settings = Box::pin(set_up_and_gather(&mut connection.conn)).await.map_err(failed)?;
     let guarantees = assess(&settings, tenancy)?;
     for statement in statements {
         connection.prepare(statement).await.map_err(failed)?;
@@ -98,7 +99,9 @@ impl Tables for Database {
     }
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
-        self.pool.rows(statement, None).await
+        // A connection rarely repeats an operator's statement, so preparing it would not pay.
+        let text = with_literals(statement.text(), statement.values());
+        self.pool.query(text.into(), Vec::new(), None).await
     }
 
     async fn proclaim(

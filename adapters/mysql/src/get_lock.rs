@@ -143,10 +143,7 @@ impl UserLocks {
     async fn open(address: &Address) -> Result<(Self, Guarantees), ConnectError> {
         let (mut connection, guarantees) =
             open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
-        connection.read_keepalive_limit().await?;
-        // The markers only help other clients, so a server that refuses them is still usable.
-        let announced = connection.query(get_lock::ANNOUNCE.into(), Vec::new()).await;
-        announced.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))?;
+        connection.set_up_for_locks().await?;
         let (id, session) = (connection.conn.id(), Session::start_for_locks(connection));
         Ok((Self { session, id, checked: HashSet::new(), counters: None }, guarantees))
     }

@@ -1,4 +1,4 @@
-use tenure_dialects::mysql::SCHEMA;
+use tenure_dialects::mysql::{SCHEMA, SESSION};
 use tenure_store::ConnectError;
 use tenure_support::connecting;
 
@@ -23,7 +23,8 @@ pub fn schema_sql() -> String {
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let address = Address::parse(url)?;
     connecting::within(&address, address.connect_timeout, async {
-        let mut connection = Connection::open(&address).await?;
+        let mut connection = Connection::log_in(&address).await?;
+        connection.run_script(SESSION).await?;
         if address.is_get_lock() {
             refuse_second_counter(&mut connection).await?;
         }

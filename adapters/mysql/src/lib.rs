@@ -9,6 +9,7 @@ pub mod fence;
 mod get_lock;
 mod init;
 mod lease;
+mod literals;
 mod self_check;
 mod shared;
 

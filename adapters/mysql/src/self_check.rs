@@ -1,20 +1,43 @@
 use mysql_async::{Conn, Error, Row, prelude::Queryable as _};
 use tenure_core::Failure;
-use tenure_dialects::mysql::settings::{Concern, Query, Settings};
+use tenure_dialects::mysql::{
+    SESSION,
+    settings::{Concern, Query, Settings},
+};
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 use tenure_support::sql::Datum;
 
-use crate::{client::cells, error::server_error};
+use crate::{
+    client::{cells, query_together},
+    error::server_error,
+};
 
-/// Asks the server for its settings.
-pub(crate) async fn gather(connection: &mut Conn) -> Result<Settings, Error> {
+/// Applies Tenure's session settings, and asks the server for its own.
+///
+/// The usual queries share the first round trip. Any that it leaves unanswered is sent by itself.
+pub(crate) async fn set_up_and_gather(connection: &mut Conn) -> Result<Settings, Error> {
+    let is_likely_mariadb = connection.server_version().0 >= 10;
+    let sources = if is_likely_mariadb { Query::AllSources } else { Query::Sources };
+    let usual = [Query::Variables, Query::Connection, sources];
+    let statements = [&[SESSION][..], &usual.map(Query::text)].concat();
+    let mut results = query_together(connection, &statements).await?;
+    if !matches!(results.first(), Some(Ok(_))) {
+        // Unlike a query's error, one from the session settings must never be skipped.
+        connection.query_drop(SESSION).await?;
+        results.clear();
+    }
+    let mut results = usual.into_iter().zip(results).peekable();
     let mut settings = Settings::default();
     settings.set_handshake_id(connection.id());
     for &query in Query::ALL {
         if !settings.needs(query) {
             continue;
         }
-        match connection.query::<Row, _>(query.text()).await {
+        let result = match results.next_if(|(answered, _)| *answered == query) {
+            Some((_, result)) => result,
+            None => connection.query::<Row, _>(query.text()).await,
+        };
+        match result {
             Ok(rows) => {
                 for row in rows {
                     settings.row(query, &cells(row).iter().map(Datum::cell).collect::<Vec<_>>());
