@@ -11,7 +11,7 @@ use tenure_dialects::mysql::{SILENCE, get_lock::ANNOUNCE};
 use tenure_store::{ConnectError, StoreError};
 use tenure_support::{
     race_connect,
-    sql::{Channel, Client, Datum, Response, connection_lost, silence},
+    sql::{Channel, Client, Datum, Response, Rows, connection_lost, silence},
     tcp, tls,
 };
 
@@ -53,13 +53,20 @@ impl Connection {
 
     /// Reads the value for [`Client::fixed_silence_limit`], and takes the marker locks. Those only
     /// help other clients, so a server that refuses them is still usable.
-    pub(crate) async fn set_up_for_locks(&mut self) -> Result<(), ConnectError> {
-        let results = query_together(&mut self.conn, &[KEEPALIVE_LIMIT, ANNOUNCE]).await;
-        let rows = results.and_then(|results| results.into_iter().next().transpose());
-        let rows = rows.map_err(|error| connect_error(&self.address, &error))?;
+    ///
+    /// The query `also` shares the round trip. Its rows are returned if it succeeded.
+    pub(crate) async fn set_up_for_locks(
+        &mut self,
+        also: Option<&str>,
+    ) -> Result<Option<Rows>, ConnectError> {
+        let failed = |error| connect_error(&self.address, &error);
+        let statements = [&[KEEPALIVE_LIMIT, ANNOUNCE], also.as_slice()].concat();
+        let results = query_together(&mut self.conn, &statements).await;
+        let mut results = results.map_err(failed)?.into_iter();
+        let rows = results.next().transpose().map_err(failed)?;
         let seconds = rows.and_then(|rows| rows.first()?.get_opt::<u64, _>(0)?.ok());
         self.keepalive_limit = seconds.filter(|seconds| *seconds > 0).map(Duration::from_secs);
-        Ok(())
+        Ok(results.next().and_then(Result::ok).map(|rows| rows.into_iter().map(cells).collect()))
     }
 
     /// Prepares a statement, which the client library then keeps.

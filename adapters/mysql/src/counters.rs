@@ -6,9 +6,9 @@
 use tenure_core::Failure;
 use tenure_dialects::sql::Key;
 use tenure_store::StoreError;
-use tenure_support::sql::{Channel, Datum, Response, ServerError};
+use tenure_support::sql::{Channel, Datum, Response, Rows, ServerError};
 
-const LIST: &str = "\
+pub(crate) const LIST: &str = "\
 SELECT TABLE_SCHEMA, CAST(TABLE_SCHEMA AS BINARY) = CAST(DATABASE() AS BINARY)
         OR (@@lower_case_table_names > 0 AND LOWER(TABLE_SCHEMA) = LOWER(DATABASE()))
 FROM information_schema.TABLES
@@ -32,6 +32,12 @@ impl Counters {
             Response::Done { .. } => Vec::new(),
             Response::Error(error) => return Err(error.of_statement(channel)),
         };
+        Self::from_rows(rows)
+            .ok_or_else(|| StoreError::unknown(format!("{channel}: malformed list of tables")))
+    }
+
+    /// Reads the reply to [`LIST`]. Returns `None` if it is malformed.
+    pub(crate) fn from_rows(rows: Rows) -> Option<Self> {
         let mut counters = Self { own: false, others: Vec::new() };
         for row in rows {
             match &row[..] {
@@ -39,14 +45,10 @@ impl Counters {
                 [Datum::Bytes(name), _] => {
                     counters.others.push(String::from_utf8_lossy(name).into_owned());
                 }
-                _ => {
-                    return Err(StoreError::unknown(format!(
-                        "{channel}: malformed list of tables"
-                    )));
-                }
+                _ => return None,
             }
         }
-        Ok(counters)
+        Some(counters)
     }
 
     /// Returns the printable name of another database that has counted `lock`, or any lock if it

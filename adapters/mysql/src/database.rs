@@ -100,7 +100,7 @@ impl Tables for Database {
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
         // A connection rarely repeats an operator's statement, so preparing it would not pay.
-        let text = with_literals(statement.text(), statement.values());
+        let text = with_literals(statement.text(), statement.values().map(Into::into));
         self.pool.query(text.into(), Vec::new(), None).await
     }
 

@@ -24,8 +24,9 @@ use tokio::time::Instant;
 
 use crate::{
     address::Address,
-    counters::{Counters, quoted},
+    counters::{Counters, LIST, quoted},
     database::{Database, open_checked},
+    literals::Unprepared,
 };
 
 /// How many checked locks a connection remembers.
@@ -59,8 +60,9 @@ impl MySqlGetLockStore {
         let address = Address::parse(url)?;
         let started = Instant::now();
         let connecting = async {
-            let (locks, guarantees) = connecting::hedged(|| UserLocks::open(&address)).await?;
-            let described = describe(&address, &locks.session, guarantees).await;
+            let (locks, guarantees, counters) =
+                connecting::hedged(|| UserLocks::open(&address, true)).await?;
+            let described = describe(&address, &locks.session, guarantees, counters).await;
             Ok((locks, described.map_err(ConnectError::Unreachable)?))
         };
         let (locks, (guarantees, scope)) =
@@ -82,9 +84,13 @@ async fn describe(
     address: &Address,
     session: &Session,
     mut guarantees: Guarantees,
+    counters: Option<Counters>,
 ) -> Result<(Guarantees, String), StoreError> {
     let channel = &mut session.channel(None);
-    let counters = Counters::list(channel).await?;
+    let counters = match counters {
+        Some(counters) => counters,
+        None => Counters::list(channel).await?,
+    };
     if let Some(other) = counters.find(channel, None).await? {
         guarantees.findings.push(Finding::new(format!(
             "database {other} also counts GET_LOCK tokens, and GET_LOCK names are server-wide: a \
@@ -112,7 +118,7 @@ impl SessionLockBackend for Database {
     }
 
     async fn open(&self) -> Result<UserLocks, ConnectError> {
-        Ok(UserLocks::open(&self.pool.connector().address).await?.0)
+        Ok(UserLocks::open(&self.pool.connector().address, false).await?.0)
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
@@ -140,12 +146,19 @@ pub(crate) struct UserLocks {
 }
 
 impl UserLocks {
-    async fn open(address: &Address) -> Result<(Self, Guarantees), ConnectError> {
+    /// With `list_counters`, it also returns the counter tables, unless their query has failed.
+    async fn open(
+        address: &Address,
+        list_counters: bool,
+    ) -> Result<(Self, Guarantees, Option<Counters>), ConnectError> {
+        // Preparing checks the table and the privileges. The other two are short, and use no table.
+        let [lock, count, _probe, _release] = get_lock::PINNED_STATEMENTS;
         let (mut connection, guarantees) =
-            open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
-        connection.set_up_for_locks().await?;
+            open_checked(address, Tenancy::Session, &[lock, count]).await?;
+        let listed = connection.set_up_for_locks(list_counters.then_some(LIST)).await?;
         let (id, session) = (connection.conn.id(), Session::start_for_locks(connection));
-        Ok((Self { session, id, checked: HashSet::new(), counters: None }, guarantees))
+        let locks = Self { session, id, checked: HashSet::new(), counters: None };
+        Ok((locks, guarantees, listed.and_then(Counters::from_rows)))
     }
 
     /// Refuses a lock that another database has counted. The connection holds the lock meanwhile,
@@ -214,12 +227,12 @@ impl LockSession for UserLocks {
         term: Duration,
     ) -> Result<Reply, StoreError> {
         let probe = get_lock::probe(UserLock::of(lock.as_bytes()), self.id.into(), term);
-        run(&mut self.session.channel(None), probe).await
+        run(&mut Unprepared(self.session.channel(None)), probe).await
     }
 
     async fn release(&mut self, lock: &LockName, _: Nonce) -> Result<Reply, StoreError> {
         let release = get_lock::release(UserLock::of(lock.as_bytes()));
-        run(&mut self.session.channel(None), release).await
+        run(&mut Unprepared(self.session.channel(None)), release).await
     }
 
     async fn set_silence_limit(&mut self, limit: Duration) -> Result<(), StoreError> {
