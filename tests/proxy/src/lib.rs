@@ -43,6 +43,7 @@ struct Wire {
     swallow: AtomicBool,
     refuse: AtomicBool,
     stall: watch::Sender<Duration>,
+    answer_pause: watch::Sender<Duration>,
     hold: watch::Sender<bool>,
     /// How often clients have spoken, and which of these times waits on the way.
     spoken: AtomicUsize,
@@ -111,6 +112,13 @@ impl Proxy {
     /// From now on answers wait on the way, until they may go on.
     pub fn hold(&self, on: bool) {
         self.wire.hold.send_replace(on);
+    }
+
+    /// From now on each answer waits this long, so that a pipeline which the client sends in several
+    /// writes counts as one round trip.
+    #[doc(hidden)]
+    pub fn pause_before_answers(&self, time: Duration) {
+        self.wire.answer_pause.send_replace(time);
     }
 
     /// After clients have spoken so many more times, the next words wait on the way, and with them their connection
@@ -270,6 +278,10 @@ async fn answers(
         };
         let Ok(length @ 1..) = read else { break };
         wire.answered.notify_waiters();
+        let pause = *wire.answer_pause.borrow();
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
         let _ = wire.hold.subscribe().wait_for(|held| !held).await;
         // What was held when the connection was cut must not come through, though it may go on since.
         if cut.has_changed().unwrap_or(true) {

@@ -28,6 +28,7 @@ mod recipes;
 mod record_stores;
 mod redis;
 mod rotation;
+mod round_trips;
 mod server_settings;
 mod sessions;
 mod signals;
