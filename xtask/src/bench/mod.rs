@@ -3,6 +3,7 @@
 mod command;
 mod origin;
 pub(crate) mod page;
+mod round_trips;
 
 use std::{fs, process::Command};
 
@@ -37,6 +38,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("flash", &[], firmware::flash),
     ("python", &["redis"], in_python),
     ("command", &["redis"], command::compare),
+    ("round-trips", &["postgres", "mariadb"], round_trips::count),
     ("hand-offs", &["redis", "postgres"], hand_offs),
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
     ("sharing", &["redis", "zookeeper"], sharing),

@@ -29,6 +29,10 @@ fn version(name: &str) -> Result<String> {
     let (product, version) = match name {
         "redis" => ("Redis", field(&redis::cli(&server, &["INFO", "server"])?, "redis_version")?),
         "postgres" => ("PostgreSQL", postgres::psql(&server, &["SHOW server_version"])?),
+        "mariadb" => {
+            let text = output(command("mariadbd").arg("--version"))?;
+            ("MariaDB", text.split_once(" Ver ").context("no version")?.1.to_owned())
+        }
         "etcd" => ("etcd", field(&output(command("etcd").arg("--version"))?, "etcd Version")?),
         "zookeeper" => ("ZooKeeper", zookeeper::version(&server)?),
         _ => bail!("cannot ask {name} for its version"),
@@ -51,7 +55,7 @@ mod tests {
 
     #[test]
     fn each_server_reports_a_version_number() {
-        for name in ["redis", "postgres", "etcd", "zookeeper"] {
+        for name in ["redis", "postgres", "mariadb", "etcd", "zookeeper"] {
             let version = version(name).unwrap();
             let (_, number) = version.split_once(' ').unwrap();
             let parts: Result<Vec<u32>, _> = number.split('.').map(str::parse).collect();
