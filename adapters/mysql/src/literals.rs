@@ -5,6 +5,8 @@ use std::{borrow::Cow, fmt};
 use tenure_store::StoreError;
 use tenure_support::sql::{Channel, Datum, Response};
 
+const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
+
 /// A channel that sends each statement [with literals](with_literals).
 pub(crate) struct Unprepared<C>(pub(crate) C);
 
@@ -38,8 +40,12 @@ fn literal(value: Datum) -> String {
         Datum::Text(text) => ("utf8mb4", text.into_bytes()),
         Datum::Null => return "NULL".to_owned(),
     };
-    let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("_{charset} X'{digits}'")
+    let mut literal = format!("_{charset} X'");
+    for byte in bytes {
+        literal.push(HEX_DIGITS[usize::from(byte >> 4)].into());
+        literal.push(HEX_DIGITS[usize::from(byte & 15)].into());
+    }
+    literal + "'"
 }
 
 #[cfg(test)]
