@@ -3,9 +3,8 @@
 use std::{borrow::Cow, fmt, io, net::IpAddr, time::Duration};
 
 use mysql_async::{
-    Column, Conn, Error, Opts, OptsBuilder, QueryResult, Row, Statement, Value,
-    consts::ColumnType,
-    prelude::{Protocol, Queryable},
+    Column, Conn, Error, Opts, OptsBuilder, Params, Row, Statement, Value, consts::ColumnType,
+    prelude::Queryable,
 };
 use tenure_dialects::mysql::{SILENCE, get_lock::ANNOUNCE};
 use tenure_store::{ConnectError, StoreError};
@@ -122,7 +121,6 @@ impl fmt::Display for Connection {
 }
 
 /// Executes one statement. `server` starts an error's message, from which `password` is removed.
-/// Only a statement with values is prepared.
 pub(crate) async fn query(
     connection: &mut impl Queryable,
     server: &(impl fmt::Display + Sync + ?Sized),
@@ -131,12 +129,16 @@ pub(crate) async fn query(
     values: Vec<Datum>,
 ) -> Result<Response, StoreError> {
     let values: Vec<_> = values.into_iter().map(parameter).collect();
+    let params = if values.is_empty() { Params::Empty } else { Params::Positional(values) };
     let executing = async {
-        if values.is_empty() {
-            response(connection.query_iter(text).await?).await
+        let result = connection.exec_iter(text, params).await?;
+        let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
+        let rows: Vec<Row> = result.collect_and_drop().await?;
+        Ok(if rows.is_empty() {
+            Response::Done { changed, last_id }
         } else {
-            response(connection.exec_iter(text, values).await?).await
-        }
+            Response::Rows(rows.into_iter().map(cells).collect())
+        })
     };
     match executing.await {
         Ok(response) => Ok(response),
@@ -167,16 +169,6 @@ pub(crate) async fn query_together(
         Err(error) => return Err(error),
     }
     Ok(results)
-}
-
-async fn response(result: QueryResult<'_, 'static, impl Protocol>) -> Result<Response, Error> {
-    let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
-    let rows: Vec<Row> = result.collect_and_drop().await?;
-    Ok(if rows.is_empty() {
-        Response::Done { changed, last_id }
-    } else {
-        Response::Rows(rows.into_iter().map(cells).collect())
-    })
 }
 
 fn parameter(datum: Datum) -> Value {

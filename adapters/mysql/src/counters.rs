@@ -60,9 +60,9 @@ impl Counters {
     ) -> Result<Option<String>, StoreError> {
         let mut batches: Vec<_> = self.others.chunks(BATCH).collect();
         while let Some(batch) = batches.pop() {
-            let value = lock.map_or(Datum::Integer(1), |key| Datum::Bytes(key.as_bytes().to_vec()));
+            let values = lock.map(|key| vec![Datum::Bytes(key.as_bytes().to_vec()); batch.len()]);
             let text = search(batch, lock.is_some());
-            match channel.query(text.into(), vec![value; batch.len()]).await? {
+            match channel.query(text.into(), values.unwrap_or_default()).await? {
                 Response::Rows(rows) => {
                     let index = rows.concat().pop().and_then(|index| index.cell().integer());
                     let database = index.and_then(|index| batch.get(usize::try_from(index).ok()?));
@@ -85,13 +85,12 @@ pub(crate) fn quoted(database: &str) -> String {
     format!("`{}`", database.escape_debug())
 }
 
-/// A database's name cannot be a parameter, so it is a quoted identifier. Both forms have a
-/// parameter, so that they are prepared, and the server accepts only a single statement.
+/// A database's name cannot be a parameter, so it is a quoted identifier.
 fn search(databases: &[String], by_key: bool) -> String {
-    let filter = if by_key { "WHERE key_hash = ? LIMIT 1" } else { "LIMIT ?" };
+    let filter = if by_key { "WHERE key_hash = ?" } else { "" };
     let select = |(index, database): (usize, &String)| {
         let database = database.replace('`', "``");
-        format!("(SELECT {index} FROM `{database}`.tenure_v1_counter {filter})")
+        format!("(SELECT {index} FROM `{database}`.tenure_v1_counter {filter} LIMIT 1)")
     };
     databases.iter().enumerate().map(select).collect::<Vec<_>>().join(" UNION ALL ")
 }

@@ -21,7 +21,6 @@ use crate::{
     address::Address,
     client::Connection,
     error::connect_error,
-    literals::with_literals,
     self_check::{assess, set_up_and_gather},
 };
 
@@ -99,9 +98,7 @@ impl Tables for Database {
     }
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
-        // A connection rarely repeats an operator's statement, so preparing it would not pay.
-        let text = with_literals(statement.text(), statement.values().map(Into::into));
-        self.pool.query(text.into(), Vec::new(), None).await
+        self.pool.rows(statement, None).await
     }
 
     async fn proclaim(

@@ -26,7 +26,6 @@ use crate::{
     address::Address,
     counters::{Counters, LIST, quoted},
     database::{Database, open_checked},
-    literals::Unprepared,
 };
 
 /// How many checked locks a connection remembers.
@@ -151,10 +150,8 @@ impl UserLocks {
         address: &Address,
         list_counters: bool,
     ) -> Result<(Self, Guarantees, Option<Counters>), ConnectError> {
-        // Preparing checks the table and the privileges. The other two are short, and use no table.
-        let [lock, count, _probe, _release] = get_lock::PINNED_STATEMENTS;
         let (mut connection, guarantees) =
-            open_checked(address, Tenancy::Session, &[lock, count]).await?;
+            open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
         let listed = connection.set_up_for_locks(list_counters.then_some(LIST)).await?;
         let (id, session) = (connection.conn.id(), Session::start_for_locks(connection));
         let locks = Self { session, id, checked: HashSet::new(), counters: None };
@@ -227,12 +224,12 @@ impl LockSession for UserLocks {
         term: Duration,
     ) -> Result<Reply, StoreError> {
         let probe = get_lock::probe(UserLock::of(lock.as_bytes()), self.id.into(), term);
-        run(&mut Unprepared(self.session.channel(None)), probe).await
+        run(&mut self.session.channel(None), probe).await
     }
 
     async fn release(&mut self, lock: &LockName, _: Nonce) -> Result<Reply, StoreError> {
         let release = get_lock::release(UserLock::of(lock.as_bytes()));
-        run(&mut Unprepared(self.session.channel(None)), release).await
+        run(&mut self.session.channel(None), release).await
     }
 
     async fn set_silence_limit(&mut self, limit: Duration) -> Result<(), StoreError> {

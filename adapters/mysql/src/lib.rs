@@ -9,7 +9,6 @@ pub mod fence;
 mod get_lock;
 mod init;
 mod lease;
-mod literals;
 mod self_check;
 mod shared;
 

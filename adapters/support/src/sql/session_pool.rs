@@ -1,4 +1,4 @@
-use std::{borrow::Cow, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
 use tenure_dialects::sql::{Conversation, Statement, Step};
 use tenure_store::{ConnectError, StoreError, Unanswered};
@@ -73,20 +73,9 @@ impl<C: SessionConnector> SessionPool<C> {
         time_left: Option<Duration>,
     ) -> Result<Rows, StoreError> {
         let values = statement.values().map(Datum::from).collect();
-        self.query(statement.text().into(), values, time_left).await
-    }
-
-    /// Like [`rows`](Self::rows), for any text.
-    #[doc(hidden)]
-    pub async fn query(
-        &self,
-        text: Cow<'static, str>,
-        values: Vec<Datum>,
-        time_left: Option<Duration>,
-    ) -> Result<Rows, StoreError> {
         let session = self.0.get(time_left).await?;
         let guard = Unanswered::new(time_left.unwrap_or(timeouts::DEFAULT), || session.close());
-        let response = session.channel(time_left).query(text, values).await;
+        let response = session.channel(time_left).query(statement.text().into(), values).await;
         guard.over();
         match response? {
             Response::Rows(rows) => Ok(rows),

@@ -54,13 +54,13 @@ async fn postgres_advisory_lock_behind_pgbouncer() {
 #[tokio::test]
 async fn mariadb_lease_table() {
     let url = "mysql://app:secret@HOST/app?ssl-mode=required";
-    check("mariadb-lease", &mariadb_with_tls(), url, [12, 14]).await;
+    check("mariadb-lease", &mariadb_with_tls(), url, [14, 17]).await;
 }
 
 #[tokio::test]
 async fn mariadb_get_lock() {
     let url = "mysql+getlock://app:secret@HOST/app?ssl-mode=required";
-    check("mariadb-get-lock", &mariadb_with_tls(), url, [18, 21]).await;
+    check("mariadb-get-lock", &mariadb_with_tls(), url, [22, 26]).await;
 }
 
 /// Checks the `limits` for a new lock name, and for one that has been held before.
