@@ -12,6 +12,10 @@ pub(super) struct HandOffs {
     local_since: Option<Instant>,
     /// The start and the length of the time in which it is left to other processes (L13).
     pause: Option<(Instant, Duration)>,
+    /// Since when one first waiter after another has waited for a local holder without asking the store.
+    unchecked_since: Option<Instant>,
+    /// When the store last answered, or the first waiter was told to ask.
+    refreshed_at: Option<Instant>,
     first: First,
 }
 
@@ -22,8 +26,8 @@ struct First {
     /// Since when it has waited for a local holder without asking the store.
     behind_since: Option<Instant>,
     has_asked: bool,
-    /// A local holder has released the lock since the waiter's last step.
-    saw_release: bool,
+    /// It should ask now instead of at its next poll.
+    is_prompted: bool,
 }
 
 impl HandOffs {
@@ -34,38 +38,53 @@ impl HandOffs {
 
     pub(super) fn wait_for_holder(&mut self) {
         self.first.behind_since = Some(Instant::now());
+        self.unchecked_since = self.unchecked_since.or(self.first.behind_since);
     }
 
-    /// Returns how much longer the first waiter sends nothing. A release wakes it earlier. No delay takes more
-    /// than half of its timeout, so that the store decides the outcome.
+    /// Returns how much longer the first waiter sends nothing. A release wakes it earlier.
     pub(super) fn delay(
         &mut self,
         config: &LeaseConfig,
         (waited, time_left): (Duration, Duration),
+        is_alone: bool,
         waker: &Waker,
     ) -> Duration {
         let first = &mut self.first;
         first.waker.get_or_insert_with(|| waker.clone());
         // The holder's lease may have been broken, which only the store knows.
         let poll = first.behind_since.map(|since| {
-            let timeout = since.elapsed().saturating_add(time_left);
-            config.poll_pause().1.min(timeout / 2).saturating_sub(since.elapsed())
+            let unchecked = self.unchecked_since.unwrap_or(since).elapsed();
+            let until_half = time_left.saturating_sub(since.elapsed()) / 2;
+            config.poll_pause().1.saturating_sub(unchecked).min(until_half)
         });
-        // By the whole timeout, because in a long queue the first waiter never has much of it left.
+        // In a long queue the first waiter never has much time left, so its whole timeout counts there.
         let pause = self.pause.map(|(start, length)| {
-            let timeout = waited.saturating_add(time_left);
-            length.min(timeout / 2).saturating_sub(start.elapsed())
+            let waited = if is_alone { waited.min(start.elapsed()) } else { waited };
+            length.min(waited.saturating_add(time_left) / 2).saturating_sub(start.elapsed())
         });
         let delay = poll.max(pause).unwrap_or_default();
         if delay.is_zero() {
-            (first.has_asked, first.behind_since) = (true, None);
+            (first.has_asked, first.behind_since, self.unchecked_since) = (true, None, None);
         }
         delay
     }
 
     /// Returns whether the first waiter should ask now instead of at its next poll.
-    pub(super) fn take_release(&mut self) -> bool {
-        mem::take(&mut self.first.saw_release)
+    pub(super) fn take_prompt(&mut self) -> bool {
+        mem::take(&mut self.first.is_prompted)
+    }
+
+    pub(super) fn replied(&mut self) {
+        self.refreshed_at = Some(Instant::now());
+    }
+
+    /// Prompts a first waiter that polls, if it has had no answer after `since`. Returns whom to wake.
+    pub(super) fn refresh(&mut self, since: Instant) -> Option<Waker> {
+        if !self.first.has_asked || self.refreshed_at >= Some(since) {
+            return None;
+        }
+        (self.first.is_prompted, self.refreshed_at) = (true, Some(Instant::now()));
+        self.first.waker.clone()
     }
 
     /// Records a grant, to a waiter that `follows` another local caller or not.
@@ -89,7 +108,8 @@ impl HandOffs {
         if !has_ended {
             return None;
         }
-        (self.first.saw_release, self.first.behind_since) = (true, None);
+        (self.first.is_prompted, self.first.behind_since) = (true, None);
+        self.unchecked_since = None;
         self.first.waker.clone()
     }
 }

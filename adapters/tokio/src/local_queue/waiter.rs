@@ -5,12 +5,15 @@
 //! [`Entries`] decides which of them watch and poll.
 
 use std::{
+    future::poll_fn,
     mem,
+    pin::pin,
     sync::{Arc, Mutex},
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
+use futures_util::future::{Either, select};
 use tenure_core::{Access, Failure, Reply, RequestKind, Turnstile, Waiting};
 use tenure_store::{Answer, ErrorKind, StoreError};
 use tenure_support::locked;
@@ -147,7 +150,7 @@ impl Waiter {
         }
         if let Some(delay) = self.delay_of_admission() {
             self.follows = true;
-            return Turn::Wait(delay);
+            return Turn::Wait(self.delay_of_refresh(time_left).min(delay));
         }
         if has_queue(&self.lock) {
             return Turn::Ask;
@@ -207,14 +210,23 @@ impl Waiter {
     /// Makes the renewal of a dormant entry wait for its turn. If it times out first, it is never sent.
     pub(crate) fn pace(&self, request: &Request, send: ResponseFuture) -> ResponseFuture {
         let renews = matches!(request, Request::Store(RequestKind::Renew { .. }));
+        let Stage::Enqueued { id, is_dormant: true } = self.stage else { return send };
         // A future that its caller stops polling would keep its permit.
-        if !renews || self.is_active() || !self.lock.background {
+        if !renews || !self.lock.background {
             return send;
         }
         let new = || Arc::new(Semaphore::new(RENEWING));
         let renewing = Arc::clone(locked(&self.queue).renewing.get_or_insert_with(new));
+        let queue = Arc::clone(&self.queue);
+        // An activation wakes the engine, which polls all its requests.
+        let activated = poll_fn(move |_| {
+            if locked(&queue).entries.is_dormant(id) { Poll::Pending } else { Poll::Ready(()) }
+        });
         Box::pin(async move {
-            let _permit = renewing.acquire().await;
+            let _permit = match select(pin!(renewing.acquire()), activated).await {
+                Either::Left((permit, _)) => permit.ok(),
+                Either::Right(_) => None,
+            };
             send.await
         })
     }
@@ -238,6 +250,7 @@ impl Waiter {
         let is_plain = self.mode == Mode::Plain && !has_queue(&self.lock);
         self.reported_version = self.share(|queue| {
             queue.outcomes.replied(&self.lock, request, contended, took);
+            queue.hand_offs.replied();
             if contended.is_some() {
                 queue.entries.granted_readers = 0;
                 let is_new = is_plain && !mem::replace(&mut queue.has_refused_plain, true);
@@ -304,6 +317,21 @@ impl Waiter {
         None
     }
 
+    /// A waiter must not time out on an answer that is older than its call. At half of its timeout, it has
+    /// the first waiter ask again if necessary. Returns the time until then.
+    fn delay_of_refresh(&self, time_left: Duration) -> Duration {
+        if time_left == Duration::MAX || has_queue(&self.lock) {
+            return time_left;
+        }
+        let until_half = time_left.saturating_sub(self.since.elapsed()) / 2;
+        if !until_half.is_zero() {
+            return until_half;
+        }
+        let first = locked(&self.queue).hand_offs.refresh(self.since);
+        first.into_iter().for_each(Waker::wake);
+        time_left
+    }
+
     /// If callers come faster than grants, the first waiter is always about to time out. Its grant would
     /// come too late, and so would that of each one after it.
     fn is_too_late(&self, time_left: Duration) -> bool {
@@ -319,9 +347,10 @@ impl Waiter {
             self.share(|queue| queue.outcomes.busy(Contended { holder, remaining: None }));
             locked(&self.queue).hand_offs.wait_for_holder();
         }
-        let hand_offs = &mut locked(&self.queue).hand_offs;
-        match hand_offs.delay(&self.lock.config, (self.since.elapsed(), time_left), &self.waker) {
-            Duration::ZERO if hand_offs.take_release() => Turn::AskNow,
+        let Queue { hand_offs, window, .. } = &mut *locked(&self.queue);
+        let times = (self.since.elapsed(), time_left);
+        match hand_offs.delay(&self.lock.config, times, !window.has_others(), &self.waker) {
+            Duration::ZERO if hand_offs.take_prompt() => Turn::AskNow,
             Duration::ZERO => Turn::Ask,
             delay => Turn::Wait(delay),
         }

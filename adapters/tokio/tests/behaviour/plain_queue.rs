@@ -228,3 +228,29 @@ async fn a_store_that_goes_silent_does_not_stay_busy_for_callers_with_short_time
     };
     soon(flood(&lock, 500 * MS, is_failure)).await;
 }
+
+#[tokio::test]
+async fn a_waiter_does_not_time_out_on_a_refusal_from_before_its_call() {
+    let (store, client) = store(Waiting::Poll);
+    let elsewhere = Lock::builder(store, "a").ttl(HOUR).build().unwrap().acquire().await.unwrap();
+    let (first, lock) = (waiting(builder(&client)).await, lock(&client));
+    elsewhere.release().await;
+    let first = async { first.await.unwrap().release().await };
+    let behind = async { lock.acquire_timeout(6 * SECOND).await.unwrap() };
+    soon(async { tokio::join!(first, behind) }).await;
+}
+
+#[tokio::test]
+async fn a_broken_lease_is_noticed_although_no_waiter_stays_for_a_poll_pause() {
+    let (store, client) = store(Waiting::Poll);
+    let lock = builder(&client).poll_pause(SECOND, SECOND).build().unwrap();
+    let _holder = lock.acquire().await.unwrap();
+    store.break_lease(&name("a"));
+    let caller = async |offset| {
+        sleep(offset).await;
+        while store.requests(Kind::Acquire) == 1 {
+            drop(timeout(200 * MS, lock.acquire()).await);
+        }
+    };
+    soon(join_all([0, 70, 140].map(|offset| caller(offset * MS)))).await;
+}
