@@ -33,13 +33,17 @@ impl Engine {
         }
         if (races || waiting == Waiting::Queue) && (wait == Wait::Forever || self.until().is_some())
         {
-            self.history.get_or_insert_default().waiter = Some(Waiter::new(&self.context, mode));
+            self.joins_as = Some(mode);
         }
     }
 
     /// Returns the whole step if it is not this waiter's turn. The machine is then not polled, so it
     /// sends nothing.
     pub(super) fn wait_for_turn(&mut self, cx: &Context<'_>) -> Option<Step> {
+        // Only now, so that one thread creates, uses and frees the queue.
+        if let Some(mode) = self.joins_as.take() {
+            self.history.get_or_insert_default().waiter = Some(Waiter::new(&self.context, mode));
+        }
         let until = self.until();
         let waiter =
             self.history.as_mut()?.waiter.as_mut().filter(|_| self.phase == Phase::Active)?;

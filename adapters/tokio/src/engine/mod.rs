@@ -30,6 +30,7 @@ use self::{
 use crate::{
     context::{Contended, LockContext},
     error::AcquireError,
+    local_queue::Mode,
     machine::{self, Machine, Output, Stopped},
     request::{self, Request, Response},
     sleep,
@@ -61,6 +62,8 @@ pub(crate) struct Engine {
     pub(crate) has_period: bool,
     usage: Usage,
     announced: Announced,
+    /// How the first step joins the local queue.
+    joins_as: Option<Mode>,
 }
 
 /// What closing the store does to an active lease.
@@ -158,6 +161,7 @@ impl Engine {
             has_period: false,
             usage: Usage::Acquiring,
             announced: Announced::Never,
+            joins_as: None,
         }
     }
 

@@ -14,7 +14,7 @@ pub(super) struct HandOffs {
     pause: Option<(Instant, Duration)>,
     /// Since when one first waiter after another has waited for a local holder without asking the store.
     unchecked_since: Option<Instant>,
-    /// When the store last answered, or the first waiter was told to ask.
+    /// When the store last refused, or the first waiter was told to ask.
     refreshed_at: Option<Instant>,
     first: First,
 }
@@ -45,7 +45,7 @@ impl HandOffs {
     pub(super) fn delay(
         &mut self,
         config: &LeaseConfig,
-        (waited, time_left): (Duration, Duration),
+        (called, time_left): (Instant, Duration),
         is_alone: bool,
         waker: &Waker,
     ) -> Duration {
@@ -59,7 +59,7 @@ impl HandOffs {
         });
         // In a long queue the first waiter never has much time left, so its whole timeout counts there.
         let pause = self.pause.map(|(start, length)| {
-            let waited = if is_alone { waited.min(start.elapsed()) } else { waited };
+            let waited = if is_alone { called.max(start) } else { called }.elapsed();
             length.min(waited.saturating_add(time_left) / 2).saturating_sub(start.elapsed())
         });
         let delay = poll.max(pause).unwrap_or_default();
@@ -74,11 +74,11 @@ impl HandOffs {
         mem::take(&mut self.first.is_prompted)
     }
 
-    pub(super) fn replied(&mut self) {
+    pub(super) fn refused(&mut self) {
         self.refreshed_at = Some(Instant::now());
     }
 
-    /// Prompts a first waiter that polls, if it has had no answer after `since`. Returns whom to wake.
+    /// Prompts a first waiter that polls, if it was not refused after `since`. Returns whom to wake.
     pub(super) fn refresh(&mut self, since: Instant) -> Option<Waker> {
         if !self.first.has_asked || self.refreshed_at >= Some(since) {
             return None;

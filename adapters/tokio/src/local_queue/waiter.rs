@@ -250,8 +250,8 @@ impl Waiter {
         let is_plain = self.mode == Mode::Plain && !has_queue(&self.lock);
         self.reported_version = self.share(|queue| {
             queue.outcomes.replied(&self.lock, request, contended, took);
-            queue.hand_offs.replied();
             if contended.is_some() {
+                queue.hand_offs.refused();
                 queue.entries.granted_readers = 0;
                 let is_new = is_plain && !mem::replace(&mut queue.has_refused_plain, true);
                 queue.outcomes.version += u64::from(is_new);
@@ -297,6 +297,10 @@ impl Waiter {
     /// Joins the window if necessary. Returns `None` once the waiter is admitted, and until then the
     /// time after which to try again.
     fn delay_of_admission(&mut self) -> Option<Duration> {
+        let has_deadline = !self.lock.store.uses_background_thread();
+        if self.is_active() && !has_deadline {
+            return None;
+        }
         let mut queue = locked(&self.queue);
         if matches!(self.stage, Stage::Outside) {
             self.stage = Stage::Behind(queue.window.join());
@@ -310,6 +314,7 @@ impl Waiter {
             self.stage = Stage::Asking { id, since: queue.entries.next_event() };
         }
         if let Stage::Asking { id, .. } = self.stage
+            && has_deadline
             && queue.window.admits(id)
         {
             self.extend(&mut queue.window_deadline);
@@ -348,7 +353,7 @@ impl Waiter {
             locked(&self.queue).hand_offs.wait_for_holder();
         }
         let Queue { hand_offs, window, .. } = &mut *locked(&self.queue);
-        let times = (self.since.elapsed(), time_left);
+        let times = (self.since, time_left);
         match hand_offs.delay(&self.lock.config, times, !window.has_others(), &self.waker) {
             Duration::ZERO if hand_offs.take_prompt() => Turn::AskNow,
             Duration::ZERO => Turn::Ask,
