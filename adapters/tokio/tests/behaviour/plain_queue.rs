@@ -236,7 +236,7 @@ async fn a_waiter_does_not_time_out_on_a_refusal_from_before_its_call() {
     let (first, lock) = (waiting(builder(&client)).await, lock(&client));
     elsewhere.release().await;
     let first = async { first.await.unwrap().release().await };
-    let behind = async { lock.acquire_timeout(6 * SECOND).await.unwrap() };
+    let behind = async { assert!(lock.acquire_timeout(6 * SECOND).await.is_ok()) };
     soon(async { tokio::join!(first, behind) }).await;
 }
 
