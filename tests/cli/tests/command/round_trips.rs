@@ -60,7 +60,7 @@ async fn mariadb_lease_table() {
 #[tokio::test]
 async fn mariadb_get_lock() {
     let url = "mysql+getlock://app:secret@HOST/app?ssl-mode=required";
-    check("mariadb-get-lock", &mariadb_with_tls(), url, [22, 26]).await;
+    check("mariadb-get-lock", &mariadb_with_tls(), url, [23, 27]).await;
 }
 
 /// Checks the `limits` for a new lock name, and for one that has been held before.
