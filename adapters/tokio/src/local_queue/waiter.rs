@@ -14,7 +14,7 @@ use std::{
 };
 
 use futures_util::future::{Either, select};
-use tenure_core::{Access, Failure, Reply, RequestKind, Turnstile, Waiting};
+use tenure_core::{Access, Failure, Nonce, Reply, RequestKind, Turnstile, Waiting};
 use tenure_store::{Answer, ErrorKind, StoreError};
 use tenure_support::locked;
 use tokio::{sync::Semaphore, time::Instant};
@@ -70,6 +70,8 @@ pub(crate) struct Waiter {
     since: Instant,
     waker: Waker,
     stage: Stage,
+    /// The nonce of its latest enqueue.
+    nonce: Option<Nonce>,
     /// Whether the lock would come to it from another local caller.
     follows: bool,
     /// Whether a claim was answered in the store's place.
@@ -136,6 +138,7 @@ impl Waiter {
             since: now,
             waker: Waker::noop().clone(),
             stage: Stage::Outside,
+            nonce: None,
             follows: false,
             missed_claim: false,
             reported_version: 0,
@@ -194,8 +197,14 @@ impl Waiter {
                 let retry_after = Some(self.lock.config.term() / 2);
                 Some(Ok(Response::Store(Reply::NotYet { retry_after }.into())))
             }
-            Request::Store(RequestKind::Enqueue { .. }) => {
+            Request::Store(RequestKind::Enqueue { nonce, .. }) => {
+                let is_repeated = self.nonce.replace(*nonce) == Some(*nonce);
                 if let Stage::Enqueued { .. } = self.stage {
+                    // The reply came too late for the machine, but the entry keeps its position. If it
+                    // counted as the last one here, it could stay dormant at the head of the queue.
+                    if is_repeated {
+                        return None;
+                    }
                     self.leave();
                 }
                 self.delay_of_admission()?;

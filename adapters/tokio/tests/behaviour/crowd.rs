@@ -1,8 +1,9 @@
 //! Many waiters of one process in a store's own queue.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, pin::pin};
 
-use futures_lite::future::poll_once;
+use fastrand::Rng;
+use futures_lite::future::{poll_once, zip};
 use futures_util::future::join_all;
 use tenure::{AcquireError, Lock, RwLock};
 use tenure_core::Waiting;
@@ -107,4 +108,53 @@ async fn many_readers_are_granted_in_few_round_trips() {
     let lock = RwLock::from_lock(lock).unwrap();
     let readers = timeout(15 * 10 * MS, join_all((0..300).map(|_| lock.read()))).await.unwrap();
     assert!(readers.iter().all(Result::is_ok));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_enqueue_that_is_repeated_after_a_late_reply_stays_first() {
+    let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+    let holder = world.lock("a").acquire().await.unwrap();
+    world.store.fail_next_of(Kind::Enqueue, Fault::HoldAnswer(gate.clone()));
+    let late = async {
+        let mut first = pin!(visit(world.lock("a")));
+        assert!(poll_once(&mut first).await.is_none());
+        gate.open();
+        sleep(TERM / 5).await;
+        assert!(timeout(TERM / 5, &mut first).await.is_err());
+        assert_eq!(world.store.requests(Kind::Enqueue), 1 + 2 + 6);
+        holder.release().await;
+        first.await;
+    };
+    let others = join_all((0..6).map(|_| visit(world.lock("a"))));
+    timeout(TERM, zip(late, others)).await.expect("the queue has stalled");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_queue_empties_after_random_faults_and_pauses() {
+    for seed in 0..100 {
+        let (world, mut random) = (World::new(Waiting::Queue), Rng::with_seed(seed));
+        let holder = world.lock("a").acquire().await.unwrap();
+        let waiter = async |mut random: Rng| {
+            let mut visit = pin!(visit(world.lock("a")));
+            while random.u8(..3) == 0 {
+                let gate = Gate::new();
+                let (late, slow) =
+                    (Fault::HoldAnswer(gate.clone()), Fault::HoldRequest(gate.clone()));
+                let faults = [Fault::NotSent, Fault::LoseRequest, Fault::LoseAnswer, late, slow];
+                world.store.fail_next(random.choice(faults).unwrap());
+                if timeout(MS * (1 << random.u8(..14)), &mut visit).await.is_ok() {
+                    return;
+                }
+                gate.open();
+                sleep(MS * (1 << random.u8(12..16))).await;
+            }
+            visit.await;
+        };
+        let release = async {
+            sleep(TERM).await;
+            holder.release().await;
+        };
+        let crowd = join_all((0..12).map(|_| waiter(random.fork())));
+        assert!(timeout(20 * TERM, zip(crowd, release)).await.is_ok(), "seed {seed}");
+    }
 }
