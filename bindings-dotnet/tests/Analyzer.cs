@@ -23,11 +23,14 @@ internal static class Analyzer
         "var lease = job.AcquireAsync(); using (lease) { }",
         "var task = job.AcquireAsync(); using var lease = task;",
         "Task<Lease> lease; using (lease = job.AcquireAsync()) { }",
+        "using (job.RunWithResultAsync((_, _) => Task.FromResult(1))) { }",
         "using (job.RunAsync((_, _) => Task.CompletedTask)) { }",
     ];
 
     private static readonly string[] Correct =
     [
+        "using (job.Acquire()) using (await job.AcquireAsync()) { }",
+        "var run = job.RunAsync((_, _) => Task.FromResult(1)); run = Task.CompletedTask;",
         "await using (await job.AcquireAsync()) { }",
         "await using var lease = await job.TryAcquireAsync().ConfigureAwait(false);",
         "await using var lease = job.AcquireAsync().Result;",

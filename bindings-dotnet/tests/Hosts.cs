@@ -115,18 +115,123 @@ internal static class Hosts
         await ThrowsAsync<ObjectDisposedException>(() => PassThrough(store.Lock("injected")));
     }
 
+    [Test(StoreKind.Redis)]
+    private static async Task ALeaderOutlivesARefusedLogin(Sandbox box)
+    {
+        await box.RedisAsync("acl setuser app on >old-secret ~* &* +@all");
+        var file = Path.Combine(box.Folder, "password");
+        await File.WriteAllTextAsync(file, "old-secret");
+        using var app = new App($"redis://app@127.0.0.1:{box.Port}?password_file={file}", LongTtl, Hang);
+        _ = app.Store;
+        await box.RedisAsync("acl setuser app resetpass >new-secret");
+        await box.RedisAsync("client kill user app");
+        await app.Host.StartAsync();
+        await Eventually(() => app.Log.Any(entry => entry.Error is StoreAuthenticationException));
+        That(!app.Service.IsCompleted);
+        await File.WriteAllTextAsync(file, "new-secret");
+        await app.NextTermAsync();
+        await app.Host.StopAsync();
+        Omits("-secret", string.Concat(app.Log));
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task AMissingGuaranteeEndsTheService(Sandbox box)
+    {
+        using var app = new App(box.Url, LongTtl with { RequireFailover = Enum.GetValues<Failover>().Max() }, Hang);
+        await app.Host.StartAsync();
+        await ThrowsAsync<UnsupportedFeatureException>(() => app.Service);
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task ALateStoreStopsTheHostUnlessThatIsAllowed(Sandbox box)
+    {
+        using var proxy = new RedisProxy(box.Port) { IsDown = true };
+        var endpoint = new Uri(proxy.Url).Authority;
+        (string, bool?)[] strict = [(proxy.Url, null), ($"{endpoint},abortConnect=true", null), ($"{endpoint},abortConnect=false", true)];
+        foreach (var (url, abort) in strict)
+        {
+            using var refused = new App(url, LongTtl, Hang, abort);
+            await ThrowsAsync<StoreUnreachableException>(() => refused.Host.StartAsync());
+        }
+
+        using App app = new($"{endpoint}, AbortConnect = False", LongTtl, Hang), stopped = new(proxy.Url, LongTtl, Hang, false);
+        await app.Host.StartAsync();
+        await stopped.Host.StartAsync();
+        await stopped.Host.StopAsync();
+        That(stopped.Service.IsCompletedSuccessfully);
+        await Eventually(() => app.Log.Any(entry => entry.Text.StartsWith("Not connected", StringComparison.Ordinal)));
+        proxy.IsDown = false;
+        await app.NextTermAsync();
+        await app.Host.StopAsync();
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task ALateStoreLooksLikeAnOutage(Sandbox box)
+    {
+        using var proxy = new RedisProxy(box.Port) { IsDown = true };
+        using App app = new(proxy.Url, LongTtl, Hang, false), disposed = new(proxy.Url, LongTtl, Hang, false);
+        var wanted = app.Store.Lock("wanted", LongTtl);
+        using var cancel = new CancellationTokenSource();
+        var (waiting, cancelled) = (PassThrough(wanted), wanted.AcquireAsync(cancel.Token));
+        var observed = app.Store.Election("office").ObserveAsync().GetAsyncEnumerator().MoveNextAsync().AsTask();
+        Throws<StoreUnreachableException>(() => wanted.TryAcquire());
+        Throws<StoreUnreachableException>(() => wanted.Acquire(Seconds(0.1)));
+        Throws<StoreUnreachableException>(() => _ = app.Store.Guarantees);
+        await ThrowsAsync<StoreUnreachableException>(() => app.Store.GetStatusAsync("wanted"));
+        await cancel.CancelAsync();
+        await ThrowsAsync<OperationCanceledException>(() => cancelled);
+        var abandoned = disposed.Store.Lock("wanted").AcquireAsync();
+        disposed.Store.Dispose();
+        await ThrowsAsync<ObjectDisposedException>(() => abandoned);
+
+        proxy.IsDown = false;
+        await waiting;
+        await using var leader = await box.Store.Election("office", LongTtl).CampaignAsync("here");
+        That(await observed);
+        Equal(box.Store.Guarantees.Fencing, app.Store.Guarantees.Fencing);
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task ALateStoreThatIsSilentHoldsUpNobody(Sandbox box)
+    {
+        await box.Server.FreezeAsync();
+        using var app = new App($"{box.Url}?connect_timeout=600", LongTtl, Hang, false);
+        await app.Host.StartAsync();
+        await ThrowsAsync<StoreUnreachableException>(() => app.Store.Lock("wanted").AcquireAsync(Seconds(0.1)));
+        box.Server.Thaw();
+        await app.NextTermAsync();
+        await app.Host.StopAsync();
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task ALateStoreIsCheckedBeforeTheFirstLock(Sandbox box)
+    {
+        await box.RedisAsync("config set maxmemory 100mb maxmemory-policy allkeys-lru");
+        using var proxy = new RedisProxy(box.Port) { IsDown = true };
+        using var app = new App(proxy.Url, LongTtl, Hang, false);
+        await app.Host.StartAsync();
+        proxy.IsDown = false;
+        await ThrowsAsync<UnsafeSettingsException>(() => app.Store.Lock("wanted").AcquireAsync());
+        await Eventually(() => app.Log.Any(entry => entry.Error is UnsafeSettingsException));
+        Equal(0, app.Terms.Reader.Count);
+        await box.RedisAsync("config set maxmemory-policy noeviction");
+        await app.NextTermAsync();
+        await app.Host.StopAsync();
+    }
+
     private static Task Hang(Leadership leadership, CancellationToken token) => Task.Delay(Timeout.Infinite, token);
 
     private sealed record Entry(string Category, LogLevel Level, string Text, object? Lock, Exception? Error);
 
     private sealed class App : ILoggerProvider
     {
-        public App(string url, LockOptions options, Func<Leadership, CancellationToken, Task> work)
+        public App(string url, LockOptions options, Func<Leadership, CancellationToken, Task> work, bool? abortOnConnectFail = null)
         {
             var builder = Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
             builder.Logging.AddProvider(this);
             builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = WaitLimit);
-            builder.Services.AddTenure(url).AddHostedService(provider => new Service(
+            var services = abortOnConnectFail is { } abort ? builder.Services.AddTenure(url, abort) : builder.Services.AddTenure(url);
+            services.AddHostedService(provider => new Service(
                 provider.GetRequiredService<LockStore>().Election("office", options),
                 provider.GetRequiredService<ILogger<Service>>(),
                 (leadership, token) =>
@@ -138,6 +243,8 @@ internal static class Hosts
         }
 
         public IHost Host { get; }
+
+        public LockStore Store => Host.Services.GetRequiredService<LockStore>();
 
         public Channel<Leadership> Terms { get; } = Channel.CreateUnbounded<Leadership>();
 

@@ -1,6 +1,6 @@
 // Runs the tests whose names contain FILTER, or all of them, side by side, and reports in the format of Rust's tests.
 //     Tenure.Tests [FILTER | --exact NAME]
-// It needs redis-server on the PATH, and the path of the `tenure` command in TENURE.
+// It needs redis-server and redis-cli on the PATH, and the path of the `tenure` command in TENURE.
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Reflection;

@@ -50,8 +50,8 @@ internal sealed class MissingAwaitAnalyzer : DiagnosticAnalyzer
         IAwaitOperation or IFieldReferenceOperation or IPropertyReferenceOperation or IConversionOperation => null,
         { Type: INamedTypeSymbol { Arity: 1 } type } when IsTask(type) && IsLease(type.TypeArguments[0]) =>
             "write 'await using (await ...)' or 'await using var lease = await ...'",
-        IInvocationOperation { TargetMethod: { Name: "RunAsync", ContainingAssembly.Name: "Tenure" } } =>
-            "await RunAsync, and put the work in its callback",
+        IInvocationOperation { TargetMethod: { Name: "RunAsync" or "RunWithResultAsync", ContainingAssembly.Name: "Tenure" } method } =>
+            $"await {method.Name}, and put the work in its callback",
         _ => null,
     };
 

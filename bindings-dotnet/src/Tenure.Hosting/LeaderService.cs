@@ -5,11 +5,13 @@ using Microsoft.Extensions.Logging;
 namespace Tenure.Hosting;
 
 /// <summary>
-/// A background service that runs only while it leads an election. It campaigns again after a loss, and resigns when the host
-/// stops. It never resigns before <see cref="LeadAsync"/> has ended.
+/// A background service that runs only while it leads an election. It campaigns again after a loss or an error of the store,
+/// such as a refused login, and resigns when the host stops. It never resigns before <see cref="LeadAsync"/> has ended.
 /// </summary>
 public abstract partial class LeaderService : BackgroundService
 {
+    private const int FirstPauseSeconds = 1, MaxPauseSeconds = 8;
+
     private readonly Election election;
     private readonly ILogger logger;
 
@@ -41,9 +43,11 @@ public abstract partial class LeaderService : BackgroundService
     {
         // The host starts the next service only when this method has yielded.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        var pauseSeconds = FirstPauseSeconds;
         while (!stoppingToken.IsCancellationRequested)
         {
             Exception? failure = null;
+            var elected = false;
             try
             {
                 await election.RunAsync(Value, RunTermAsync, cancellationToken: stoppingToken).ConfigureAwait(false);
@@ -52,6 +56,13 @@ public abstract partial class LeaderService : BackgroundService
             catch (TenureException cause) when (cause is LeaseLostException or LeaseStoppingException)
             {
                 LogInterrupted(logger, failure, election.Name, cause.Message);
+                continue;
+            }
+            catch (TenureException error) when (!elected && error is not UnsupportedFeatureException)
+            {
+                LogCampaignFailed(logger, error, election.Name, pauseSeconds, error.Message);
+                await Task.Delay(TimeSpan.FromSeconds(pauseSeconds), stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                pauseSeconds = Math.Min(2 * pauseSeconds, MaxPauseSeconds);
                 continue;
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
@@ -64,6 +75,7 @@ public abstract partial class LeaderService : BackgroundService
 
             async Task RunTermAsync(Leadership leadership, CancellationToken stopping)
             {
+                (elected, pauseSeconds) = (true, FirstPauseSeconds);
                 LogElected(logger, election.Name, leadership.Token);
                 try
                 {
@@ -86,4 +98,7 @@ public abstract partial class LeaderService : BackgroundService
 
     [LoggerMessage(3, LogLevel.Warning, "No longer leading {Election}: {Cause}")]
     private static partial void LogInterrupted(ILogger logger, Exception? failure, string election, string cause);
+
+    [LoggerMessage(4, LogLevel.Error, "Cannot campaign for {Election}, trying again in {Seconds} s: {Cause}")]
+    private static partial void LogCampaignFailed(ILogger logger, Exception error, string election, int seconds, string cause);
 }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Tenure.Hosting;
 
@@ -9,7 +10,8 @@ public static class TenureServiceCollectionExtensions
 {
     /// <summary>
     /// Adds a singleton <see cref="LockStore"/>, and forwards Tenure's events to the logger category "Tenure". The store is
-    /// connected when the host starts, which fails if the store is unreachable or unsafe.
+    /// connected when the host starts, which fails if the store is unreachable or unsafe. A StackExchange.Redis string with
+    /// <c>abortConnect=false</c> lets the host start first: see <see cref="AddTenure(IServiceCollection, string, bool)"/>.
     /// </summary>
     /// <param name="services">The application's services.</param>
     /// <param name="url">The store's URL, as for <see cref="LockStore.ConnectAsync"/>.</param>
@@ -22,7 +24,29 @@ public static class TenureServiceCollectionExtensions
     /// <summary>Like <see cref="AddTenure(IServiceCollection, string)"/>, with a URL from other services.</summary>
     /// <param name="services">The application's services.</param>
     /// <param name="url">Returns the store's URL, for example from the configuration.</param>
-    public static IServiceCollection AddTenure(this IServiceCollection services, Func<IServiceProvider, string> url)
+    public static IServiceCollection AddTenure(this IServiceCollection services, Func<IServiceProvider, string> url) =>
+        Add(services, url, abortOnConnectFail: null);
+
+    /// <summary>Like <see cref="AddTenure(IServiceCollection, string)"/>, but can let the host start before its store.</summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="url">The store's URL.</param>
+    /// <param name="abortOnConnectFail">
+    /// If false, the start waits at most 2 s for the store, and fails only for an invalid address or an unsafe or unsupported
+    /// server. Later calls connect, and no lock is granted before the self-check has passed. This overrides <c>abortConnect</c>.
+    /// </param>
+    public static IServiceCollection AddTenure(this IServiceCollection services, string url, bool abortOnConnectFail)
+    {
+        ArgumentNullException.ThrowIfNull(url);
+        return Add(services, _ => url, abortOnConnectFail);
+    }
+
+    /// <summary>Like <see cref="AddTenure(IServiceCollection, string, bool)"/>, with a URL from other services.</summary>
+    /// <inheritdoc cref="AddTenure(IServiceCollection, string, bool)"/>
+    public static IServiceCollection AddTenure(
+        this IServiceCollection services, Func<IServiceProvider, string> url, bool abortOnConnectFail) =>
+        Add(services, url, abortOnConnectFail);
+
+    private static IServiceCollection Add(IServiceCollection services, Func<IServiceProvider, string> url, bool? abortOnConnectFail)
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(url);
@@ -30,9 +54,8 @@ public static class TenureServiceCollectionExtensions
         services.AddSingleton(provider =>
         {
             provider.GetRequiredService<LogForwarder>();
-
-            // A factory cannot await. The connection needs neither the thread pool nor this thread, so this cannot deadlock.
-            return LockStore.ConnectAsync(url(provider)).GetAwaiter().GetResult();
+            var logger = provider.GetRequiredService<ILoggerFactory>().CreateLogger("Tenure");
+            return StoreFactory.Create(url(provider), abortOnConnectFail, logger);
         });
         return services.AddHostedService<Connector>();
     }

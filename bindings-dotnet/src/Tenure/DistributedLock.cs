@@ -17,7 +17,7 @@ public sealed class DistributedLock
     {
         this.store = store;
         this.members = members;
-        acquirer = new(options);
+        acquirer = new(store.Connection, options);
         schedule = options?.Schedule is { } given ? [given.ToNative()] : null;
     }
 
@@ -33,7 +33,7 @@ public sealed class DistributedLock
     /// <exception cref="AlreadyDoneException">The lock has a schedule, and its job is not due.</exception>
     /// <exception cref="JobSkippedException">The job is not due, but may not have run in this period.</exception>
     public async Task<Lease> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Hold(await acquirer.WaitAsync(Start, timeout, cancellationToken).ConfigureAwait(false), cancellationToken);
+        Hold(await acquirer.WaitAsync(Start, timeout, blocking: false, cancellationToken).ConfigureAwait(false), cancellationToken);
 
     /// <summary>Acquires the lock if it is free, and returns null if it is held. Errors are thrown.</summary>
     public Task<Lease?> TryAcquireAsync(CancellationToken cancellationToken) => TryAcquireAsync(TimeSpan.Zero, cancellationToken);
@@ -44,7 +44,7 @@ public sealed class DistributedLock
     /// </summary>
     public async Task<Lease?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = await acquirer.WaitAsync(Start, timeout, cancellationToken).ConfigureAwait(false);
+        var outcome = await acquirer.WaitAsync(Start, timeout, blocking: false, cancellationToken).ConfigureAwait(false);
         return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
     }
 
@@ -67,6 +67,37 @@ public sealed class DistributedLock
         var lease = await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
         await Scope.RunAsync(lease, work, cancellationToken).ConfigureAwait(false);
     }
+
+    // An overload of RunAsync would capture the calls whose work happens to return a Task<T>.
+    /// <summary>Like <see cref="RunAsync"/>, and returns the work's result. Where that throws, the result is dropped.</summary>
+    /// <inheritdoc cref="RunAsync"/>
+    public Task<T> RunWithResultAsync<T>(
+        Func<Lease, CancellationToken, Task<T>> work, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        Scope.WithResultAsync(work, plain => RunAsync(plain, timeout, cancellationToken));
+
+    /// <summary>The blocking form of <see cref="AcquireAsync(CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="AcquireAsync(CancellationToken)"/>
+    public Lease Acquire(CancellationToken cancellationToken) => Acquire(null, cancellationToken);
+
+    /// <summary>The blocking form of <see cref="AcquireAsync(TimeSpan?, CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="AcquireAsync(TimeSpan?, CancellationToken)"/>
+    public Lease Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        Hold(Wait(timeout, cancellationToken), cancellationToken);
+
+    /// <summary>The blocking form of <see cref="TryAcquireAsync(CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="TryAcquireAsync(CancellationToken)"/>
+    public Lease? TryAcquire(CancellationToken cancellationToken) => TryAcquire(TimeSpan.Zero, cancellationToken);
+
+    /// <summary>The blocking form of <see cref="TryAcquireAsync(TimeSpan, CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="TryAcquireAsync(TimeSpan, CancellationToken)"/>
+    public Lease? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    {
+        var outcome = Wait(timeout, cancellationToken);
+        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+    }
+
+    private Outcome Wait(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        acquirer.WaitAsync(Start, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
 
     private Lease Hold(Outcome outcome, CancellationToken cancellationToken) => new(
         outcome.OrThrow(cancellationToken).Lease, members.Select(member => member.Name), schedule is not null, store.Workers);

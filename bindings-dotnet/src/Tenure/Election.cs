@@ -17,7 +17,7 @@ public sealed class Election
         this.store = store;
         this.name = Arguments.Bytes(name);
         Name = name;
-        acquirer = new(options);
+        acquirer = new(store.Connection, options);
     }
 
     /// <summary>The election's name.</summary>
@@ -34,7 +34,7 @@ public sealed class Election
     /// <exception cref="LockBusyException">There was still another leader after the timeout.</exception>
     public async Task<Leadership> CampaignAsync(
         string value, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Hold(await WaitAsync(value, timeout, cancellationToken).ConfigureAwait(false), cancellationToken);
+        Hold(await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false), cancellationToken);
 
     /// <summary>
     /// Like <see cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>, but returns null if there is another leader, and
@@ -43,7 +43,7 @@ public sealed class Election
     public async Task<Leadership?> TryCampaignAsync(
         string value, TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = await WaitAsync(value, timeout, cancellationToken).ConfigureAwait(false);
+        var outcome = await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false);
         return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
     }
 
@@ -62,6 +62,32 @@ public sealed class Election
         await Scope.RunAsync(leadership, work, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Like <see cref="RunAsync"/>, and returns the work's result. Where that throws, the result is dropped.</summary>
+    /// <inheritdoc cref="RunAsync"/>
+    public Task<T> RunWithResultAsync<T>(
+        string value,
+        Func<Leadership, CancellationToken, Task<T>> work,
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) =>
+        Scope.WithResultAsync(work, plain => RunAsync(value, plain, timeout, cancellationToken));
+
+    /// <summary>The blocking form of <see cref="CampaignAsync(string, CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="CampaignAsync(string, CancellationToken)"/>
+    public Leadership Campaign(string value, CancellationToken cancellationToken) => Campaign(value, null, cancellationToken);
+
+    /// <summary>The blocking form of <see cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>
+    public Leadership Campaign(string value, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        Hold(WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult(), cancellationToken);
+
+    /// <summary>The blocking form of <see cref="TryCampaignAsync"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="TryCampaignAsync"/>
+    public Leadership? TryCampaign(string value, TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    {
+        var outcome = WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
+        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+    }
+
     /// <summary>Reads the leader from the store, and returns null if there is none.</summary>
     public Task<Leader?> GetLeaderAsync(CancellationToken cancellationToken = default) => store.Workers.RunAsync(
         () =>
@@ -77,6 +103,7 @@ public sealed class Election
     /// </summary>
     public async IAsyncEnumerable<Leader?> ObserveAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
+        await store.Connection.WaitAsync(Arguments.Forever, retry: true, blocking: false, cancellationToken).ConfigureAwait(false);
         Outcome.Check(Native.tenure_client_observe(store.Handle, name, (nuint)name.Length, out var observer));
         using (observer)
         {
@@ -84,19 +111,21 @@ public sealed class Election
             {
                 var next = Completions.RunAsync(
                     (canceller, completion, data) => Native.tenure_client_observer_next_async(observer, canceller, completion, data),
+                    blocking: false,
                     cancellationToken);
                 yield return (await next.ConfigureAwait(false)).OrThrow(cancellationToken).Leader;
             }
         }
     }
 
-    private Task<Outcome> WaitAsync(string value, TimeSpan? timeout, CancellationToken cancellationToken)
+    private Task<Outcome> WaitAsync(string value, TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
     {
         var bytes = Arguments.Bytes(value);
         return acquirer.WaitAsync(
             (options, timeoutMs, completion, data) => Native.tenure_client_campaign_async(
                 store.Handle, name, (nuint)name.Length, bytes, (nuint)bytes.Length, options, timeoutMs, completion, data),
             timeout,
+            blocking,
             cancellationToken);
     }
 

@@ -7,9 +7,9 @@ namespace Tenure;
 /// Garbage collection never releases a lease, because work that has only its tokens may still be running. A lease that is not
 /// disposed of is held until the process ends.
 /// </remarks>
-public class Lease : IAsyncDisposable
+public class Lease : IAsyncDisposable, IDisposable
 {
-    private static readonly TimeSpan CallbackTimeout = TimeSpan.FromSeconds(5), QuickCallbacks = TimeSpan.FromMilliseconds(10);
+    private const int CallbackTimeoutMs = 5000, QuickCallbacksMs = 10;
 
     private readonly Signal stopping = new();
     private readonly Signal lost;
@@ -165,6 +165,25 @@ public class Lease : IAsyncDisposable
         return new(EndOnceAsync(complete: false));
     }
 
+    /// <summary>Like <see cref="ReleaseAsync"/>, but blocks this thread, and needs none from the pool.</summary>
+    /// <inheritdoc cref="ReleaseAsync"/>
+    public bool Release() => (TryEnd(complete: false, blocking: true) ?? throw Ended()).GetAwaiter().GetResult();
+
+    /// <summary>Like <see cref="CompleteAsync"/>, but blocks this thread, and needs none from the pool.</summary>
+    /// <inheritdoc cref="CompleteAsync"/>
+    public bool Complete() => (TryEnd(complete: true, blocking: true) ?? throw Ended()).GetAwaiter().GetResult();
+
+    /// <summary>Like <see cref="DisposeAsync"/>, but blocks this thread, and needs none from the pool.</summary>
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        if (TryEnd(complete: false, blocking: true) is { } ending)
+            ending.GetAwaiter().GetResult();
+        else if (!stopping.IsInCallback)
+            ended!.Wait();
+    }
+
     internal Task EndOnceAsync(bool complete) => TryEnd(complete) ?? ended!;
 
     /// <summary>Makes the caller's token one more reason to stop.</summary>
@@ -232,7 +251,7 @@ public class Lease : IAsyncDisposable
     }
 
     /// <summary>Begins to end the lease. Returns null if another call has done so.</summary>
-    private Task<bool>? TryEnd(bool complete)
+    private Task<bool>? TryEnd(bool complete, bool blocking = false)
     {
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Task[] calls;
@@ -250,35 +269,50 @@ public class Lease : IAsyncDisposable
             calls = [.. blockingCalls];
             cancellation = complete && Period is not null ? GetCancellation() : null;
         }
-        stopping.Raise();
-
-        // Unless a callback is slow, the release begins before this call returns, so that an exit waits for it.
-        SpinWait.SpinUntil(() => stopping.Callbacks.IsCompleted, QuickCallbacks);
-        return EndAsync(complete, cancellation, [AwaitCallbacksAsync(stopping.Callbacks), .. calls], finished);
+        return EndAsync(complete, cancellation, calls, finished, blocking);
     }
 
     /// <summary>
     /// The wait has a limit, because code after a cancelled await can run as a callback, and may block on the release. WhenAny
     /// leaves a callback's exception to TaskScheduler.UnobservedTaskException.
     /// </summary>
-    private static async Task AwaitCallbacksAsync(Task callbacks) =>
-        await ((Task)Task.WhenAny(callbacks).WaitAsync(CallbackTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private Task StopWorkAsync(bool blocking)
+    {
+        stopping.Raise();
+        if (blocking && stopping.IsInCallback)
+            return Task.CompletedTask;
+
+        // Unless a callback is slow, the release begins before the caller gets its task, so that an exit waits for it.
+        if (!blocking)
+            SpinWait.SpinUntil(() => stopping.Callbacks.IsCompleted, QuickCallbacksMs);
+        return Waits.ForAsync(Task.WhenAny(stopping.Callbacks), blocking, CallbackTimeoutMs);
+    }
 
     /// <summary>The library learns of a job's cancellation by getting a release in place of the report of a success.</summary>
-    private async Task<bool> EndAsync(bool complete, Exception? cancellation, Task[] earlier, TaskCompletionSource finished)
+    private async Task<bool> EndAsync(bool complete, Exception? cancellation, Task[] calls, TaskCompletionSource finished, bool blocking)
     {
         try
         {
-            await Task.WhenAll(earlier).ConfigureAwait(false);
+            await StopWorkAsync(blocking).ConfigureAwait(false);
+            foreach (var call in calls)
+                await Waits.ForAsync(call, blocking).ConfigureAwait(false);
             if (handle.IsClosed)
                 return false; // A detach was in flight, and succeeded.
-            var ending = Completions.RunAsync((completion, data) => complete && cancellation is null
-                ? Native.tenure_client_done_async(handle, completion, data)
-                : Native.tenure_client_release_async(handle, completion, data));
+            var ending = new TaskCompletionSource<Outcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+            Completions.Start(
+                (completion, data) => complete && cancellation is null
+                    ? Native.tenure_client_done_async(handle, completion, data)
+                    : Native.tenure_client_release_async(handle, completion, data),
+                result =>
+                {
+                    // A Dispose may be waiting, and the rest of this method may need the pool.
+                    if (result.Status == Status.LeaseLost)
+                        lost.Raise();
+                    ending.SetResult(result);
+                    finished.TrySetResult();
+                });
             handle.SetHandleAsInvalid();
-            var outcome = await ending.ConfigureAwait(false);
-            if (outcome.Status == Status.LeaseLost)
-                lost.Raise();
+            var outcome = await Waits.ResultAsync(ending.Task, blocking).ConfigureAwait(false);
             if (outcome.Status is not (Status.Ok or Status.Unconfirmed))
                 throw outcome.ToException();
             return cancellation is null ? outcome.Status == Status.Ok : throw cancellation;
@@ -286,7 +320,7 @@ public class Lease : IAsyncDisposable
         finally
         {
             handle.Dispose();
-            finished.SetResult();
+            finished.TrySetResult();
         }
     }
 }

@@ -7,24 +7,24 @@ namespace Tenure;
 /// <remarks>Cancelling a request other than an acquire ends its task at once, but the request may still take effect.</remarks>
 public sealed class LockStore : IAsyncDisposable, IDisposable
 {
+    private const int FirstAttemptMs = 2000;
+
     private static readonly Workers Connecting = new();
 
-    private readonly StoreHandle handle;
-    private volatile bool disposed;
+    private LockStore(string url, Action<TenureException>? report) => Connection = new(url, report);
 
     private LockStore(string url)
-    {
-        Outcome.Check(Native.tenure_client_connect(url, out handle));
-        Outcome.Check(Native.tenure_client_get_guarantees(handle, out var guarantees));
-        Guarantees = new(guarantees);
-    }
+        : this(url, report: null) => Connection.Open();
 
     /// <summary>What the store guarantees, and any warnings about its settings.</summary>
-    public Guarantees Guarantees { get; }
+    /// <remarks>If a host has started without its store, this blocks for one attempt to connect, and throws its error.</remarks>
+    public Guarantees Guarantees => Connection.Guarantees;
+
+    internal Connection Connection { get; }
 
     internal Workers Workers { get; } = new();
 
-    internal StoreHandle Handle => disposed ? throw new ObjectDisposedException(nameof(LockStore)) : handle;
+    internal StoreHandle Handle => Connection.Handle;
 
     /// <summary>Connects to a store, and refuses one whose settings are unsafe. Broken connections are reopened.</summary>
     /// <param name="url">For example "rediss://:password@host", "postgres://user@host/database" or the path of a folder.</param>
@@ -34,6 +34,28 @@ public sealed class LockStore : IAsyncDisposable, IDisposable
         Library.Require();
         Arguments.Text(url);
         return Connecting.RunAsync(() => new LockStore(url), cancellationToken);
+    }
+
+    /// <summary>The blocking form of <see cref="ConnectAsync"/>. It needs no pool thread.</summary>
+    /// <inheritdoc cref="ConnectAsync"/>
+    public static LockStore Connect(string url, CancellationToken cancellationToken = default) =>
+        ConnectAsync(url, cancellationToken).GetAwaiter().GetResult();
+
+    /// <summary>Tries briefly to connect, so that a wrong configuration is found early, and otherwise leaves that to later calls.</summary>
+    /// <remarks>Keep the signature: an older Tenure.Hosting can be installed with this package.</remarks>
+    internal static LockStore ConnectOnDemand(string url, Action<TenureException> report)
+    {
+        Library.Require();
+        var store = new LockStore(Arguments.Text(url), report);
+        try
+        {
+            store.Connection.WaitAsync(FirstAttemptMs, retry: false, blocking: true, CancellationToken.None).GetAwaiter().GetResult();
+        }
+        catch (TenureException error) when (error is not (InvalidAddressException or UnsafeSettingsException or UnsupportedFeatureException))
+        {
+            // The attempt reports its own error.
+        }
+        return store;
     }
 
     /// <summary>Creates the tables or the container that a store needs, and keeps whatever exists.</summary>
@@ -188,11 +210,7 @@ public sealed class LockStore : IAsyncDisposable, IDisposable
     /// Makes later requests throw <see cref="ObjectDisposedException"/>. Leases, observers and waits that have begun go on, and
     /// the connections are closed after the last of them.
     /// </summary>
-    public void Dispose()
-    {
-        disposed = true;
-        handle.Dispose();
-    }
+    public void Dispose() => Connection.Dispose();
 
     /// <inheritdoc cref="Dispose"/>
     public ValueTask DisposeAsync()

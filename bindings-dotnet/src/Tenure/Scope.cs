@@ -37,6 +37,16 @@ internal static class Scope
         }
     }
 
+    /// <summary>Passes the work to <paramref name="run"/>, and returns its result only if that succeeds.</summary>
+    public static async Task<TResult> WithResultAsync<T, TResult>(
+        Func<T, CancellationToken, Task<TResult>> work, Func<Func<T, CancellationToken, Task>, Task> run)
+    {
+        ArgumentNullException.ThrowIfNull(work);
+        TResult result = default!;
+        await run(async (lease, stopping) => result = await work(lease, stopping).ConfigureAwait(false)).ConfigureAwait(false);
+        return result;
+    }
+
     /// <summary>Reports that the work has returned. The library decides whether a scheduled job counts.</summary>
     private static async Task CompleteAsync(Lease lease)
     {

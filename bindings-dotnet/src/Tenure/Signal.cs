@@ -14,11 +14,15 @@ internal sealed class Signal(Signal? earlier = null)
     private readonly CancellationTokenSource source = new();
     private readonly TaskCompletionSource callbacks = new();
     private int begun;
+    private volatile Thread? caller;
 
     public CancellationToken Token => source.Token;
 
     /// <summary>Ends after the token's callbacks, on their thread and with their exceptions.</summary>
     public Task Callbacks => callbacks.Task;
+
+    /// <summary>Whether this thread is in one of the callbacks, and so cannot wait for them.</summary>
+    public bool IsInCallback => caller == Thread.CurrentThread && !Callbacks.IsCompleted;
 
     /// <summary>Begins to cancel the token, and returns at once.</summary>
     public void BeginRaise()
@@ -48,6 +52,7 @@ internal sealed class Signal(Signal? earlier = null)
     private void Cancel(Action cancel)
     {
         earlier?.Raise();
+        caller = Thread.CurrentThread;
         try
         {
             cancel();

@@ -13,9 +13,9 @@ internal sealed class RedisProxy : IDisposable
     private readonly TcpListener listener = new(IPAddress.Loopback, 0);
     private readonly TaskCompletionSource refused = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly int serverPort;
-    private readonly string text;
+    private readonly string? text;
 
-    public RedisProxy(int serverPort, string text)
+    public RedisProxy(int serverPort, string? text = null)
     {
         (this.serverPort, this.text) = (serverPort, text);
         listener.Start();
@@ -23,6 +23,9 @@ internal sealed class RedisProxy : IDisposable
     }
 
     public string Url => $"redis://{listener.LocalEndpoint}";
+
+    /// <summary>Whether new connections are closed at once. Unlike a stopped server, this keeps the port.</summary>
+    public bool IsDown { get; set; }
 
     public Task Refused => refused.Task.WaitAsync(WaitLimit);
 
@@ -37,6 +40,8 @@ internal sealed class RedisProxy : IDisposable
     private async Task ServeAsync(TcpClient accepted)
     {
         using TcpClient client = accepted, server = new();
+        if (IsDown)
+            return;
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         await Task.WhenAny(server.GetStream().CopyToAsync(client.GetStream()), ForwardAsync(client.GetStream(), server.GetStream()));
     }
@@ -53,7 +58,7 @@ internal sealed class RedisProxy : IDisposable
                 await reader.ReadBlockAsync(word);
                 command[index] = new(word[..^2]);
             }
-            if (command.Any(word => word.Contains(text, StringComparison.Ordinal)))
+            if (text is not null && command.Any(word => word.Contains(text, StringComparison.Ordinal)))
             {
                 command = Refusal;
                 refused.TrySetResult();

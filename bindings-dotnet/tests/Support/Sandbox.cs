@@ -43,6 +43,9 @@ internal sealed class Sandbox : IAsyncDisposable
         throw new IOException("redis-server did not start");
     }
 
+    public Task RedisAsync(string command) =>
+        Start("redis-cli", ["-e", "-h", "127.0.0.1", "-p", $"{Port}", .. command.Split(' ')]).SucceedsAsync();
+
     public Child Start(string program, params string[] arguments)
     {
         children.Add(new(program, arguments));

@@ -32,23 +32,26 @@ internal static class Completions
         }
     }
 
-    public static Task<Outcome> RunAsync(Call call)
-    {
-        var source = new TaskCompletionSource<Outcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Start(call, source.SetResult);
-        return source.Task;
-    }
-
     /// <summary>Passes a canceller to the call. It always awaits the completion, which may bring a lease.</summary>
-    public static async Task<Outcome> RunAsync(Func<nint, nint, nint, Status> call, CancellationToken cancellationToken)
+    public static async Task<Outcome> RunAsync(Func<nint, nint, nint, Status> call, bool blocking, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         Outcome.Check(Native.tenure_client_canceller_new(out var canceller));
         using (canceller)
         using (cancellationToken.UnsafeRegister(_ => Native.tenure_client_cancel(canceller), null))
         {
-            return await RunAsync((completion, data) => call(canceller.DangerousGetHandle(), completion, data))
-                .ConfigureAwait(false);
+            var source = new TaskCompletionSource<Outcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+            Start((completion, data) => call(canceller.DangerousGetHandle(), completion, data), source.SetResult);
+            try
+            {
+                return await Waits.ResultAsync(source.Task, blocking).ConfigureAwait(false);
+            }
+            catch (ThreadInterruptedException)
+            {
+                // Closing the canceller ends the wait, but a grant may come first.
+                _ = source.Task.ContinueWith(late => new LeaseHandle(late.Result.Lease).Dispose(), TaskScheduler.Default);
+                throw;
+            }
         }
     }
 
