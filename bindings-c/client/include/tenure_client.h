@@ -421,6 +421,8 @@ const char *tenure_client_status_name(uint32_t status);
 // Connects to the store at `url`, which is anything that the `tenure` command accepts: for example
 // "rediss://:password@host", "postgres://user@host/database" or the path of a folder. A server
 // whose settings are unsafe for locks is refused. Broken connections are reopened automatically.
+//
+// For tests, "memory://NAME" is one store for each name and process.
 tenure_client_status tenure_client_connect(const char *url, tenure_client_store *store);
 
 // Closes the handle. Leases, observers and waits that use the store go on, and the connections are
@@ -445,6 +447,14 @@ tenure_client_status tenure_client_canceller_new(tenure_client_canceller *cancel
 // Makes all current and future waits with this canceller return TENURE_CLIENT_CANCELLED. Leases
 // that have been acquired are not affected.
 tenure_client_status tenure_client_cancel(tenure_client_canceller canceller);
+
+// After a wait for a lock or a leadership has returned TENURE_CLIENT_CANCELLED, returns what was in
+// its way: TENURE_CLIENT_BUSY, the status of a failed request, or TENURE_CLIENT_UNREACHABLE if the
+// store had not answered yet. tenure_client_error_message() has the details.
+//
+// It describes the last such wait that this canceller ended. Returns TENURE_CLIENT_OK if there was
+// none, or if it was cancelled before it began.
+tenure_client_status tenure_client_last_obstacle(tenure_client_canceller canceller);
 
 // Cancels any wait that still uses the canceller, and closes the handle.
 tenure_client_status tenure_client_canceller_close(tenure_client_canceller canceller);

@@ -1,18 +1,20 @@
-use std::{ffi::c_char, time::Duration};
+use std::{ffi::c_char, sync::Arc, time::Duration};
 
 use tenure::{
-    Access, CancellationToken, Due, Outcome, Period, Request,
+    Access, Due, Outcome, Period, Request,
     blocking::{Lock, Pending},
 };
 
 use crate::{
     boundary::{Output, array, bytes, call, timeout},
+    canceller::Canceller,
     causes::{Causes, LastFailure},
     error::{Error, Result},
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
+    obstacle::Obstacles,
     options::{Settings, tenure_client_options},
-    status::tenure_client_status::{self, TENURE_CLIENT_CANCELLED},
+    status::tenure_client_status,
     store::tenure_client_store,
 };
 
@@ -132,7 +134,8 @@ pub(crate) type Acquiring = Pending<'static, Result<tenure_client_lease>>;
 
 /// One call that waits for a lease.
 pub(crate) struct Attempt {
-    cancel: CancellationToken,
+    canceller: Arc<Canceller>,
+    obstacles: Obstacles,
     at_most: Option<Duration>,
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
@@ -145,7 +148,8 @@ impl Attempt {
     pub(crate) fn new(settings: &Settings<'_>) -> Self {
         let at_most = Some(settings.options.at_most_ms).filter(|limit| *limit != 0);
         Self {
-            cancel: settings.cancel.clone(),
+            canceller: Arc::clone(&settings.canceller),
+            obstacles: Obstacles::new(&settings.store),
             at_most: at_most.map(Duration::from_millis),
             failure: LastFailure::default(),
             grace: Duration::ZERO,
@@ -154,7 +158,14 @@ impl Attempt {
     }
 
     pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
-        let lock = self.failure.record(settings.builder(name)).build()?;
+        let obstacles = self.obstacles.clone();
+        let builder = settings.builder(name).on_contended(move |holder| obstacles.busy(holder));
+        let (obstacles, failure) = (self.obstacles.clone(), self.failure.clone());
+        let builder = builder.on_failure(move |error| {
+            obstacles.failed(error);
+            failure.record(error);
+        });
+        let lock = builder.build()?;
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
         Ok(lock)
@@ -166,11 +177,11 @@ impl Attempt {
         grant: impl Future<Output = Result<(AnyGuard, Option<Due>)>> + Send + 'static,
     ) -> Acquiring {
         Pending::new(async move {
+            let began = !self.canceller.token.is_cancelled();
             let (guard, due) = tokio::select! {
                 biased;
-                () = self.cancel.cancelled() => {
-                    let message = format!("the wait for the lock was cancelled{}", self.failure.clause());
-                    return Err(Error::new(TENURE_CLIENT_CANCELLED, message));
+                () = self.canceller.token.cancelled() => {
+                    return Err(self.canceller.end_wait(began.then(|| self.obstacles.last())));
                 }
                 granted = grant => granted?,
             };

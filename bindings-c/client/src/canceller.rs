@@ -1,10 +1,13 @@
+use std::sync::{Arc, Mutex};
+
 use tenure::CancellationToken;
+use tenure_support::locked;
 
 use crate::{
     boundary::{Output, call},
-    error::Result,
+    error::{Error, Result},
     handles::{self, Object},
-    status::tenure_client_status,
+    status::tenure_client_status::{self, TENURE_CLIENT_CANCELLED},
 };
 
 /// Lets another thread cancel the waits that have it in their options.
@@ -15,16 +18,32 @@ pub struct tenure_client_canceller {
     pub id: u64,
 }
 
-impl Object for CancellationToken {
+#[derive(Default)]
+pub(crate) struct Canceller {
+    pub(crate) token: CancellationToken,
+    obstacle: Mutex<Option<Error>>,
+}
+
+impl Canceller {
+    /// Keeps the obstacle of a wait for a lock that was cancelled, and returns the wait's error.
+    pub(crate) fn end_wait(&self, obstacle: Option<Error>) -> Error {
+        let clause = obstacle.as_ref().map(|it| format!(" ({})", it.message.to_string_lossy()));
+        *locked(&self.obstacle) = obstacle;
+        let message = format!("the wait for the lock was cancelled{}", clause.unwrap_or_default());
+        Error::new(TENURE_CLIENT_CANCELLED, message)
+    }
+}
+
+impl Object for Canceller {
     const NAME: &'static str = "canceller";
 }
 
 impl tenure_client_canceller {
-    /// Returns the canceller's token, or for no canceller one that is never cancelled.
-    pub(crate) fn token(self) -> Result<CancellationToken> {
+    /// Returns the canceller, or for no canceller one that is never cancelled.
+    pub(crate) fn get(self) -> Result<Arc<Canceller>> {
         match self.id {
-            0 => Ok(CancellationToken::new()),
-            id => Ok(CancellationToken::clone(&*handles::get(id)?)),
+            0 => Ok(Arc::default()),
+            id => handles::get(id),
         }
     }
 }
@@ -37,7 +56,7 @@ pub unsafe extern "C" fn tenure_client_canceller_new(
     call(|| {
         // SAFETY: the header requires valid pointers.
         let canceller = unsafe { Output::handle("canceller", canceller) }?;
-        canceller.write(tenure_client_canceller { id: handles::insert(CancellationToken::new()) });
+        canceller.write(tenure_client_canceller { id: handles::insert(Canceller::default()) });
         Ok(())
     })
 }
@@ -46,7 +65,20 @@ pub unsafe extern "C" fn tenure_client_canceller_new(
 /// that have been acquired are not affected.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_cancel(canceller: tenure_client_canceller) -> tenure_client_status {
-    call(|| handles::get::<CancellationToken>(canceller.id).map(|token| token.cancel()))
+    call(|| handles::get::<Canceller>(canceller.id).map(|it| it.token.cancel()))
+}
+
+/// After a wait for a lock or a leadership has returned TENURE_CLIENT_CANCELLED, returns what was in
+/// its way: TENURE_CLIENT_BUSY, the status of a failed request, or TENURE_CLIENT_UNREACHABLE if the
+/// store had not answered yet. tenure_client_error_message() has the details.
+///
+/// It describes the last such wait that this canceller ended. Returns TENURE_CLIENT_OK if there was
+/// none, or if it was cancelled before it began.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_last_obstacle(
+    canceller: tenure_client_canceller,
+) -> tenure_client_status {
+    call(|| locked(&handles::get::<Canceller>(canceller.id)?.obstacle).clone().map_or(Ok(()), Err))
 }
 
 /// Cancels any wait that still uses the canceller, and closes the handle.
@@ -54,5 +86,5 @@ pub extern "C" fn tenure_client_cancel(canceller: tenure_client_canceller) -> te
 pub extern "C" fn tenure_client_canceller_close(
     canceller: tenure_client_canceller,
 ) -> tenure_client_status {
-    call(|| handles::remove::<CancellationToken>(canceller.id).map(|token| token.cancel()))
+    call(|| handles::remove::<Canceller>(canceller.id).map(|it| it.token.cancel()))
 }

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use tenure::{Clock as _, Instant, LossReason, Lost, SystemClock, blocking::LockBuilder};
+use tenure::{Clock as _, Instant, LossReason, Lost, StoreError, SystemClock};
 use tenure_support::locked;
 
 use crate::{
@@ -18,13 +18,12 @@ use crate::{
 pub(crate) struct LastFailure(Arc<Mutex<Option<(Instant, String)>>>);
 
 impl LastFailure {
-    pub(crate) fn record(&self, builder: LockBuilder) -> LockBuilder {
-        let last = Arc::clone(&self.0);
-        builder.on_failure(move |error| *locked(&last) = Some((now(), error.to_string())))
+    pub(crate) fn record(&self, error: &StoreError) {
+        *locked(&self.0) = Some((now(), error.to_string()));
     }
 
     /// Returns a clause for the end of a message, or nothing if no request has failed.
-    pub(crate) fn clause(&self) -> String {
+    fn clause(&self) -> String {
         locked(&self.0).as_ref().map_or_else(String::new, |(when, error)| {
             format!(
                 " (a request failed {:.1} s ago: {error})",

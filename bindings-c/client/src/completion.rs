@@ -110,10 +110,10 @@ pub unsafe extern "C" fn tenure_client_observer_next_async(
     data: *mut c_void,
 ) -> tenure_client_status {
     let wait = || {
-        let (observer, cancel) = (handles::get::<Observer>(observer.id)?, canceller.token()?);
+        let (observer, canceller) = (handles::get::<Observer>(observer.id)?, canceller.get()?);
         Ok(async move {
             let cancelled = || Error::new(TENURE_CLIENT_CANCELLED, "the wait was cancelled");
-            let change = cancel.run_until_cancelled(observer.next()).await;
+            let change = canceller.token.run_until_cancelled(observer.next()).await;
             change.ok_or_else(cancelled)?.map(Value::Leader)
         })
     };

@@ -19,6 +19,7 @@ use crate::status::tenure_client_status::{
 pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
 
 /// A status other than success, and its details.
+#[derive(Clone)]
 pub(crate) struct Error {
     pub(crate) status: tenure_client_status,
     pub(crate) message: CString,
@@ -76,7 +77,7 @@ impl Error {
         status
     }
 
-    fn with_code(self, code: Option<&str>) -> Self {
+    pub(crate) fn with_code(self, code: Option<&str>) -> Self {
         Self { code: c_string(code.unwrap_or_default()), ..self }
     }
 }

@@ -12,6 +12,7 @@ mod ending;
 mod error;
 mod handles;
 mod lease_state;
+mod obstacle;
 mod thread;
 mod trigger;
 

@@ -1,13 +1,13 @@
-use std::{ffi::c_char, time::Duration};
+use std::{ffi::c_char, sync::Arc, time::Duration};
 
 use tenure::{
-    CancellationToken, Requirements,
+    Requirements,
     blocking::{Lock, LockBuilder},
 };
 
 use crate::{
     boundary::{array, text},
-    canceller::tenure_client_canceller,
+    canceller::{Canceller, tenure_client_canceller},
     error::{Error, Result},
     guarantees::{FAILOVER, FAIRNESS, FENCING, TENANCY, level},
     handles,
@@ -57,8 +57,8 @@ pub struct tenure_client_options {
 /// Options that have been checked, and the store that they are for.
 pub(crate) struct Settings<'a> {
     pub(crate) options: tenure_client_options,
-    pub(crate) cancel: CancellationToken,
-    store: tenure::Client,
+    pub(crate) canceller: Arc<Canceller>,
+    pub(crate) store: tenure::Client,
     label: Option<&'a str>,
     required: Requirements,
 }
@@ -83,13 +83,13 @@ impl Settings<'_> {
         }
         // SAFETY: guaranteed by the caller.
         let label = (!options.label.is_null()).then(|| unsafe { text("label", options.label) });
-        let cancel = options.canceller.token()?;
+        let canceller = options.canceller.get()?;
         let mut required = Requirements::default();
         required.fencing = level("require_fencing", FENCING, options.require_fencing)?;
         required.tenancy = level("require_tenancy", TENANCY, options.require_tenancy)?;
         required.failover = level("require_failover", FAILOVER, options.require_failover)?;
         required.fairness = level("require_fairness", FAIRNESS, options.require_fairness)?;
-        Ok(Self { options, cancel, store, label: label.transpose()?, required })
+        Ok(Self { options, canceller, store, label: label.transpose()?, required })
     }
 
     /// Returns a builder for the lock `name` with these settings.

@@ -29,6 +29,8 @@ impl Object for OpenStore {
 /// Connects to the store at `url`, which is anything that the `tenure` command accepts: for example
 /// "rediss://:password@host", "postgres://user@host/database" or the path of a folder. A server
 /// whose settings are unsafe for locks is refused. Broken connections are reopened automatically.
+///
+/// For tests, "memory://NAME" is one store for each name and process.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_connect(
     url: *const c_char,

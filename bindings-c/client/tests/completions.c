@@ -61,6 +61,31 @@ static void a_wait_ends_with_a_grant_a_timeout_or_its_canceller(void)
     OK(tenure_client_release(waiter.result.lease));
 }
 
+static tenure_client_status obstacle_after(int wait_ms, slot *waiter)
+{
+    tenure_client_canceller canceller;
+    OK(tenure_client_canceller_new(&canceller));
+    OK(tenure_client_acquire_async(store, JOB("held"), NULL, OPTIONS(.canceller = canceller), FOREVER, keep, waiter));
+    sleep_ms(wait_ms);
+    OK(tenure_client_last_obstacle(canceller));
+    OK(tenure_client_cancel(canceller));
+    EXPECT(CANCELLED, await(waiter));
+    tenure_client_status obstacle = tenure_client_last_obstacle(canceller);
+    OK(tenure_client_canceller_close(canceller));
+    EXPECT(INVALID_HANDLE, tenure_client_last_obstacle(canceller));
+    return obstacle;
+}
+
+static void a_cancelled_wait_names_its_obstacle(void)
+{
+    tenure_client_lease holder = take(store, "held", NULL);
+    slot waiter = {0};
+    int wait_ms = 0;
+    EVENTUALLY(obstacle_after(wait_ms += 100, &waiter) == TENURE_CLIENT_BUSY);
+    REQUIRE(strstr(waiter.message, "held by another client"));
+    OK(tenure_client_release(holder));
+}
+
 static void a_refused_call_has_no_completion_and_no_effect(void)
 {
     tenure_client_lease lease = take(store, "refused", NULL);
@@ -195,6 +220,7 @@ int main(int argc, char **argv)
     OK(tenure_client_init_store(argv[1]));
     OK(tenure_client_connect(argv[1], &store));
     a_wait_ends_with_a_grant_a_timeout_or_its_canceller();
+    a_cancelled_wait_names_its_obstacle();
     a_refused_call_has_no_completion_and_no_effect();
     the_warning_the_loss_and_the_release_complete_their_waits();
     a_scheduled_job_is_recorded_only_by_done();
