@@ -1,9 +1,14 @@
-use std::{ffi::c_char, sync::Arc, time::Duration};
+use std::{
+    ffi::c_char,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use tenure::{
     Access, Due, Outcome, Period, Request,
     blocking::{Lock, Pending},
 };
+use tenure_support::locked;
 
 use crate::{
     boundary::{Output, array, bytes, call, timeout},
@@ -12,7 +17,7 @@ use crate::{
     error::{Error, Result},
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
-    obstacle::Obstacles,
+    obstacle::Progress,
     options::{Settings, tenure_client_options},
     status::tenure_client_status,
     store::tenure_client_store,
@@ -135,7 +140,8 @@ pub(crate) type Acquiring = Pending<'static, Result<tenure_client_lease>>;
 /// One call that waits for a lease.
 pub(crate) struct Attempt {
     canceller: Arc<Canceller>,
-    obstacles: Obstacles,
+    /// Begins with the first lock. The callbacks do not keep it beyond the wait.
+    progress: Option<Arc<Mutex<Progress>>>,
     at_most: Option<Duration>,
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
@@ -149,7 +155,7 @@ impl Attempt {
         let at_most = Some(settings.options.at_most_ms).filter(|limit| *limit != 0);
         Self {
             canceller: Arc::clone(&settings.canceller),
-            obstacles: Obstacles::new(&settings.store),
+            progress: None,
             at_most: at_most.map(Duration::from_millis),
             failure: LastFailure::default(),
             grace: Duration::ZERO,
@@ -158,11 +164,19 @@ impl Attempt {
     }
 
     pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
-        let obstacles = self.obstacles.clone();
-        let builder = settings.builder(name).on_contended(move |holder| obstacles.busy(holder));
-        let (obstacles, failure) = (self.obstacles.clone(), self.failure.clone());
+        let store = &settings.store;
+        let begin = || Arc::new(Mutex::new(store.obstacles.begin_wait(&store.client, name)));
+        let progress = Arc::downgrade(self.progress.get_or_insert_with(begin));
+        let (contended, failure) = (progress.clone(), self.failure.clone());
+        let builder = settings.builder(name).on_contended(move |holder| {
+            if let Some(progress) = contended.upgrade() {
+                locked(&progress).busy(holder);
+            }
+        });
         let builder = builder.on_failure(move |error| {
-            obstacles.failed(error);
+            if let Some(progress) = progress.upgrade() {
+                locked(&progress).failed(error);
+            }
             failure.record(error);
         });
         let lock = builder.build()?;
@@ -177,14 +191,17 @@ impl Attempt {
         grant: impl Future<Output = Result<(AnyGuard, Option<Due>)>> + Send + 'static,
     ) -> Acquiring {
         Pending::new(async move {
-            let began = !self.canceller.token.is_cancelled();
+            let progress = self.progress.filter(|_| !self.canceller.token.is_cancelled());
             let (guard, due) = tokio::select! {
                 biased;
                 () = self.canceller.token.cancelled() => {
-                    return Err(self.canceller.end_wait(began.then(|| self.obstacles.last())));
+                    return Err(self.canceller.end_wait(progress.map(|it| locked(&it).obstacle())));
                 }
                 granted = grant => granted?,
             };
+            if let Some(progress) = progress {
+                locked(&progress).granted();
+            }
             let causes = Causes::new(self.failure, self.at_most, self.grace);
             Ok(tenure_client_lease { id: Lease::insert(guard, due, causes, self.attempt_timeout) })
         })

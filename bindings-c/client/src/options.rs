@@ -58,7 +58,7 @@ pub struct tenure_client_options {
 pub(crate) struct Settings<'a> {
     pub(crate) options: tenure_client_options,
     pub(crate) canceller: Arc<Canceller>,
-    pub(crate) store: tenure::Client,
+    pub(crate) store: Arc<OpenStore>,
     label: Option<&'a str>,
     required: Requirements,
 }
@@ -71,7 +71,7 @@ impl Settings<'_> {
         store: tenure_client_store,
         options: *const tenure_client_options,
     ) -> Result<Self> {
-        let store = handles::get::<OpenStore>(store.id)?.client.clone();
+        let store = handles::get::<OpenStore>(store.id)?;
         // SAFETY: guaranteed by the caller.
         let options = unsafe { array("options", options, (!options.is_null()).into()) }?;
         let options = options.first().copied().unwrap_or_default();
@@ -94,7 +94,8 @@ impl Settings<'_> {
 
     /// Returns a builder for the lock `name` with these settings.
     pub(crate) fn builder(&self, name: &[u8]) -> LockBuilder {
-        let mut builder = Lock::builder(self.store.clone(), name).require(self.required.clone());
+        let mut builder =
+            Lock::builder(self.store.client.clone(), name).require(self.required.clone());
         for (milliseconds, set) in [
             (self.options.ttl_ms, LockBuilder::term as fn(_, _) -> _),
             (self.options.grace_ms, LockBuilder::grace),
