@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use tenure_servers::{redis, zookeeper};
 
 use super::{
+    format::Format,
     install::CLIENT,
     parallel::{self, Test, passes, test},
     toolchain::{C, CPP, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
@@ -37,6 +38,12 @@ pub(super) fn shared() -> Result<Vec<Test>> {
     let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
     let wrapper = compiled("g++", &cpp, WRAPPER, &libraries)?;
     let mut tests = without_a_server(&behaviour, &hostile, &completions);
+    for (name, program) in [("completions", completions.clone()), ("administration", admin.clone())]
+    {
+        tests.push(test(format!("{name} in memory"), move || {
+            run_program(&program, &["memory://test"])
+        }));
+    }
     for (name, program) in
         [("completions", completions), ("administration", admin), ("the C++ header", wrapper)]
     {
@@ -91,7 +98,10 @@ pub(super) fn without_a_server(behaviour: &Path, hostile: &Path, completions: &P
 fn exports_only_its_header() -> Result<()> {
     let (library, header) = (prefix().join("lib/libtenure_client.so"), CLIENT.header());
     let dynamic = output(command("readelf").arg("--dynamic").arg(&library))?;
-    ensure!(dynamic.contains(&CLIENT.soname()?) && dynamic.contains("NODELETE"), "{dynamic}");
+    ensure!(
+        dynamic.contains(&Format::Elf.versioned_name(&CLIENT)?) && dynamic.contains("NODELETE"),
+        "{dynamic}"
+    );
     let header = std::fs::read_to_string(header)?;
     let symbols = output(command("nm").args(["-D", "--defined-only", "-j"]).arg(&library))?;
     // The linker marks the ends of some sections.

@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::cmake;
+use super::{cmake, format::Format};
 use crate::shell::{cargo, root, run, run_build, selection, target};
 
 /// What a program must link besides a static library: the output of `--print native-static-libs`.
@@ -92,7 +92,7 @@ fn parse<'a>(mut options: &[&'a str]) -> Result<(Profile, bool, Vec<&'a str>)> {
 pub(crate) fn client_of_the_tests(prefix: &Path) -> Result<()> {
     let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
     run_build(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
-    CLIENT.copy_shared(prefix, &target().join("debug/deps"), STATIC)
+    CLIENT.copy_shared(Format::HOST, prefix, &target().join("debug/deps"), STATIC)
 }
 
 impl Library {
@@ -106,12 +106,9 @@ impl Library {
         let built = profile.folder();
         let needed = built.join(format!("{}.native-libs", self.artifact));
         let mut build = self.build(profile, "cdylib,staticlib");
-        build
-            .args(cargo_options)
-            .arg("--")
-            .arg(format!("-Clink-arg=-Wl,-soname,{}", self.soname()?));
+        build.args(cargo_options).arg("--").arg(Format::HOST.name_option(self)?);
         run(build.arg(format!("--print=native-static-libs={}", needed.display())))?;
-        self.copy_shared(prefix, &built, fs::read_to_string(needed)?.trim())?;
+        self.copy_shared(Format::HOST, prefix, &built, fs::read_to_string(needed)?.trim())?;
         let archive = prefix.join(format!("lib/lib{}.a", self.name));
         fs::copy(built.join(format!("{}.a", self.artifact)), archive)?;
         Ok(())
@@ -128,17 +125,24 @@ impl Library {
     }
 
     /// Installs the header, the pkg-config and CMake files, and the shared library in the folder `built`.
-    fn copy_shared(&self, prefix: &Path, built: &Path, private: &str) -> Result<()> {
+    fn copy_shared(
+        &self,
+        format: Format,
+        prefix: &Path,
+        built: &Path,
+        private: &str,
+    ) -> Result<()> {
         let Self { name, artifact, .. } = self;
-        let (include, lib, soname) = (prefix.join("include"), prefix.join("lib"), self.soname()?);
+        let (include, lib) = (prefix.join("include"), prefix.join("lib"));
+        let (versioned, extension) = (format.versioned_name(self)?, format.extension());
         for folder in [&include, &lib.join("pkgconfig"), &lib.join("cmake").join(name)] {
             fs::create_dir_all(folder).with_context(|| format!("cannot create {folder:?}"))?;
         }
         fs::copy(self.header(), include.join(format!("{name}.h")))?;
-        let shared = built.join(format!("{artifact}.so"));
-        replace(&lib.join(&soname), |place| fs::copy(shared, place).map(drop))?;
-        replace(&lib.join(format!("lib{name}.so")), |place| symlink(&soname, place))?;
-        for (path, text) in cmake::files(self, &format!("lib/{soname}"), private)? {
+        let shared = built.join(format!("{artifact}.{extension}"));
+        replace(&lib.join(&versioned), |place| fs::copy(shared, place).map(drop))?;
+        replace(&lib.join(format!("lib{name}.{extension}")), |place| symlink(&versioned, place))?;
+        for (path, text) in cmake::files(self, &format!("lib/{versioned}"), private)? {
             fs::write(prefix.join(path), text)?;
         }
         let pkg_config = lib.join(format!("pkgconfig/{}.pc", self.module()));
@@ -172,11 +176,6 @@ impl Library {
         Ok(parts.into_iter().collect::<Result<Vec<_>>>()?.join("."))
     }
 
-    /// A program asks the loader for the library by this name, and so for the ABI it was built for.
-    pub(crate) fn soname(&self) -> Result<String> {
-        Ok(format!("lib{}.so.{}", self.name, self.number("ABI_VERSION")?))
-    }
-
     /// Returns the value of the header's constant that ends with `suffix`.
     pub(crate) fn number(&self, suffix: &str) -> Result<String> {
         let start = format!("#define {}_{suffix} ", self.name.to_uppercase());
@@ -205,4 +204,33 @@ fn replace(file: &Path, create: impl FnOnce(&Path) -> std::io::Result<()>) -> Re
         fs::remove_file(file)?;
     }
     Ok(create(file)?)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_library_is_installed_under_the_name_that_the_loader_asks_for() -> Result<()> {
+        for (format, plain, versioned, option) in [
+            (Format::Elf, "libtenure_client.so", "libtenure_client.so.1", "-soname,"),
+            (
+                Format::MachO,
+                "libtenure_client.dylib",
+                "libtenure_client.1.dylib",
+                "-install_name,@rpath/",
+            ),
+        ] {
+            assert_eq!(format.name_option(&CLIENT)?, format!("-Clink-arg=-Wl,{option}{versioned}"));
+            let (built, prefix) = (tempfile::tempdir()?, tempfile::tempdir()?);
+            fs::write(built.path().join(plain), "code")?;
+            CLIENT.copy_shared(format, prefix.path(), built.path(), "")?;
+            let lib = prefix.path().join("lib");
+            assert_eq!(fs::read_link(lib.join(plain))?, Path::new(versioned));
+            assert_eq!(fs::read_to_string(lib.join(plain))?, "code");
+            let cmake = lib.join("cmake/tenure_client/tenure_client-config.cmake");
+            assert!(fs::read_to_string(cmake)?.contains(versioned));
+        }
+        Ok(())
+    }
 }

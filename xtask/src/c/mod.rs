@@ -6,6 +6,7 @@ pub(crate) mod cmake;
 mod embedding;
 mod find_package;
 pub(crate) mod firmware;
+pub(crate) mod format;
 mod hostile;
 pub(crate) mod install;
 mod life;

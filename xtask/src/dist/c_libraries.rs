@@ -13,6 +13,7 @@ use super::{
 use crate::{
     c::{
         cmake,
+        format::Format,
         install::{CLIENT, Library, SANS_IO},
         wasm,
     },
@@ -58,13 +59,7 @@ fn compile(library: &Library, compiler: &Compiler, system: System) -> Result<Str
     build.args(["--crate-type=cdylib,staticlib", "--", "-Cstrip=symbols"]);
     build.arg(format!("--print=native-static-libs={}", needed.display()));
     build.args(compiler.system_unwinder()?);
-    build.args(match system {
-        System::Musl | System::Glibc => {
-            Some(format!("-Clink-arg=-Wl,-soname,{}", library.soname()?))
-        }
-        System::MacOs => Some(format!("-Clink-arg=-Wl,-install_name,@rpath/{}", dylib(library)?)),
-        System::Windows => None,
-    });
+    build.args(format_of(system).map(|format| format.name_option(library)).transpose()?);
     run(&mut build)?;
     Ok(fs::read_to_string(needed)?)
 }
@@ -77,19 +72,16 @@ fn add_binaries(
     system: System,
 ) -> Result<String> {
     let (Library { name, artifact, .. }, built) = (library, compiler.output("release"));
-    let (versioned, extension) = match system {
-        System::Musl | System::Glibc => (library.soname()?, "so"),
-        System::MacOs => (dylib(library)?, "dylib"),
-        System::Windows => {
-            // The import library names the DLL, which therefore keeps cargo's name.
-            let stem = artifact.trim_start_matches("lib");
-            let file = |extension| built.join(format!("{stem}.{extension}"));
-            archive.executable(&format!("bin/{stem}.dll"), &file("dll"))?;
-            archive.file(&format!("lib/{name}.lib"), &file("dll.lib"))?;
-            archive.file(&format!("lib/{name}_static.lib"), &file("lib"))?;
-            return Ok(format!("bin/{stem}.dll"));
-        }
+    let Some(format) = format_of(system) else {
+        // The import library names the DLL, which therefore keeps cargo's name.
+        let stem = artifact.trim_start_matches("lib");
+        let file = |extension| built.join(format!("{stem}.{extension}"));
+        archive.executable(&format!("bin/{stem}.dll"), &file("dll"))?;
+        archive.file(&format!("lib/{name}.lib"), &file("dll.lib"))?;
+        archive.file(&format!("lib/{name}_static.lib"), &file("lib"))?;
+        return Ok(format!("bin/{stem}.dll"));
     };
+    let (versioned, extension) = (format.versioned_name(library)?, format.extension());
     let file = |extension| built.join(format!("{artifact}.{extension}"));
     archive.executable(&format!("lib/{versioned}"), &file(extension))?;
     archive.symlink(&format!("lib/lib{name}.{extension}"), &versioned)?;
@@ -97,6 +89,10 @@ fn add_binaries(
     Ok(format!("lib/{versioned}"))
 }
 
-fn dylib(library: &Library) -> Result<String> {
-    Ok(format!("lib{}.{}.dylib", library.name, library.number("ABI_VERSION")?))
+fn format_of(system: System) -> Option<Format> {
+    match system {
+        System::Musl | System::Glibc => Some(Format::Elf),
+        System::MacOs => Some(Format::MachO),
+        System::Windows => None,
+    }
 }
