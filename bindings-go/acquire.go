@@ -40,7 +40,7 @@ func (s *Store) acquire(ctx context.Context, members []Member, settings *setting
 			return nil, err
 		}
 	}
-	granted := await(ctx, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
+	granted := awaitGrant(ctx, settings, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
 		all := make([]C.tenure_client_member, len(members))
 		for i, member := range members {
 			all[i] = member.toC(memory)

@@ -75,6 +75,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]LockStatus, error) {
 // Break frees the grant of the lock name that has token, and reports whether it existed. Its holder
 // finds out at its next renewal, so two holders can overlap. For a permit, see [SlotName].
 func (s *Store) Break(ctx context.Context, name string, token uint64) (bool, error) {
+	defer wakeBubble(lockFreed)
 	return blocking(ctx, s.threads, func() (bool, error) {
 		var freed C.uint32_t
 		err := s.invoke(func(memory *arena) status {

@@ -34,7 +34,7 @@ func (s *Store) Campaign(ctx context.Context, name, value string, options ...Opt
 	case settings.schedule != nil:
 		return nil, invalid("an election takes no period")
 	}
-	granted := await(ctx, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
+	granted := awaitGrant(ctx, settings, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
 		return C.tenure_client_campaign_async(s.handle, memory.text(name), size(name), memory.text(value), size(value),
 			settings.toC(memory, canceller), settings.timeout, done.callback, done.data)
 	})
@@ -43,6 +43,7 @@ func (s *Store) Campaign(ctx context.Context, name, value string, options ...Opt
 		return nil, err
 	}
 	lease.leads = true
+	wakeBubble(leaderChanged)
 	return lease, nil
 }
 
@@ -52,6 +53,7 @@ func (l *Lease) Proclaim(value string) error {
 	if !l.leads {
 		return invalid("only a lease from Campaign or Lead can publish a value")
 	}
+	defer wakeBubble(leaderChanged)
 	return l.call(func(memory *arena) status {
 		return C.tenure_client_proclaim(l.handle, memory.text(value), size(value))
 	})
@@ -94,16 +96,24 @@ func (s *Store) Observe(name string) (*Observer, error) {
 // The store is read about once a second, and only during these calls. If several goroutines wait,
 // one of them gets each change.
 func (o *Observer) Next(ctx context.Context) (*Leader, error) {
-	change := await(ctx, func(_ *arena, canceller C.tenure_client_canceller, done completion) status {
-		return C.tenure_client_observer_next_async(o.handle, canceller, done.callback, done.data)
-	})
+	change := o.next(ctx)
 	if errors.Is(change.err, errCancelled) {
 		return nil, errObserverClosed
 	}
 	return change.leader, explainClosed(change.err, errObserverClosed)
 }
 
+func (o *Observer) next(ctx context.Context) result {
+	if inBubble() {
+		return o.nextInBubble(ctx)
+	}
+	return await(ctx, func(_ *arena, canceller C.tenure_client_canceller, done completion) status {
+		return C.tenure_client_observer_next_async(o.handle, canceller, done.callback, done.data)
+	})
+}
+
 // Close makes current and later calls of [Observer.Next] fail with [ErrClosed].
 func (o *Observer) Close() error {
+	defer wakeBubble(leaderChanged)
 	return explainClosed(call(func(*arena) status { return C.tenure_client_observer_close(o.handle) }), errObserverClosed)
 }

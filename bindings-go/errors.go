@@ -10,7 +10,7 @@ import (
 )
 
 // The kinds of errors, for [errors.Is]. A call that its context ended matches that context's error
-// and its cause instead.
+// and its cause instead, and [LastObstacle] says what was in its way.
 var (
 	// ErrBusy means that the lock had another holder for as long as the caller was willing to wait.
 	ErrBusy = errors.New("tenure: the lock is held")

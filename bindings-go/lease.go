@@ -73,6 +73,10 @@ func (s *Store) newLease(ctx context.Context, granted result, members []Member, 
 		_ = l.Release()
 		return nil, err
 	}
+	if inBubble() {
+		l.watchInBubble(time.Now())
+		return l, nil
+	}
 	stopping := start(func(_ *arena, done completion) status {
 		return C.tenure_client_wait_stopping_async(l.handle, done.callback, done.data)
 	})

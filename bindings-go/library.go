@@ -61,15 +61,14 @@ func call(f cFunc) error {
 // blocking runs a function that waits for the store, and returns early if ctx ends. A result that
 // arrives after that goes to discard, unless it is nil.
 func blocking[T any](ctx context.Context, threads limiter, f func() (T, error), discard func(T)) (T, error) {
-	const abandoned = "the request was cancelled"
 	var none T
 	if ctx.Err() != nil {
-		return none, contextError(ctx, abandoned)
+		return none, cancelledError(ctx, "the request", nil)
 	}
 	select {
 	case threads <- struct{}{}:
 	case <-ctx.Done():
-		return none, contextError(ctx, abandoned)
+		return none, cancelledError(ctx, "the request", errUnanswered)
 	}
 	type outcome struct {
 		value T
@@ -92,7 +91,7 @@ func blocking[T any](ctx context.Context, threads limiter, f func() (T, error), 
 		return result.value, result.err
 	case <-ctx.Done():
 		close(gone)
-		return none, contextError(ctx, abandoned)
+		return none, cancelledError(ctx, "the request", errUnanswered)
 	}
 }
 

@@ -54,6 +54,10 @@ func (l *Lease) finish(release func(*arena, completion) status, cancelled error)
 		l.endErr = cancelled
 	}
 	close(l.ended)
+	wakeBubble(lockFreed)
+	if l.leads {
+		wakeBubble(leaderChanged)
+	}
 	return l.endErr
 }
 

@@ -81,6 +81,9 @@ func (l *Lease) Remaining() (time.Duration, error) {
 //
 // Do not pass the work's context, which ends when the grace period begins.
 func (l *Lease) WaitLost(ctx context.Context) error {
+	if inBubble() {
+		return l.waitLostInBubble(ctx)
+	}
 	l.watchLoss.Do(func() {
 		lost := start(func(_ *arena, done completion) status {
 			return C.tenure_client_wait_lost_async(l.handle, done.callback, done.data)
@@ -95,7 +98,7 @@ func (l *Lease) WaitLost(ctx context.Context) error {
 	case <-l.lost:
 		return l.lossErr
 	case <-ctx.Done():
-		return contextError(ctx, "the wait was cancelled")
+		return cancelledError(ctx, "the wait", nil)
 	}
 }
 

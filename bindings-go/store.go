@@ -28,6 +28,8 @@ var (
 // "rediss://:password@host", "postgres://user@host/database" or the path of a folder. A server whose
 // settings are unsafe for locks is refused. Broken connections are reopened automatically.
 //
+// For tests, "memory://NAME" is one store for each name and process.
+//
 // ctx bounds only this call.
 func Connect(ctx context.Context, url string) (*Store, error) {
 	if err := prepare(url); err != nil {
@@ -40,6 +42,9 @@ func Connect(ctx context.Context, url string) (*Store, error) {
 			return nil, err
 		}
 		store := &Store{handle: handle, threads: newLimiter()}
+		if inBubble() {
+			store.threads = connecting // The store may outlive the bubble, and its channels cannot.
+		}
 		if store.guarantees, err = readGuarantees(handle); err != nil {
 			_ = store.closeHandle()
 			return nil, err

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +63,11 @@ func onFolder(t *testing.T) *fixture {
 	t.Parallel()
 	return connect(t, t.TempDir())
 }
+
+var memoryStores atomic.Int32
+
+// newMemoryURL returns the address of an empty store, also when a test is repeated.
+func newMemoryURL() string { return fmt.Sprint("memory://test", memoryStores.Add(1)) }
 
 func onRedis(t *testing.T, settings ...string) *fixture {
 	t.Parallel()

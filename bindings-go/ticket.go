@@ -101,6 +101,7 @@ func (s *Store) ExtendTicket(ctx context.Context, ticket Ticket, ttl time.Durati
 // ReleaseTicket releases the ticket's lease, and never a later holder's. After [ErrLeaseLost], the
 // work may have overlapped with another holder's.
 func (s *Store) ReleaseTicket(ctx context.Context, ticket Ticket) error {
+	defer wakeBubble(lockFreed)
 	return s.request(ctx, func(memory *arena) status {
 		return C.tenure_client_release_ticket(s.handle, memory.text(ticket.Expose()))
 	})

@@ -3,6 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
+use tempfile::TempDir;
 
 use super::{newcomer, workplace::Workplace};
 use crate::{
@@ -10,7 +11,7 @@ use crate::{
     jobs::{Harness, Job, Queues},
     report::Report,
     setup,
-    shell::{output, root, run},
+    shell::{command, output, root, run},
 };
 
 const SOURCE: &str = "bindings-go";
@@ -23,6 +24,12 @@ pub(crate) fn build(report: &mut Report) {
         ensure!(unformatted.is_empty(), "run gofmt on {unformatted}");
         // With the tests' flag, so that both use one build of the standard library.
         run(tool("go")?.args(["vet", "-race", "./..."]))
+    });
+    report.step("go: a build without cgo names the cause", || {
+        let built = tool("go")?.arg("build").env("CGO_ENABLED", "0").output()?;
+        let said = String::from_utf8(built.stderr)?;
+        ensure!(said.contains("CGO_ENABLED=1") && !said.contains("undefined"), "{said}");
+        Ok(())
     });
     report.step("go: the tests and the example, with the race detector", || {
         run(tool("go")?
@@ -70,15 +77,43 @@ pub(crate) fn program(source: &Path) -> Result<Command> {
 pub(crate) fn install_step(report: &mut Report) {
     report.step("go: the README's example in a new module", || {
         PLACE.prepare()?;
-        let outside = tempfile::tempdir()?;
-        fs::write(outside.path().join("main.go"), newcomer::example(SOURCE, "go")?)?;
-        let replace = format!("-replace=tenure={}", root().join(SOURCE).display());
-        let edit = ["mod", "edit", "-require=tenure@v0.0.0", &replace];
-        for args in [&["mod", "init", "nightly"][..], &edit, &["build"]] {
-            run(tool("go")?.args(args).current_dir(&outside))?;
-        }
+        let outside = new_module()?;
+        run(tool("go")?.arg("build").current_dir(&outside))?;
         newcomer::waits_for_the_command(|| Ok(PLACE.command(outside.path().join("nightly"))))
     });
+    report.step("go: the README's static executable", static_executable);
+}
+
+fn static_executable() -> Result<()> {
+    let readme = fs::read_to_string(root().join(SOURCE).join("README.md"))?;
+    let recipe =
+        readme.lines().find(|line| line.starts_with("go build") && line.contains("-static"));
+    let recipe = recipe.context("the README has no static build")?;
+    let (outside, prefix) = (new_module()?, PLACE.emptied("static")?);
+    c::install::client(&prefix, &[])?;
+    let mut build = in_module(Path::new("sh"));
+    build.args(["-c", &recipe.replacen("go", "\"$0\"", 1)]).arg(setup::GO.program()?);
+    // Go's cache would keep what pkg-config said about the other prefix.
+    build.env("GOCACHE", prefix.join("cache")).env("PKG_CONFIG_PATH", prefix.join("lib/pkgconfig"));
+    run(build.current_dir(&outside))?;
+    let program = outside.path().join("nightly");
+    let headers = output(command("readelf").args(["--segments", "--dynamic"]).arg(&program))?;
+    ensure!(!headers.contains("INTERP") && !headers.contains("NEEDED"), "not static: {headers}");
+    // Only a build of the client alone shows which stores it includes.
+    run(command(&program).arg("memory://"))?;
+    newcomer::waits_for_the_command(|| Ok(command(&program)))
+}
+
+/// Returns a module with the README's example.
+fn new_module() -> Result<TempDir> {
+    let outside = tempfile::tempdir()?;
+    fs::write(outside.path().join("main.go"), newcomer::example(SOURCE, "go")?)?;
+    let replace = format!("-replace=tenure={}", root().join(SOURCE).display());
+    let edit = ["mod", "edit", "-require=tenure@v0.0.0", &replace];
+    for args in [&["mod", "init", "nightly"][..], &edit] {
+        run(tool("go")?.args(args).current_dir(&outside))?;
+    }
+    Ok(outside)
 }
 
 /// Writes the listing of the exported API into the folder of a release.
