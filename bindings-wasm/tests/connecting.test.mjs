@@ -4,7 +4,8 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { homedir } from "node:os";
+import { join, relative } from "node:path";
 import process from "node:process";
 import { describe, test } from "node:test";
 
@@ -42,6 +43,18 @@ describe("connecting", { concurrency: 4 }, () => {
       change();
       await rotate("second");
       assert.ok(await take(locks));
+    }
+  });
+
+  test("a password file may be in ~ and end in blank lines, and a refusal mentions its spaces", limit, async () => {
+    const [{ port }, server, file] = [await startRedis({ requirepass: "first" }), await startEtcd(), join(folder(), "p")];
+    await enableAuth(server);
+    for (const address of [`redis://127.0.0.1:${port}`, `etcd://app@${server.host}`]) {
+      const locks = () => new LockManager(`${address}?password_file=~/${relative(homedir(), file)}`, quiet);
+      writeFileSync(file, "\uFEFFfirst\r\n \r\n");
+      assert.ok(await take(locks()));
+      writeFileSync(file, "first \n");
+      assert.match((await refusal(locks())).message, /ends with white space/);
     }
   });
 

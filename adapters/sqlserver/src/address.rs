@@ -158,7 +158,8 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
         trust_server_certificate: trusts,
         host_name_in_cert: host_name,
         server_certificate: certificate
-            .map(|file| path::absolute(file).unwrap_or_else(|_| file.into())),
+            .map(tenure_store::expand_home)
+            .map(|file| path::absolute(&file).unwrap_or(file)),
     })
 }
 

@@ -1,6 +1,6 @@
 use std::{
     collections::BTreeMap,
-    fmt,
+    env, fmt,
     fs::{self, File, Metadata},
     io::{self, Read as _},
     path::{self, Path, PathBuf},
@@ -25,9 +25,10 @@ pub struct CredentialFile {
 }
 
 impl CredentialFile {
-    /// Names the file, without opening it.
+    /// Names the file, without opening it. A leading `~` is the home folder.
     pub fn new(path: impl AsRef<Path>) -> Self {
-        let path = path::absolute(&path).unwrap_or_else(|_| path.as_ref().to_owned());
+        let path = expand_home(path);
+        let path = path::absolute(&path).unwrap_or(path);
         Self { path, only_contents: OnceLock::new() }
     }
 
@@ -63,6 +64,14 @@ impl CredentialFile {
             || (path.starts_with("/dev") || path.starts_with("/proc"))
                 && path.parent().is_some_and(|folder| folder.ends_with("fd"))
     }
+}
+
+/// Replaces a leading `~` by the home folder, which no shell does inside an address.
+#[doc(hidden)]
+pub fn expand_home(path: impl AsRef<Path>) -> PathBuf {
+    let in_home =
+        path.as_ref().strip_prefix("~").ok().and_then(|rest| Some(env::home_dir()?.join(rest)));
+    in_home.unwrap_or_else(|| path.as_ref().to_owned())
 }
 
 #[cfg(unix)]

@@ -28,7 +28,7 @@ mod url;
 pub use address::StoreAddress;
 pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
 pub use clock::{Clock, SystemClock};
-pub use credential_file::CredentialFile;
+pub use credential_file::{CredentialFile, expand_home};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
 pub use fences::{Admitting, FenceError, Fences, Holder, period_fence, until_committed};

@@ -4,7 +4,8 @@ use crate::{ConnectError, CredentialFile, Rotating, Secret, url::mentions_secret
 
 const MAX_LEN: usize = 16 * 1024;
 
-/// Reads the password in the file at `path`, which the URL `option` names, without its line end.
+/// Reads the password in the file at `path`, which the URL `option` names, without its line end and
+/// any blank lines after it. Spaces are part of the password.
 ///
 /// # Errors
 ///
@@ -29,6 +30,7 @@ fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, Con
     // The password itself may have been written in the place of the path.
     let is_path = (path.starts_with('/')
         || path.starts_with("./")
+        || path.starts_with("~/")
         || std::path::Path::new(path).is_absolute())
         && path.len() <= 200
         && !mentions_secret(path)
@@ -36,12 +38,13 @@ fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, Con
     let file = if is_path { path } else { "the file" };
     let mut text = String::new();
     let read = source.read().and_then(|all| all.take(MAX_LEN as u64 + 1).read_to_string(&mut text));
-    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let (line, rest) = text.split_once('\n').unwrap_or((&text, ""));
+    let secret = line.trim_start_matches('\u{feff}').trim_end_matches('\r');
     let cause = match read {
         Err(error) => error.to_string(),
         Ok(length) if length > MAX_LEN => format!("it has more than {MAX_LEN} bytes"),
+        Ok(_) if !rest.trim().is_empty() => "it has several lines".to_owned(),
         Ok(_) if secret.is_empty() => "it is empty".to_owned(),
-        Ok(_) if secret.contains('\n') => "it has several lines".to_owned(),
         Ok(_) => return Ok(Secret::new(secret)),
     };
     Err(ConnectError::Invalid(format!(

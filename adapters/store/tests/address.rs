@@ -85,6 +85,7 @@ fn a_password_file_takes_the_place_of_the_password() {
     for (content, text, expected) in [
         ("a@b \r\n", "mysql://u@h/d?password_file=FILE", "mysql://u:a%40b%20@h/d"),
         ("\u{feff}p", "redis://h?password-file=FILE&queue=fair", "redis://:p@h?queue=fair"),
+        (" a\r\n \t\r\n\n ", "mysql://u@h/d?password_file=FILE", "mysql://u:%20a@h/d"),
         ("p", "unix:///r.sock?password_file=FILE", "unix://:p@/r.sock"),
         ("p", "Host=h;Username=u;Password File=FILE", "postgres://u:p@h"),
         ("?sv=1&sig=s\n", "azure-blob://me/c?password_file=FILE", "azure-blob://me/c?sv=1&sig=s"),

@@ -5,6 +5,7 @@ interface Modules {
   "node:dns": typeof import("node:dns");
   "node:fs": typeof import("node:fs");
   "node:net": typeof import("node:net");
+  "node:os": typeof import("node:os");
   "node:path": typeof import("node:path");
   "node:tls": typeof import("node:tls");
 }

@@ -4,7 +4,7 @@ import { StoreError } from "../errors.js";
 import type { Store } from "../store.js";
 import { parsed } from "./address.js";
 import { etcd } from "./etcd.js";
-import { networkError } from "./failures.js";
+import { networkError, spacesNote } from "./failures.js";
 import { lingeringFetch } from "./lingering-fetch.js";
 import type { StoreOptions } from "./self-check.js";
 import { STAGGER } from "./timeouts.js";
@@ -34,10 +34,13 @@ export function etcdCluster(
   async function toMember(origin: string, path: string, init: RequestInit): Promise<Response> {
     for (let fresh = false; ; fresh = true) {
       if (login && token === undefined) {
-        const credentials = JSON.stringify({ name: login.name, password: login.password() });
+        const password = login.password();
+        const credentials = JSON.stringify({ name: login.name, password });
         const response = await fetch(`${origin}/v3/auth/authenticate`, { ...init, body: credentials });
         const body = await response.text();
-        if (!response.ok && !/authentication is not enabled/.test(body)) return new Response(body, response);
+        if (!response.ok && !/authentication is not enabled/.test(body)) {
+          return new Response(body.replaceAll("user ID or password", `$&${spacesNote(password)}`), response);
+        }
         token = (JSON.parse(body) as { token?: string }).token ?? "";
       }
       const headers = { ...(init.headers as object), ...(token && { Authorization: token }) };

@@ -52,11 +52,16 @@ export interface ServerError {
 /** Adds what the server said to the error that a dialect made of it. */
 export function withServerError(error: unknown, said: ServerError | undefined, secrets: string[]): unknown {
   if (!(error instanceof StoreError) || !said) return error;
-  const text = serverText(said.text, secrets);
+  const text = serverText(said.text, secrets) + (said.kind === "authentication" ? spacesNote(secrets.at(-1)) : "");
   const message = text ? `${error.message}; the server said: ${text}` : error.message;
   // If the request was not sent, the status is that of a query of the self-check.
   const Class = deniesAccess(said.status) && error.failure.kind !== "notSent" ? AccessDenied : StoreError;
   return new Class(error.failure, message, { kind: said.kind, code: said.code });
+}
+
+/** Returns what to add to a refused login about spaces, which an editor does not show. */
+export function spacesNote(password = ""): string {
+  return password === password.trim() ? "" : " (the password starts or ends with white space)";
 }
 
 /** Returns whether a dialect reports a missing permission. Its errors have only a text. */

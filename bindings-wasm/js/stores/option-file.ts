@@ -12,7 +12,8 @@ const DESCRIPTOR = /^\/dev\/stdin$|^\/(dev|proc)\/(.*\/)?fd\/\d+$/;
  * while the file is missing or empty, and always for a pipe. An error omits the path, which may be a misplaced secret.
  */
 export function optionFile(option: string, path: string): () => string {
-  const [fs, absolute] = [builtin("node:fs"), builtin("node:path").resolve(path)];
+  const expanded = path.replace(/^~(?=[/\\])/, () => builtin("node:os").homedir());
+  const [fs, absolute] = [builtin("node:fs"), builtin("node:path").resolve(expanded)];
   let text: string;
   try {
     const file = fs.statSync(absolute);
@@ -34,10 +35,10 @@ export function optionFile(option: string, path: string): () => string {
   };
 }
 
-/** Like `optionFile`, without the line end. */
+/** Like `optionFile`, without a byte order mark, the line end and any blank lines after it. */
 export function passwordFile(path: string): () => string {
   const read = optionFile("password_file", path);
-  return () => read().replace(/[\r\n]+$/, "");
+  return () => read().replaceAll(/^\uFEFF|[\r\n]\s*$/g, "");
 }
 
 /** Calls `load` now, and returns a function that calls it again. If that throws, the last result is returned. */

@@ -23,7 +23,8 @@ impl PasswordFile {
             };
             Some(PathBuf::from(env(folder)?).join(name))
         };
-        let path = option.or_else(|| env("PGPASSFILE")).map(PathBuf::from).or_else(default);
+        let path =
+            option.or_else(|| env("PGPASSFILE")).map(tenure_store::expand_home).or_else(default);
         path::absolute(path?).ok()
     }
 

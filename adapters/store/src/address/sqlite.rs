@@ -38,9 +38,7 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
     if path.is_empty() {
         return Ok(Some("sqlite://".into()));
     }
-    let path = folder::decode(path);
-    let in_home = path.strip_prefix("~").ok().zip(std::env::home_dir());
-    let path = in_home.map(|(rest, home)| home.join(rest)).unwrap_or(path);
+    let path = crate::expand_home(folder::decode(path));
     Ok(Some(folder::to_url(&path)?.replacen("file", "sqlite", 1)))
 }
 

@@ -54,7 +54,7 @@ fn with_files_in(directory: &Path, url: &str) -> Option<String> {
 }
 
 fn is_relative_file(directory: &Path, option: &str, value: &str) -> bool {
-    let first = Path::new(value).components().next();
+    let first = Path::new(value).components().next().filter(|first| first.as_os_str() != "~");
     let Some(first @ (Component::CurDir | Component::ParentDir | Component::Normal(_))) = first
     else {
         return false;
@@ -88,6 +88,7 @@ mod tests {
             ("mssql://db/app?servercertificate=a.pem", "serverCertificate", "/a.pem"),
             ("k8s://jobs?kubeconfig=config", "kubeconfig", "/config"),
             ("etcds://one,two?ca=/etc/ca.pem", "cacert", "/etc/ca.pem"),
+            ("etcds://one?ca=~/ca.pem", "cacert", "~/ca.pem"),
             ("redis://cache?key_prefix=app", "key_prefix", "app"),
             ("redis://cache?password_file=./later", "password_file", "/./later"),
             ("redis://cache?password_file=hunter2", "password_file", "hunter2"),

@@ -5,7 +5,7 @@ mod providers;
 
 use std::sync::Arc;
 
-use tenure_store::{ConnectError, Store, StoreAddress};
+use tenure_store::{ConnectError, ErrorKind, Store, StoreAddress, StoreError};
 
 use self::{
     provider::{Client, Provider},
@@ -14,7 +14,8 @@ use self::{
 
 pub(crate) async fn open(address: &str) -> Result<Arc<dyn Store>, ConnectError> {
     let address = StoreAddress::parse(address)?;
-    let store = (client(address.scheme())?.connect)(address).await?;
+    let store = (client(address.scheme())?.connect)(address.clone()).await;
+    let store = store.map_err(|error| mention_spaces(error, &address))?;
     for finding in store.guarantees().findings.iter().filter(|finding| finding.about_address) {
         tracing::warn!("{}", finding.text);
     }
@@ -32,11 +33,31 @@ pub(crate) async fn open_existing(address: &str) -> Result<Arc<dyn Store>, Conne
 pub(crate) async fn init(address: &str) -> Result<(), ConnectError> {
     let address = StoreAddress::parse(address)?;
     let client = client(address.scheme())?;
-    match client.init {
-        Some(init) => init(address).await,
+    let result = match client.init {
+        Some(init) => init(address.clone()).await,
         // Success must mean that the store is ready, so a wrong address still fails.
-        None => (client.connect)(address).await.map(drop),
+        None => (client.connect)(address.clone()).await.map(drop),
+    };
+    result.map_err(|error| mention_spaces(error, &address))
+}
+
+/// Adds to a refused login that its password file has spaces, which an editor does not show.
+fn mention_spaces(error: ConnectError, address: &StoreAddress) -> ConnectError {
+    let ConnectError::Unreachable(cause) = &error else { return error };
+    if cause.kind() == ErrorKind::Authentication
+        && let Ok((_, Some(file))) =
+            StoreAddress::resolve_rotating(address.scheme(), address.expose())
+        && let password = file.current()
+        && password.expose().trim() != password.expose()
+    {
+        let text =
+            format!("{cause} (the password in `password_file` starts or ends with white space)");
+        let refusal = StoreError::new(cause.failure(), text).with_kind(cause.kind());
+        return ConnectError::Unreachable(
+            cause.code().into_iter().fold(refusal, StoreError::with_code),
+        );
     }
+    error
 }
 
 pub(crate) fn schema(address: &str) -> Result<String, ConnectError> {

@@ -37,6 +37,7 @@ impl Table {
         table.write("server.pem", &params.signed_by(&key, &ca).unwrap().pem(), 0o644);
         table.write("server.key", &key.serialize_pem(), 0o644);
         table.write("password", &format!("{PASSWORD}\n"), 0o600);
+        table.write("spaced", &format!("{PASSWORD} \n"), 0o600);
         fs::set_permissions(table.home.folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
         table
     }
