@@ -122,7 +122,7 @@ pub async fn release_with(
 }
 
 impl Ticket {
-    /// Parses the text of a ticket, ignoring white space around it.
+    /// Parses the text of a ticket, ignoring white space, quotes, `NAME=` and a comment around it.
     ///
     /// # Errors
     ///

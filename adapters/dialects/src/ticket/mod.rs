@@ -28,6 +28,7 @@
 
 mod encoding;
 mod scope;
+mod wrapping;
 
 use core::{error, fmt, time::Duration};
 
@@ -63,23 +64,21 @@ pub enum InvalidTicket {
 }
 
 impl<'a> Ticket<'a> {
-    /// Parses `text`, ignoring white space around it. It decodes the text in place.
+    /// Parses `text`, ignoring white space, quotes, `NAME=` and a comment around it. It decodes the text
+    /// in place.
     ///
     /// # Errors
     ///
     /// [`InvalidTicket`], which names the cause.
     pub fn parse(text: &'a mut [u8]) -> Result<Self, InvalidTicket> {
-        let start = text.len().saturating_sub(text.trim_ascii_start().len());
-        let len = match text.trim_ascii().split_at_checked(PREFIX.len()) {
-            Some((prefix, rest)) if prefix == PREFIX.as_bytes() => rest.len(),
+        let encoded = match wrapping::strip(text).split_at_mut_checked(PREFIX.len()) {
+            Some((prefix, rest)) if prefix == PREFIX.as_bytes() => rest,
             Some(([b't', b'e', b'n', b'u', b'r', b'e', b'2'..=b'9', b'_'], _)) => {
                 return Err(InvalidTicket::Version);
             }
             Some(_) | None => return Err(InvalidTicket::NotATicket),
         };
-        let encoded = text.get_mut(start.saturating_add(PREFIX.len())..);
-        let bytes = encoded.and_then(|encoded| encoding::decode(encoded.get_mut(..len)?));
-        bytes.and_then(Self::read).ok_or(InvalidTicket::Damaged)
+        encoding::decode(encoded).and_then(Self::read).ok_or(InvalidTicket::Damaged)
     }
 
     /// Passes the ticket's text to `write`, one character at a time. It consists of ASCII letters,

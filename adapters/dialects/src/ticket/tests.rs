@@ -37,6 +37,25 @@ fn the_format_is_fixed() {
 }
 
 #[test]
+fn a_ticket_may_be_wrapped_like_an_address() {
+    for form in [
+        "\u{feff}@\r\n\r\n",
+        "\"@\",",
+        "“@”",
+        "<@>\u{200b}",
+        "`@`",
+        "TENURE_TICKET=@",
+        "export TENURE_TICKET='@' # a=b",
+        "'TICKET=\"@\"';",
+    ] {
+        assert_eq!(Ticket::parse(&mut form.replace('@', TEXT).into_bytes()), Ok(TICKET), "{form}");
+    }
+    for form in ["@ @", "@\n@", "@ # one\n@", "@ A=@", "A=@ B=@", "# A=@", "a @", "@ a"] {
+        assert!(error(form.replace('@', TEXT)).is_some(), "{form}");
+    }
+}
+
+#[test]
 fn every_truncation_and_every_wrong_character_is_detected() {
     for at in PREFIX.len()..TEXT.len() {
         let (before, after) = TEXT.split_at(at);
