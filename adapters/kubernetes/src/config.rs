@@ -2,14 +2,11 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
-use kube_client::{
-    Config,
-    config::{Kubeconfig, KubeconfigError},
-};
-use tenure_store::{ConnectError, StoreAddress, StoreUrl};
+use kube_client::{Config, config::KubeconfigError};
+use tenure_store::{ConnectError, StoreAddress, StoreUrl, expand_home};
 use tenure_support::{connecting, server_text};
 
-use crate::name::is_label;
+use crate::{kubeconfig, name::is_label};
 
 const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
 
@@ -50,7 +47,7 @@ impl Source {
         Ok(Self {
             namespace,
             connect_timeout,
-            kubeconfig: kubeconfig.map(Into::into),
+            kubeconfig: kubeconfig.map(expand_home),
             context,
             is_pod: false,
         })
@@ -61,10 +58,12 @@ impl Source {
     /// context or service account.
     pub(crate) fn load(&mut self) -> Result<Config, ConnectError> {
         let has_default = env::var_os("KUBECONFIG").is_some_and(|paths| !paths.is_empty())
-            || env::home_dir().is_some_and(|home| home.join(".kube/config").exists());
+            || kubeconfig::default_path().is_some_and(|path| path.exists());
         let kubeconfig = match &self.kubeconfig {
-            Some(path) => Kubeconfig::read_from(path),
-            None if !self.is_pod && (has_default || self.context.is_some()) => Kubeconfig::read(),
+            Some(path) => kubeconfig::read(path),
+            None if !self.is_pod && (has_default || self.context.is_some()) => {
+                kubeconfig::read_default()
+            }
             None => {
                 self.is_pod = true;
                 return Config::incluster().map_err(|error| {

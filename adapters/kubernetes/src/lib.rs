@@ -2,6 +2,7 @@
 
 mod api;
 mod config;
+mod kubeconfig;
 mod lease;
 mod login;
 mod name;

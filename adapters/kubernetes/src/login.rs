@@ -30,6 +30,7 @@ impl Login {
     /// Runs any plugin, and reads the files that `config` names.
     pub(crate) async fn load(mut config: Config) -> Result<(Self, Validity), StoreError> {
         let loaded = spawn_blocking(move || {
+            read_token_file(&mut config.auth_info);
             let validity = run_plugin(&mut config.auth_info)?;
             let (certificates, mut tls) = (certificates(&config), None);
             if config.cluster_url.scheme() != Some(&Scheme::HTTP) {
@@ -58,6 +59,15 @@ impl Login {
 impl PartialEq for Login {
     fn eq(&self, other: &Self) -> bool {
         self.headers == other.headers && self.certificates == other.certificates
+    }
+}
+
+/// `kube` would send the line end as well. It is left to report a file that cannot be read.
+fn read_token_file(user: &mut AuthInfo) {
+    if user.token.is_none()
+        && let Some(Ok(text)) = user.token_file.as_ref().map(fs::read_to_string)
+    {
+        user.token = Some(text.trim_start_matches('\u{feff}').trim().into());
     }
 }
 
