@@ -8,6 +8,9 @@ use tenure_store::{Rotating, Secret};
 pub(crate) struct Address {
     pub(crate) endpoint: Endpoint,
     pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
+    /// The host in the URL, if this node was discovered through it. A managed cluster announces its nodes
+    /// by IP address, and gives them all a certificate for that name.
+    pub(crate) seed_host: Option<String>,
     pub(crate) login: Login,
     /// Tried if the server rejects `login`.
     pub(crate) second_login: Option<Login>,
@@ -40,9 +43,10 @@ pub(crate) struct Login {
 impl Address {
     /// Returns the address of another server with the same settings. `None` keeps the host.
     pub(crate) fn at(&self, host: Option<&str>, port: u16) -> Self {
-        let own = if let Endpoint::Tcp { host, .. } = &self.endpoint { host } else { "localhost" };
-        let endpoint = Endpoint::Tcp { host: host.unwrap_or(own).to_owned(), port };
-        Self { endpoint, ..self.clone() }
+        let own =
+            if let Endpoint::Tcp { host, .. } = &self.endpoint { Some(&**host) } else { None };
+        let endpoint = Endpoint::Tcp { host: host.or(own).unwrap_or("localhost").to_owned(), port };
+        Self { endpoint, seed_host: own.map(str::to_owned), ..self.clone() }
     }
 
     /// Returns this address with the passwords that its files have now.

@@ -189,6 +189,7 @@ mod tests {
         let address = Address {
             endpoint,
             tls: None,
+            seed_host: None,
             login,
             second_login: None,
             database: 0,

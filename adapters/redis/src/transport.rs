@@ -3,7 +3,7 @@
 use std::{future::pending, io, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::select;
-use rustls::{ClientConfig, pki_types::ServerName};
+use rustls::{CertificateError, ClientConfig, pki_types::ServerName};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
     tcp,
@@ -52,7 +52,14 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
 
     let tls_error = |text| StoreError::not_sent(text).with_kind(ErrorKind::Tls);
     let handshake = pin!(async {
-        handshake(config.current(), host, stream).await.map_err(|error| {
+        let mut result = handshake(config.current(), host, stream).await;
+        if let Some(name) = address.seed_host.as_ref().filter(|name| *name != host)
+            && result.as_ref().is_err_and(is_for_another_name)
+        {
+            let stream = tcp::connect(host, port).await.map_err(unreachable)?;
+            result = handshake(config.current(), name, stream).await;
+        }
+        result.map_err(|error| {
             tls::handshake_failure(address, &error, CA_OPTION).unwrap_or_else(|| {
                 StoreError::not_sent(format!(
                     "{address}: the TLS handshake ended early ({error}); check that this port uses TLS"
@@ -88,6 +95,14 @@ pub(crate) async fn expects_tls(address: &Address) -> bool {
         Ok(Err(error)) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
         Err(_) => false,
     }
+}
+
+fn is_for_another_name(error: &io::Error) -> bool {
+    use CertificateError::{NotValidForName, NotValidForNameContext};
+    matches!(
+        tls::find_error(error),
+        Some(rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
+    )
 }
 
 async fn answers_in_plain_text(host: &str, port: u16) -> io::Result<bool> {

@@ -93,7 +93,15 @@ impl Url {
             sentinels.extend(hosts(&url, form, 26379)?.into_iter().map(|endpoint| {
                 let (login, second_login) = (login.clone(), second_login.clone());
                 let tls = config.clone().filter(|_| sentinel_tls);
-                Address { endpoint, tls, login, second_login, database: 0, connect_timeout }
+                Address {
+                    endpoint,
+                    tls,
+                    seed_host: None,
+                    login,
+                    second_login,
+                    database: 0,
+                    connect_timeout,
+                }
             }));
         }
         let server = |endpoint| {
@@ -101,6 +109,7 @@ impl Url {
             Address {
                 endpoint,
                 tls: config.clone().filter(|_| tls),
+                seed_host: None,
                 login,
                 second_login,
                 database,

@@ -155,7 +155,7 @@ const RULES: &[Rule] = &[
     rule("ERR", OLD_ACL_FAILURE, Meaning::Never, RIGHTS),
     rule("DENIED", "", Meaning::Never, "the server is in protected mode and refuses other hosts: set a password, or see protected-mode"),
     rule("WRONGTYPE", "", Meaning::Never, "the key holds a value of another type: give the lock another name"),
-    rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),
+    rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: for shards behind one endpoint, give all clients prefix={tenure}:; otherwise allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),
     rule("NOPROTO", "", Meaning::Never, "the server does not speak RESP3: Redis 6.0 or later is needed"),
     rule("TENURECOUNTER", "", Meaning::Never, "a token counter under __tenure:1: holds no token: set it above every token ever granted"),
     rule("TENUREFENCE", "", Meaning::Never, "the fence's key holds no token: set it to the highest token ever installed"),

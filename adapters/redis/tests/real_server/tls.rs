@@ -1,12 +1,12 @@
 //! `rediss://`: whom the client trusts, and what it shows of itself.
 
-use std::{env, fs, process::Command};
+use std::{env, fs, net::TcpListener, process::Command, time::Duration};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tempfile::TempDir;
 use tenure_core::Reply;
 use tenure_redis::RedisStore;
-use tenure_servers::{Server, redis};
+use tenure_servers::{Server, redis, redis_cluster};
 use tenure_store::{ConnectError, ErrorKind, Store as _};
 
 use crate::asking::*;
@@ -154,4 +154,46 @@ async fn sentinels_and_their_primary_can_use_tls() {
         next_token(&connect(url).await, &name("nightly")).await;
     }
     assert_eq!(redis::cli(&primary, &["GET", "__tenure:1:token"]).unwrap(), "2");
+}
+
+#[tokio::test]
+async fn a_discovered_node_may_have_a_certificate_for_its_address_or_the_urls_host() {
+    let ours = Certificates::new(&["localhost", "127.0.0.1", "other.invalid"]);
+    let nodes = redis_cluster::start(2, &["--tls-auth-clients", "no"]).unwrap();
+    let set = |node, words: [&str; 4]| redis::cli(node, &[&["CONFIG", "SET"], &words[..]].concat());
+    let install = |node, certificates: &Certificates, host: &str| {
+        let [cert, key] = ["pem", "key"].map(|it| certificates.path(&format!("{host}.{it}")));
+        set(node, ["tls-cert-file", &cert, "tls-key-file", &key]).unwrap();
+    };
+    let [first, second] = [&nodes[0], &nodes[1]].map(|node| {
+        install(node, &ours, "localhost");
+        let free =
+            |_| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port().to_string();
+        (0..10)
+            .map(free)
+            .find(|port| set(node, ["tls-port", port, "cluster-announce-port", port]).is_ok())
+            .unwrap()
+    });
+    tokio::time::timeout(Duration::from_secs(120), async {
+        while !redis::cli(&nodes[0], &["CLUSTER", "NODES"])
+            .unwrap()
+            .contains(&format!(":{second}@"))
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    })
+    .await
+    .unwrap();
+    let url = format!("rediss://localhost:{first}?cacert={}", ours.path("authority.pem"));
+    for (certificates, host, error) in [
+        (&ours, "localhost", None),
+        (&ours, "127.0.0.1", None),
+        (&ours, "other.invalid", Some(ErrorKind::Tls)),
+        (&Certificates::new(&["localhost"]), "localhost", Some(ErrorKind::Tls)),
+    ] {
+        install(&nodes[1], certificates, host);
+        // This name's slot is on the second node.
+        let reply = ask(&RedisStore::connect(&url).await.unwrap(), &name("a"), acquire(1)).await;
+        assert_eq!(reply.err().map(|error| error.kind()), error, "{host}");
+    }
 }
