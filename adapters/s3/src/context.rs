@@ -1,14 +1,16 @@
-//! The files, processes, HTTP and hashes that the signer and its credential chain use.
+//! The variables, files, processes, HTTP and hashes that the signer and its credential chain use.
 
 use std::{
+    collections::HashMap,
     fs,
+    path::PathBuf,
     process::{Command, Stdio},
 };
 
 use bytes::Bytes;
 use http::{Request, Response, Uri, uri::Scheme};
 use reqsign_core::{
-    CommandExecute, CommandOutput, Context, Error, FileRead, HttpSend, OsEnv, Result,
+    CommandExecute, CommandOutput, Context, Env, Error, FileRead, HttpSend, OsEnv, Result,
     crypto::CryptoProvider,
 };
 use ring::{digest, hmac};
@@ -18,6 +20,31 @@ use tokio::task::spawn_blocking;
 pub(crate) fn context() -> Context {
     let context = Context::new().with_env(OsEnv).with_crypto(Host);
     context.with_file_read(Host).with_http_send(Host).with_command_execute(Host)
+}
+
+/// The environment without its empty variables, which configure no source of credentials.
+#[derive(Debug)]
+pub(crate) struct Variables {
+    /// Replaces `AWS_PROFILE`. The web identity provider has no other way to be given a profile.
+    pub(crate) profile: Option<String>,
+}
+
+const PROFILE: &str = "AWS_PROFILE";
+
+impl Env for Variables {
+    fn var(&self, key: &str) -> Option<String> {
+        let profile = self.profile.clone().filter(|_| key == PROFILE);
+        profile.or_else(|| OsEnv.var(key)).filter(|value| !value.is_empty())
+    }
+
+    fn vars(&self) -> HashMap<String, String> {
+        let names = OsEnv.vars().into_keys().chain([PROFILE.to_owned()]);
+        names.filter_map(|name| self.var(&name).map(|value| (name, value))).collect()
+    }
+
+    fn home_dir(&self) -> Option<PathBuf> {
+        OsEnv.home_dir()
+    }
 }
 
 #[derive(Debug)]

@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use reqsign_aws_v4::{
-    Credential, DefaultCredentialProvider, DefaultCredentialProviderBuilder as Chain,
-    ECSCredentialProvider, EnvCredentialProvider, IMDSv2CredentialProvider,
-    ProcessCredentialProvider,
+    AssumeRoleWithWebIdentityCredentialProvider, Credential,
+    DefaultCredentialProviderBuilder as Chain, ECSCredentialProvider, EnvCredentialProvider,
+    IMDSv2CredentialProvider, ProcessCredentialProvider,
 };
 use reqsign_core::{Context, ProvideCredentialDyn, time::Timestamp};
 use tenure_store::{ErrorKind, StoreError};
@@ -14,7 +14,7 @@ use tenure_support::{
     server_text,
 };
 
-use crate::address::Address;
+use crate::{address::Address, context::Variables};
 
 /// What requests are signed with.
 pub(crate) struct AccessKey(pub(crate) Credential);
@@ -46,50 +46,45 @@ pub(crate) async fn find(
             }
         }));
     }
-    let mut first_error = None;
-    for (source, is_final) in chain(address.profile.as_deref()) {
-        match load(&source, context).await {
+    let context = context.clone().with_env(Variables { profile: address.profile.clone() });
+    for (name, source) in chain(address.profile.as_deref()) {
+        match load(&source, &context).await {
             Ok(Some(first)) => {
-                let context = context.clone();
                 return Ok(Credentials::new(first, move || {
                     reload(source.clone(), context.clone())
                 }));
             }
             Ok(None) => {}
-            Err(error) if is_final => return Err(missing(Some(&error))),
-            Err(error) => first_error = first_error.or(Some(error)),
+            Err(error) => {
+                return Err(name.map_or_else(|| missing(Some(&error)), |name| failed(name, &error)));
+            }
         }
     }
-    Err(missing(first_error.as_ref()))
+    Err(missing(None))
 }
 
-/// Returns the sources in the order of `reqsign`'s default chain, each with whether its error ends
-/// the search.
-fn chain(profile: Option<&str>) -> Vec<(Source, bool)> {
-    let of_profile = |chain: Chain| -> DefaultCredentialProvider {
-        let chain = chain.no_env().no_process().no_ecs().no_imds();
-        profile.into_iter().fold(chain, Chain::with_profile).build()
-    };
+/// Returns the sources in the order of `reqsign`'s default chain, which would hide their errors. Those
+/// with a name fail only if they are configured.
+fn chain(profile: Option<&str>) -> Vec<(Option<&'static str>, Source)> {
+    // The profile's keys, assumed role or SSO session.
+    let files = Chain::new().no_env().no_web_identity().no_process().no_ecs().no_imds();
+    let files: Provider = Arc::new(profile.into_iter().fold(files, Chain::with_profile).build());
     let process = ProcessCredentialProvider::default();
     let process = profile.into_iter().fold(process, ProcessCredentialProvider::with_profile);
-    let source = |provider: Provider| ((provider, Validity::UntilRejected), false);
-    // As with the AWS CLI, a profile that is asked for takes precedence over the variables.
-    let variables = profile.is_none().then(|| source(Arc::new(EnvCredentialProvider::new())));
-    let others = [
-        // The profile's keys, assumed role or SSO session.
+    let source = |provider: Provider| (provider, Validity::UntilRejected);
+    let all = [
+        (Some("the variables"), source(Arc::new(EnvCredentialProvider::new()))),
+        (Some("the profile"), (files, Validity::UntilChanged)),
         (
-            (
-                Arc::new(of_profile(Chain::new().no_web_identity())) as Provider,
-                Validity::UntilChanged,
-            ),
-            true,
+            Some("the web identity"),
+            source(Arc::new(AssumeRoleWithWebIdentityCredentialProvider::new())),
         ),
-        source(Arc::new(of_profile(Chain::new().no_profile().no_sso()))),
-        source(Arc::new(process)),
-        source(Arc::new(ECSCredentialProvider::default())),
-        source(Arc::new(IMDSv2CredentialProvider::default())),
+        (Some("the profile's credential_process"), source(Arc::new(process))),
+        (Some("the container's endpoint"), source(Arc::new(ECSCredentialProvider::default()))),
+        (None, source(Arc::new(IMDSv2CredentialProvider::default()))),
     ];
-    variables.into_iter().chain(others).collect()
+    // As with the AWS CLI, a profile that is asked for takes precedence over the variables.
+    all.into_iter().skip(profile.is_some().into()).collect()
 }
 
 async fn load(
@@ -113,6 +108,19 @@ async fn reload(source: Source, context: Context) -> Result<(AccessKey, Validity
             server_text(&cause, [])
         ))
     })
+}
+
+fn failed(source: &str, error: &reqsign_core::Error) -> StoreError {
+    let cause = server_text(&error.to_string(), []);
+    let text = format!("cannot get AWS credentials from {source}: {cause}");
+    // `reqsign` takes an unreachable identity provider and a throttling endpoint for permanent.
+    let is_temporary = |detail: &String| {
+        detail == "error_code: IDPCommunicationError" || detail.starts_with("http_status: 429")
+    };
+    if error.is_retryable() || error.context().iter().any(is_temporary) {
+        return StoreError::not_sent(text);
+    }
+    StoreError::refused(text).with_kind(ErrorKind::Authentication)
 }
 
 fn missing(cause: Option<&reqsign_core::Error>) -> StoreError {

@@ -60,6 +60,29 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     set("AWS_CONTAINER_CREDENTIALS_FULL_URI", &role);
     runtime.block_on(S3Store::connect("s3://test")).unwrap();
 
+    // A configured source that fails is reported, and the container's role does not replace it.
+    let asked = container.connections();
+    fs::write(home.join("token"), "jwt-s3cr3t").unwrap();
+    set("AWS_ROLE_ARN", &"arn:aws:iam::000000000000:role/pod");
+    set("AWS_WEB_IDENTITY_TOKEN_FILE", &home.join("token"));
+    for (status, code, kind) in [
+        ("503 No", "ServiceUnavailable", ErrorKind::Unreachable),
+        ("400 No", "Throttling", ErrorKind::Unreachable),
+        ("400 No", "IDPCommunicationError", ErrorKind::Unreachable),
+        ("403 No", "AccessDenied", ErrorKind::Authentication),
+    ] {
+        let sts = runtime.block_on(Proxy::before(port)).unwrap();
+        let body =
+            format!("<R><Error><Code>{code}</Code><Message>jwt-s3cr3t</Message></Error></R>");
+        sts.respond("POST /", usize::MAX, status, &body);
+        set("AWS_ENDPOINT_URL_STS", &format!("http://127.0.0.1:{}", sts.port()));
+        let error = runtime.block_on(S3Store::connect("s3://test")).unwrap_err();
+        let text = error.to_string();
+        assert!(error.kind() == kind && text.contains(code) && !text.contains("s3cr3t"), "{text}");
+    }
+    assert_eq!(container.connections(), asked);
+    set("AWS_ROLE_ARN", &"");
+
     let profile = |name: &str| {
         format!("[profile {name}]\ncredential_process = sh {}\n", home.join(name).display())
     };
