@@ -4,7 +4,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { LeaseDeniedError, LockManager, StoreError, etcd, fromFunction, redis } from "tenure";
+import { LeaseDeniedError, LockManager, StoreError, durableObject, etcd, fromFunction, redis } from "tenure";
 import { Election } from "tenure/election";
 
 import { inFakeTime } from "./fake-time.mjs";
@@ -276,4 +276,12 @@ test("a refused login is retried for the record of a job that has run, and not b
   await assert.rejects(locks.request("job", { oncePer: 86_400_000 }, job), refusal);
   await locks.request("job", { oncePer: 86_400_000 }, job);
   assert.equal(raised, 2);
+});
+
+test("a Worker's request limit ends a wait on a Durable Object", limit, async () => {
+  for (const message of ["Too many subrequests.", "Too many API requests by single worker invocation."]) {
+    const store = durableObject({ idFromName() {}, get: () => ({ fetch: () => Promise.reject(new Error(message)) }) });
+    const { cause } = await new LockManager(store).acquire("a", { ifAvailable: true }).catch((error) => error);
+    assert.deepEqual([cause.kind, cause.failure.permanent], ["overloaded", true]);
+  }
 });

@@ -24,6 +24,9 @@ const CHECK_HOST: &str = "check the host and port, and that PostgreSQL runs ther
 const WRONG_PASSWORD: &str = "this user and password are not accepted: check the password in the \
     URL (write % as %25), password_file, PGPASSWORD or ~/.pgpass (mode 0600)";
 
+const NO_OPTIONS: &str = "the pooler refuses the URL option `options`, which also selects a schema: \
+    use ALTER ROLE ... SET instead";
+
 /// What an error message names as its source.
 pub(crate) trait Origin: Display + Sync {
     /// Returns the passwords that the message must not contain.
@@ -73,7 +76,9 @@ const AT_LOGIN: &[Known] = {
         known(("08P01", "login rejected"), PERMANENT, Authentication, "allow this login in the pooler's auth_hba_file"),
         known(("08P01", "no such database"), PERMANENT, InvalidAddress, "correct the database's name, or add it to the pooler's configuration"),
         known(("08P01", "database \""), PERMANENT, InvalidAddress, "the pooler cannot use this database: check its name, and that it exists"),
-        known(("08P01", "unsupported startup parameter"), PERMANENT, InvalidAddress, "the pooler refuses the URL option `options`, which also selects a schema: use ALTER ROLE ... SET instead"),
+        known(("08P01", "unsupported startup parameter"), PERMANENT, InvalidAddress, NO_OPTIONS),
+        // RDS Proxy.
+        known(("0A000", "command-line options"), PERMANENT, InvalidAddress, NO_OPTIONS),
         known(("08P01", "SSL required"), PERMANENT, Tls, "the pooler requires TLS: add sslmode=require or verify-full"),
         known(("08P01", "no more connections allowed"), TEMPORARY, Overloaded, "close idle connections, or raise the pooler's limit"),
     ]

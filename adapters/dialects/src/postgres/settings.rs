@@ -268,7 +268,8 @@ impl Concern {
                  full_page_writes on, and that only one schema has the sequence tenure_v1_token"
             }
             Self::FsyncOff => {
-                "fsync is off: a crash of the host may lose grants and their tokens; set it to on"
+                "fsync is off: a crash of the host may lose grants and their tokens; set it to on, \
+                 unless the service makes commits durable in another way, as Neon does"
             }
             Self::FullPageWritesOff => {
                 "full_page_writes is off: a crash of the host may tear a table of Tenure, and \

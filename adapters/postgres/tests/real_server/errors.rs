@@ -103,3 +103,24 @@ async fn missing_tables_and_privileges_and_a_read_only_server_are_explained() {
         }
     }
 }
+
+#[tokio::test]
+async fn rds_proxys_refusal_of_a_schema_has_a_remedy() {
+    use tokio::io::{AsyncWriteExt as _, copy, sink};
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!(
+        "postgres://app:pw@{}/app?schema=locks&sslmode=disable",
+        listener.local_addr().unwrap()
+    );
+    tokio::spawn(async move {
+        let fields =
+            b"SFATAL\0C0A000\0MRDS Proxy currently doesn't support command-line options.\0\0";
+        let length = u32::try_from(4 + fields.len()).unwrap().to_be_bytes();
+        let (mut stream, _) = listener.accept().await?;
+        stream.write_all(&[&b"E"[..], &length, fields].concat()).await?;
+        copy(&mut stream, &mut sink()).await
+    });
+    let error = PostgresStore::connect(&url).await.unwrap_err();
+    assert!(error.to_string().contains("ALTER ROLE") && !error.is_temporary(), "{error}");
+}

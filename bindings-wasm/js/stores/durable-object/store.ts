@@ -153,6 +153,6 @@ function rethrow(cause: unknown): never {
   const { message = "", overloaded } = Object(cause) as { message?: string; overloaded?: boolean };
   if (/does not export|not export a fetch|no fetch/i.test(message)) throw wrongClass();
   const text = `the Durable Object failed: ${serverText(message, [])}`;
-  if (/too many subrequests/i.test(message)) throw permanent("overloaded", text);
+  if (/too many (subrequests|API requests)/i.test(message)) throw permanent("overloaded", text);
   throw new StoreError({ kind: "unknown" }, text, { cause, kind: overloaded ? "overloaded" : "unreachable" });
 }
