@@ -4,7 +4,9 @@ use std::{env, fmt, time::Duration};
 
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
-use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError};
+use tenure_store::{
+    ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, expand_home,
+};
 use tenure_support::{
     connecting,
     tls::{self, install_default_provider},
@@ -59,11 +61,14 @@ impl Address {
         };
         let mode = url.options().take("ssl-mode");
         let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
-        let socket = url.options().take("socket");
+        let socket =
+            url.options().take("socket").map(|path| expand_home(path).display().to_string());
+        let cleartext = url.options().take("enable-cleartext-plugin");
         let connect_timeout =
             connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
         url.options().refuse_rest(
-            "ssl-mode, ssl-ca, ssl-cert, ssl-key, socket, connect_timeout and password_file",
+            "ssl-mode, ssl-ca, ssl-cert, ssl-key, enable-cleartext-plugin, socket, connect_timeout \
+             and password_file",
         )?;
         let (host, port) = match url.hosts() {
             [host] if !host.name().is_empty() => (host.name(), host.port()),
@@ -99,6 +104,7 @@ impl Address {
             .user(user)
             .db_name(Some(database(url.raw_path())?))
             .socket(socket)
+            .enable_cleartext_plugin(allows_cleartext(cleartext.as_deref(), tls.as_ref())?)
             // What goes through a proxy or over TLS shall go on so.
             .prefer_socket(false)
             // We then hear of a server that is gone.
@@ -252,6 +258,28 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>
         Ok(common.clone().with_root_certs(roots).with_client_identity(identity))
     });
     options.map(Some)
+}
+
+/// The plugin sends the password itself, so the server must prove its identity first. Anyone can get a
+/// certificate from a public CA, so that takes a check of the name or the user's own CA.
+fn allows_cleartext(
+    option: Option<&str>,
+    tls: Option<&Rotating<SslOpts>>,
+) -> Result<bool, ConnectError> {
+    let verifies = |tls: SslOpts| {
+        !tls.accept_invalid_certs()
+            && (!tls.skip_domain_validation() || tls.disable_built_in_roots())
+    };
+    let cause = match option.map(str::to_ascii_lowercase).as_deref() {
+        None | Some("false") => return Ok(false),
+        Some("true") if tls.map(Rotating::current).is_some_and(verifies) => return Ok(true),
+        Some("true") => {
+            "needs a verified certificate: use ssl-mode=verify-identity, with ssl-ca=FILE for a \
+             private CA"
+        }
+        Some(_) => "is true or false",
+    };
+    Err(ConnectError::Invalid(format!("the URL option `enable-cleartext-plugin` {cause}")))
 }
 
 fn invalid(cause: impl fmt::Display) -> ConnectError {

@@ -49,10 +49,13 @@ pub(crate) fn connect_error(address: &Address, error: &Error) -> ConnectError {
             ErrorKind::Tls,
             "the server does not offer TLS; enable it there, or use ssl-mode=disabled",
         ),
+        Error::Driver(DriverError::CleartextPluginDisabled) => failed(
+            ErrorKind::Authentication,
+            "the server asks for the password itself, as for a token or PAM; to send it, add \
+             enable-cleartext-plugin=true and ssl-mode=verify-identity",
+        ),
         Error::Driver(
-            DriverError::UnknownAuthPlugin { .. }
-            | DriverError::MysqlOldPasswordDisabled
-            | DriverError::CleartextPluginDisabled,
+            DriverError::UnknownAuthPlugin { .. } | DriverError::MysqlOldPasswordDisabled,
         ) => failed(
             ErrorKind::Authentication,
             "the user does not exist (MySQL then asks for a random authentication plugin), or its \

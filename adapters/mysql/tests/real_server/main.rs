@@ -9,5 +9,6 @@ mod fence;
 mod get_lock;
 mod leaders;
 mod lease;
+mod token_login;
 
 use tenure_asking as asking;
