@@ -15,7 +15,8 @@
 //
 // Instants are readings of your clock in microseconds, from any origin. The clock must never go
 // backwards and must keep counting while the host is suspended (CLOCK_BOOTTIME on Linux,
-// CLOCK_MONOTONIC elsewhere). TENURE_NEVER is not a valid reading. Durations are in microseconds
+// CLOCK_MONOTONIC_RAW on macOS, CLOCK_MONOTONIC elsewhere).
+// TENURE_NEVER is not a valid reading. Durations are in microseconds
 // too. A `term` is the TTL of a lease. Read the clock for each call: an event loop's cached time
 // stands still while your work runs, and hides an expiry.
 //

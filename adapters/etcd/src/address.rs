@@ -177,7 +177,7 @@ fn rotating_tls(files: &TlsFiles, members: Vec<Member>) -> Result<Rotating<Tls>,
     tls::rotating(files, move |ca, identity| {
         let mut config = match ca {
             Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca)),
-            None => ClientTlsConfig::new().with_native_roots(),
+            None => ClientTlsConfig::new().trust_anchors(tls::root_store(None)?.roots),
         };
         if let Some([cert, key]) = identity {
             config = config.identity(Identity::from_pem(cert, key));

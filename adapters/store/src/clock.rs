@@ -12,7 +12,8 @@ pub trait Clock: Send + Sync + 'static {
 /// | System | Clock | Includes suspend |
 /// |---|---|---|
 /// | Linux, Android | `CLOCK_BOOTTIME` | Yes |
-/// | macOS, OpenBSD | `CLOCK_MONOTONIC` | Yes |
+/// | macOS | `CLOCK_MONOTONIC_RAW` | Yes |
+/// | OpenBSD | `CLOCK_MONOTONIC` | Yes |
 /// | Windows 10 and later | `QueryInterruptTimePrecise` | Yes |
 /// | FreeBSD | `CLOCK_MONOTONIC` | No |
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,7 +21,18 @@ pub trait Clock: Send + Sync + 'static {
 pub struct SystemClock;
 
 impl Clock for SystemClock {
-    #[cfg(unix)]
+    // Apple's `CLOCK_MONOTONIC` is derived from the wall clock, so it is slewed and can step back.
+    #[cfg(target_vendor = "apple")]
+    fn now(&self) -> Instant {
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: the pointer is valid for one write of a `timespec`.
+        let status = unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC_RAW, &raw mut time) };
+        assert_eq!(status, 0, "cannot read CLOCK_MONOTONIC_RAW");
+        let micros = time.tv_sec.unsigned_abs() * 1_000_000 + time.tv_nsec.unsigned_abs() / 1_000;
+        Instant::from_micros(micros)
+    }
+
+    #[cfg(all(unix, not(target_vendor = "apple")))]
     fn now(&self) -> Instant {
         #[cfg(any(target_os = "linux", target_os = "android"))]
         const CLOCK: rustix::time::ClockId = rustix::time::ClockId::Boottime;

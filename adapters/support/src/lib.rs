@@ -2,6 +2,8 @@
 
 pub mod admission;
 mod attempts;
+#[doc(hidden)]
+pub mod blocking;
 mod connect_gate;
 #[doc(hidden)]
 pub mod connecting;

@@ -4,6 +4,7 @@
 //! links both ring and aws-lc-rs.
 
 mod certificate;
+mod system_roots;
 mod verifier;
 
 use std::{env, error::Error, fmt, fs, io, iter, sync::Arc, time::Duration};
@@ -191,7 +192,7 @@ pub fn root_store(ca: Option<&[u8]>) -> Result<RootCertStore, ConnectError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match ca {
         Some(pem) => certificates(pem, "the CA file")?,
-        None => rustls_native_certs::load_native_certs().certs,
+        None => system_roots::load(),
     });
     if ca.is_some() && roots.is_empty() {
         return Err(ConnectError::Invalid("the CA file has no valid certificate".into()));

@@ -2,13 +2,13 @@
 //!
 //! Leases are renewed on another thread, so a completion that blocks loses none.
 
-use std::{
-    future::pending,
-    sync::{Mutex, mpsc},
-};
+use std::{future::pending, sync::Mutex};
 
-use tenure_support::locked;
-use tokio::runtime::{Builder, Handle};
+use tenure_support::{blocking, locked};
+use tokio::{
+    runtime::{Builder, Handle},
+    sync::oneshot,
+};
 
 use crate::{
     error::{Error, Result},
@@ -51,12 +51,13 @@ impl Dispatcher {
 }
 
 fn start() -> Result<Handle> {
-    let (sender, receiver) = mpsc::channel();
+    let (sender, receiver) = oneshot::channel();
     thread::spawn("tenure-complete", move || {
         if let Ok(runtime) = Builder::new_current_thread().enable_time().build() {
             drop(sender.send(runtime.handle().clone()));
             runtime.block_on(pending())
         }
     })?;
-    receiver.recv().map_err(|_| Error::new(TENURE_CLIENT_OTHER, "cannot start the dispatcher"))
+    blocking::receive(receiver)
+        .ok_or_else(|| Error::new(TENURE_CLIENT_OTHER, "cannot start the dispatcher"))
 }

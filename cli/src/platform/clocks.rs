@@ -16,7 +16,7 @@ mod system {
 mod system {
     use nix::{libc, time::ClockId};
 
-    pub(crate) const LEASES: ClockId = ClockId::CLOCK_MONOTONIC;
-    pub(crate) const LEASES_NAME: &str = "CLOCK_MONOTONIC";
+    pub(crate) const LEASES: ClockId = ClockId::from_raw(libc::CLOCK_MONOTONIC_RAW);
+    pub(crate) const LEASES_NAME: &str = "CLOCK_MONOTONIC_RAW";
     pub(crate) const AWAKE: ClockId = ClockId::from_raw(libc::CLOCK_UPTIME_RAW);
 }

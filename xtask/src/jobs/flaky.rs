@@ -85,7 +85,7 @@ mod tests {
         let cases = (1..).zip(scripts).map(|(n, script)| format!("{n}) {script};; "));
         let cases: String = cases.collect();
         let script =
-            format!("echo \"$*\" >> runs; case $(wc -l < runs) in {cases} *) {PASS};; esac");
+            format!("echo \"$*\" >> runs; case $(grep -c '' runs) in {cases} *) {PASS};; esac");
         let path = folder.path().to_owned();
         let job = Job::new("test of xtask", move || {
             let mut shell = Command::new("sh");

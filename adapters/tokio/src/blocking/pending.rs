@@ -2,14 +2,12 @@ use std::{
     fmt,
     future::poll_fn,
     pin::{Pin, pin},
-    sync::Arc,
-    task::{Context, Poll, Wake, Waker},
-    thread::{self, Thread},
+    task::Poll,
     time::Duration,
 };
 
 use tenure_store::{Clock as _, ErrorKind, StoreError, SystemClock};
-use tokio::task::coop::unconstrained;
+use tenure_support::blocking;
 use tokio_util::sync::CancellationToken;
 
 use crate::{process::thread as tenure_thread, sleep::MAX_SLEEP};
@@ -101,31 +99,34 @@ pub(super) fn wait_timeout<F: Future + ?Sized>(
                     call out of the callback";
         return Err(StoreError::refused(text).with_kind(ErrorKind::Other));
     }
-    // Inside a tokio task, the future must not wait for that task's budget to be renewed.
-    let mut future = unconstrained(future);
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let clock = SystemClock::default();
     let started = clock.now();
-    loop {
-        if let Poll::Ready(output) = Pin::new(&mut future).poll(&mut Context::from_waker(&waker)) {
-            return Ok(Some(output));
-        }
+    Ok(blocking::wait(future, || {
         let left = timeout.saturating_sub(clock.now().saturating_since(started));
-        if left.is_zero() {
-            return Ok(None);
-        }
-        thread::park_timeout(left.min(MAX_SLEEP));
-    }
+        (!left.is_zero()).then(|| left.min(MAX_SLEEP))
+    }))
 }
 
 pub(super) fn or_panic<T>(waited: Result<T, StoreError>) -> T {
     waited.unwrap_or_else(|error| panic!("{error}"))
 }
 
-struct Unpark(Thread);
+#[cfg(test)]
+mod tests {
+    use std::{future::pending, sync::mpsc, thread};
 
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
+    use super::*;
+
+    /// In a forked child on macOS, using it aborts the process.
+    #[test]
+    fn a_wait_leaves_the_threads_parker_alone() {
+        let (sender, receiver) = mpsc::channel();
+        thread::spawn(move || {
+            thread::current().unpark();
+            let waited = wait_timeout(pin!(pending::<()>()), Duration::from_millis(20));
+            thread::park();
+            sender.send(waited.unwrap())
+        });
+        assert_eq!(receiver.recv_timeout(Duration::from_secs(60)), Ok(None));
     }
 }

@@ -6,16 +6,17 @@ use std::{
     io, mem,
     panic::resume_unwind,
     pin::Pin,
-    sync::{Arc, Mutex, OnceLock, Weak, mpsc},
+    sync::{Arc, Mutex, OnceLock, Weak},
     task::{Context, Poll},
     thread,
     time::Duration,
 };
 
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{locked, without_fork};
+use tenure_support::{blocking, locked, without_fork};
 use tokio::{
     runtime::{Builder, Handle},
+    sync::oneshot,
     task::{JoinError, JoinHandle},
 };
 
@@ -126,7 +127,7 @@ pub(crate) fn forked() -> StoreError {
 }
 
 fn start() -> io::Result<Handle> {
-    let (sender, receiver) = mpsc::channel();
+    let (sender, receiver) = oneshot::channel();
     #[cfg(unix)]
     let _inherited = tenure_support::BlockedSignals::block();
     // The runtime is built on the new thread: dropping it in an async caller would panic.
@@ -149,7 +150,7 @@ fn start() -> io::Result<Handle> {
         }
     })?;
     exit::register();
-    receiver.recv().map_err(io::Error::other)?
+    blocking::receive(receiver).ok_or_else(|| io::Error::other("it has panicked"))?
 }
 
 /// A task on Tenure's thread.

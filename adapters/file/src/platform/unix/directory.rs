@@ -69,7 +69,8 @@ impl Directory {
         };
         // A pipe that somebody put there must not hang the opening.
         let flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
-        Ok(openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR)?.into())
+        let open = || openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR);
+        Ok(if flags.contains(OFlags::CREATE) { retry_creation(open) } else { open() }?.into())
     }
 
     pub(crate) fn file_names(&self) -> io::Result<impl Iterator<Item = io::Result<String>>> {
@@ -94,6 +95,12 @@ impl Directory {
     }
 }
 
+/// On macOS, the loser of a race to create a file can get `ENOENT`. If that persists, the folder is gone.
+fn retry_creation<T>(mut open: impl FnMut() -> Result<T, Errno>) -> Result<T, Errno> {
+    let mut attempts = (0..5).map(|_| open());
+    attempts.find(|result| !matches!(result, Err(Errno::NOENT))).unwrap_or(Err(Errno::NOENT))
+}
+
 /// Opens the folder at `path`, following only the symbolic links that belong to root.
 fn walk(start: BorrowedFd<'_>, path: &Path, links: &mut u32) -> Result<OwnedFd, Errno> {
     let mut folder = None::<OwnedFd>;
@@ -116,4 +123,20 @@ fn walk(start: BorrowedFd<'_>, path: &Path, links: &mut u32) -> Result<OwnedFd, 
         });
     }
     folder.ok_or(Errno::NOENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_passing_enoent_is_retried() {
+        for (error, times, succeeds) in
+            [(Errno::NOENT, 2, true), (Errno::NOENT, 100, false), (Errno::ACCESS, 1, false)]
+        {
+            let mut errors = std::iter::repeat_n(error, times);
+            let result = retry_creation(|| errors.next().map_or(Ok(()), Err));
+            assert_eq!(result, if succeeds { Ok(()) } else { Err(error) });
+        }
+    }
 }
