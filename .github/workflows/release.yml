@@ -54,7 +54,7 @@ jobs:
       - run: rustup target add ${{ matrix.rust-targets }}
       - run: cargo xtask setup ${{ matrix.setup }}
       - run: cargo xtask dist ${{ matrix.targets }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.name }}
           path: target/dist
@@ -65,11 +65,11 @@ jobs:
     needs: dist
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: rm SHA256SUMS && sha256sum -- tenure* > SHA256SUMS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: .
