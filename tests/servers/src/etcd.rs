@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, Result, anyhow};
 
 use crate::{
-    Place, Server,
+    Place, Server, chosen,
     output::output,
     server::{Recipe, free_ports},
 };
@@ -117,7 +117,8 @@ impl Recipe for Etcd {
         let tls = self.flags.iter().any(|flag| flag.starts_with("--cert-file"));
         let client = format!("{}://127.0.0.1:{}", if tls { "https" } else { "http" }, place.port);
         let peer = self.peer(place);
-        let mut server = Command::new("etcd");
+        let mut server =
+            Command::new(chosen::folder(chosen::ETCD).unwrap_or_default().join("etcd"));
         server.args(["--name", &self.name(), "--logger", "zap", "--data-dir"]);
         server.arg(place.folder.join("data"));
         server.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);

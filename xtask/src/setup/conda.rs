@@ -1,11 +1,14 @@
-//! Current server releases, which Debian does not have, from conda-forge.
+//! Current server releases, which the system does not have. All but etcd are from conda-forge.
 
 use std::{env, path::PathBuf};
 
 use anyhow::{Result, ensure};
 use tenure_servers::chosen;
 
-use super::system::{self, Package};
+use super::{
+    debian,
+    system::{self, Package},
+};
 use crate::shell::{self, command, succeeds, tools};
 
 /// A server release that the behaviour suite runs on besides the system's.
@@ -18,10 +21,17 @@ pub(crate) struct CurrentServer {
     pub(crate) selector: &'static str,
     /// The variable that names an existing installation's `bin` folder.
     installation: &'static str,
-    package: &'static str,
+    origin: Origin,
     program: &'static str,
     /// The system packages that its tests use as well.
     pub(super) clients: &'static [Package],
+}
+
+/// The package that has a server.
+#[derive(Clone, Copy)]
+enum Origin {
+    Conda(&'static str),
+    Debian(&'static str),
 }
 
 pub(crate) const MYSQL: CurrentServer = CurrentServer {
@@ -29,7 +39,7 @@ pub(crate) const MYSQL: CurrentServer = CurrentServer {
     store: "mysql",
     selector: chosen::MYSQL,
     installation: "TENURE_MYSQL_9",
-    package: "mysql-server=9",
+    origin: Origin::Conda("mysql-server=9"),
     program: "mysqld",
     clients: &[],
 };
@@ -39,7 +49,7 @@ pub(super) const MINIO: CurrentServer = CurrentServer {
     store: "s3",
     selector: chosen::MINIO,
     installation: chosen::MINIO,
-    package: "minio-server",
+    origin: Origin::Conda("minio-server"),
     program: "minio",
     clients: &[],
 };
@@ -49,19 +59,28 @@ pub(super) const KUBERNETES: CurrentServer = CurrentServer {
     store: "kubernetes",
     selector: chosen::KUBERNETES,
     installation: chosen::KUBERNETES,
-    package: "kubernetes-server=1.34",
+    origin: Origin::Conda("kubernetes-server=1.34"),
     program: "kube-apiserver",
     clients: &[],
 };
 
-pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
+pub(crate) const CURRENT_SERVERS: [CurrentServer; 5] = [
     MYSQL,
+    CurrentServer {
+        name: "etcd-3.5",
+        store: "etcd",
+        selector: chosen::ETCD,
+        installation: "TENURE_ETCD_3_5",
+        origin: Origin::Debian("etcd-server"),
+        program: "etcd",
+        clients: system::ETCD,
+    },
     CurrentServer {
         name: "postgres-18",
         store: "postgres",
         selector: chosen::POSTGRES,
         installation: "TENURE_POSTGRES_18",
-        package: "postgresql=18",
+        origin: Origin::Conda("postgresql=18"),
         program: "postgres",
         clients: system::POSTGRES,
     },
@@ -70,7 +89,7 @@ pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
         store: "redis",
         selector: chosen::REDIS,
         installation: "TENURE_REDIS_8",
-        package: "redis-server=8",
+        origin: Origin::Conda("redis-server=8"),
         program: "redis-server",
         clients: system::REDIS,
     },
@@ -79,7 +98,7 @@ pub(crate) const CURRENT_SERVERS: [CurrentServer; 4] = [
         store: "redis",
         selector: chosen::REDIS,
         installation: "TENURE_VALKEY_9",
-        package: "valkey-server=9",
+        origin: Origin::Conda("valkey-server=9"),
         program: "valkey-server",
         clients: system::REDIS,
     },
@@ -110,12 +129,16 @@ impl CurrentServer {
             env::var_os(installation).is_none(),
             "the folder that {installation} names does not contain {program}"
         );
+        let tool = if matches!(self.origin, Origin::Conda(_)) { "micromamba" } else { "apt-get" };
         ensure!(
-            succeeds(command("micromamba").arg("--version")),
-            "installing {name} needs micromamba: install that, or set {installation} to the folder \
+            succeeds(command(tool).arg("--version")),
+            "installing {name} needs {tool}: install that, or set {installation} to the folder \
              that contains {program}"
         );
-        create(name, &[self.package])
+        match self.origin {
+            Origin::Conda(package) => create(name, &[package]),
+            Origin::Debian(package) => debian::unpack(package, program, &self.folder()),
+        }
     }
 }
 

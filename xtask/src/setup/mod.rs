@@ -2,6 +2,7 @@
 
 mod actionlint;
 mod conda;
+mod debian;
 mod local;
 mod sdk;
 mod system;
@@ -157,6 +158,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "failover",
                 "network",
                 "embedded",
+                "etcd-3.5",
                 "postgres-18",
                 "redis-8",
                 "valkey-9",
