@@ -8,8 +8,8 @@ const ACTIVE: usize = 4;
 /// The entries of one lock and mode. One that is behind several others cannot be granted next, and is
 /// dormant until they leave.
 ///
-/// Only the store knows the order. But an entry is certainly behind those that were confirmed before it
-/// was requested, so both events are numbered.
+/// Only the store knows the order. But an entry is behind those that were confirmed before it
+/// was requested, as long as the store keeps them, so both events are numbered.
 #[derive(Default)]
 pub(super) struct Entries {
     events: u64,
@@ -45,6 +45,11 @@ impl Entries {
         if let Some(requested) = self.confirmed.get(&id) {
             self.dormant.remove(requested);
         }
+    }
+
+    /// Activates the oldest dormant entry, and returns its waker.
+    pub(super) fn activate_oldest(&mut self) -> Option<Waker> {
+        self.dormant.pop_first().map(|(_, waker)| waker)
     }
 
     /// Removes an entry, and returns the wakers of those that become active.

@@ -60,6 +60,8 @@ struct Queue {
     /// stepped by its caller may never be polled again.
     window_deadline: Instant,
     entries_deadline: Instant,
+    /// When a dormant entry was last activated as a precaution.
+    activated_at: Instant,
 }
 
 /// A place in the queue. Dropping it admits the next waiter.
@@ -129,6 +131,7 @@ impl Waiter {
                 has_refused_plain: false,
                 window_deadline: now,
                 entries_deadline: now,
+                activated_at: now,
             })
         });
         Self {
@@ -191,6 +194,7 @@ impl Waiter {
         match request {
             Request::Store(RequestKind::Claim { .. }) if !self.is_active() => {
                 self.missed_claim = true;
+                self.activate_one_per_ttl();
                 if let Some((Err(error), _)) = self.obstacle() {
                     return Some(Err(error.with_failure(Failure::NotSent)));
                 }
@@ -380,6 +384,18 @@ impl Waiter {
         }
         self.stage = Stage::Enqueued { id, is_dormant };
         if !is_dormant && mem::take(&mut self.missed_claim) { Turn::AskNow } else { Turn::Ask }
+    }
+
+    /// The store may have lost or moved the active entries. A dormant one at the head of its queue would
+    /// then block every process, so none stays dormant indefinitely.
+    fn activate_one_per_ttl(&self) {
+        let mut queue = locked(&self.queue);
+        if queue.activated_at.elapsed() >= self.lock.config.term() {
+            queue.activated_at = Instant::now();
+            let oldest = queue.entries.activate_oldest();
+            drop(queue);
+            oldest.into_iter().for_each(Waker::wake);
+        }
     }
 
     /// Makes the others rely on this waiter for longer than it takes between two steps.

@@ -33,7 +33,7 @@ async fn only_the_first_few_watch_and_poll_and_the_order_among_processes_is_kept
     };
     let release = async {
         sleep(2 * TERM).await;
-        assert_eq!(world.store.requests(Kind::Watch), 2 * 4);
+        assert_eq!(world.store.requests(Kind::Watch), 2 * (4 + 1), "one more for each TTL");
         assert!(world.store.requests(Kind::Claim) < 2_000);
         holder.release().await;
     };
@@ -157,4 +157,22 @@ async fn the_queue_empties_after_random_faults_and_pauses() {
         let crowd = join_all((0..12).map(|_| waiter(random.fork())));
         assert!(timeout(20 * TERM, zip(crowd, release)).await.is_ok(), "seed {seed}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dormant_entry_is_granted_after_the_store_has_moved_the_active_ones_behind_it() {
+    let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+    let _flushed = world.lock("a").acquire().await.unwrap();
+    let mut active = pin!(join_all((0..4).map(|_| visit(world.lock("a")))));
+    world.store.fail_all(Some(Fault::HoldAnswer(gate.clone())));
+    assert!(poll_once(&mut active).await.is_none());
+    world.store.fail_all(None);
+    gate.open();
+    sleep(TERM / 5).await;
+    // They get their late replies, and will repeat their enqueues after a pause.
+    assert!(poll_once(&mut active).await.is_none());
+    world.store.flush();
+    let holder = world.lock("a").try_acquire().await.unwrap();
+    let all = zip(visit(world.lock("a")), zip(holder.release(), active));
+    timeout(3 * TERM, all).await.expect("the queue has stalled");
 }
