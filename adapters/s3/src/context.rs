@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    fs,
+    env, fs,
     path::PathBuf,
     process::{Command, Stdio},
 };
@@ -34,11 +34,14 @@ const PROFILE: &str = "AWS_PROFILE";
 impl Env for Variables {
     fn var(&self, key: &str) -> Option<String> {
         let profile = self.profile.clone().filter(|_| key == PROFILE);
-        profile.or_else(|| OsEnv.var(key)).filter(|value| !value.is_empty())
+        let disables_file = matches!(key, "AWS_CONFIG_FILE" | "AWS_SHARED_CREDENTIALS_FILE");
+        profile.or_else(|| OsEnv.var(key)).filter(|value| disables_file || !value.is_empty())
     }
 
     fn vars(&self) -> HashMap<String, String> {
-        let names = OsEnv.vars().into_keys().chain([PROFILE.to_owned()]);
+        // `OsEnv` panics if any variable is not UTF-8.
+        let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+        let names = names.chain([PROFILE.to_owned()]);
         names.filter_map(|name| self.var(&name).map(|value| (name, value))).collect()
     }
 

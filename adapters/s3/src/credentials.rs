@@ -1,6 +1,6 @@
 //! Finds the source of the credentials, and keeps to it.
 
-use std::{sync::Arc, time::Duration};
+use std::{error::Error, iter, sync::Arc, time::Duration};
 
 use reqsign_aws_v4::{
     AssumeRoleWithWebIdentityCredentialProvider, Credential,
@@ -111,11 +111,17 @@ async fn reload(source: Source, context: Context) -> Result<(AccessKey, Validity
 }
 
 fn failed(source: &str, error: &reqsign_core::Error) -> StoreError {
-    let cause = server_text(&error.to_string(), []);
+    let causes = iter::successors(Some(error as &dyn Error), |error| (*error).source());
+    // A parser's error may quote a secret.
+    let causes =
+        causes.filter(|cause| cause.is::<reqsign_core::Error>() || cause.is::<std::io::Error>());
+    let cause = server_text(&causes.map(ToString::to_string).collect::<Vec<_>>().join(": "), []);
     let text = format!("cannot get AWS credentials from {source}: {cause}");
-    // `reqsign` takes an unreachable identity provider and a throttling endpoint for permanent.
-    let is_temporary = |detail: &String| {
-        detail == "error_code: IDPCommunicationError" || detail.starts_with("http_status: 429")
+    // `reqsign` knows only some of the temporary errors, and drops their HTTP status.
+    let words = ["IDPCommunication", "Throttl", "Service", "Internal", "NotInitialized"];
+    let is_temporary = |detail: &String| match detail.strip_prefix("error_code: ") {
+        Some(code) => words.iter().any(|word| code.contains(word)),
+        None => detail.starts_with("http_status: 429"),
     };
     if error.is_retryable() || error.context().iter().any(is_temporary) {
         return StoreError::not_sent(text);

@@ -38,6 +38,8 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
         // SAFETY: as above.
         unsafe { env::remove_var(name) }
     }
+    #[cfg(unix)]
+    set("LATIN_1", &<OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(b"\xe9"));
     set("HOME", &home);
     set("AWS_CONFIG_FILE", &home.join("config"));
     set("AWS_SHARED_CREDENTIALS_FILE", &home.join("credentials"));
@@ -67,7 +69,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     set("AWS_WEB_IDENTITY_TOKEN_FILE", &home.join("token"));
     for (status, code, kind) in [
         ("503 No", "ServiceUnavailable", ErrorKind::Unreachable),
-        ("400 No", "Throttling", ErrorKind::Unreachable),
+        ("400 No", "ThrottlingException", ErrorKind::Unreachable),
         ("400 No", "IDPCommunicationError", ErrorKind::Unreachable),
         ("403 No", "AccessDenied", ErrorKind::Authentication),
     ] {
@@ -81,6 +83,9 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
         assert!(error.kind() == kind && text.contains(code) && !text.contains("s3cr3t"), "{text}");
     }
     assert_eq!(container.connections(), asked);
+    fs::remove_file(home.join("token")).unwrap();
+    let error = runtime.block_on(S3Store::connect("s3://test")).unwrap_err();
+    assert!(error.to_string().contains("/token: No such file"), "{error}");
     set("AWS_ROLE_ARN", &"");
 
     let profile = |name: &str| {
