@@ -260,16 +260,13 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>
     options.map(Some)
 }
 
-/// The plugin sends the password itself, so the server must prove its identity first. Anyone can get a
-/// certificate from a public CA, so that takes a check of the name or the user's own CA.
+/// The plugin sends the password itself, so the server must prove its identity first. A cloud's CA signs
+/// for all its customers, so that includes the name.
 fn allows_cleartext(
     option: Option<&str>,
     tls: Option<&Rotating<SslOpts>>,
 ) -> Result<bool, ConnectError> {
-    let verifies = |tls: SslOpts| {
-        !tls.accept_invalid_certs()
-            && (!tls.skip_domain_validation() || tls.disable_built_in_roots())
-    };
+    let verifies = |tls: SslOpts| !tls.accept_invalid_certs() && !tls.skip_domain_validation();
     let cause = match option.map(str::to_ascii_lowercase).as_deref() {
         None | Some("false") => return Ok(false),
         Some("true") if tls.map(Rotating::current).is_some_and(verifies) => return Ok(true),
