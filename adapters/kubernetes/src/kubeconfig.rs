@@ -1,12 +1,15 @@
 //! Reads kubeconfigs by the rules of `kubectl`, where those of `kube` are stricter. It blocks.
 
 use std::{
-    env,
+    env, fs,
     path::{self, Path, PathBuf},
 };
 
 use kube_client::config::{Kubeconfig, KubeconfigError};
 use serde_json::Value;
+use serde_saphyr::options::DuplicateKeyPolicy;
+
+const FILES: [&str; 4] = ["certificate-authority", "client-certificate", "client-key", "tokenFile"];
 
 /// Merges the files in `KUBECONFIG` that exist, or reads the default file.
 pub(crate) fn read_default() -> Result<Kubeconfig, KubeconfigError> {
@@ -28,22 +31,40 @@ pub(crate) fn default_path() -> Option<PathBuf> {
 }
 
 pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-    let unreadable = |error| KubeconfigError::ReadConfig(error, path.into());
-    let absolute = path::absolute(path).map_err(unreadable)?;
+    let absolute = path::absolute(path).unwrap_or_else(|_| path.into());
     let folder = absolute.parent().unwrap_or(&absolute);
-    let normalised = serde_json::to_value(Kubeconfig::read_from(&absolute)?).and_then(|mut all| {
-        normalise(&mut all, folder);
-        for (list, key) in [("clusters", "cluster"), ("users", "user"), ("contexts", "context")] {
-            let entries = all.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
-            entries.filter_map(|it| it.get_mut(key)).for_each(|it| normalise(it, folder));
+    let strict = Kubeconfig::read_from(&absolute);
+    let untyped = match &strict {
+        Ok(kubeconfig) => serde_json::to_value(kubeconfig).ok(),
+        Err(_) => read_untyped(&absolute),
+    };
+    let Some(mut all) = untyped else { return strict };
+    normalise(&mut all, folder);
+    for (list, key) in [("clusters", "cluster"), ("users", "user"), ("contexts", "context")] {
+        let entries = all.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for section in entries.filter_map(|entry| entry.get_mut(key)) {
+            normalise(section, folder);
+            // `kube` requires it even in an unused context.
+            if let Some(context) = section.as_object_mut().filter(|_| key == "context") {
+                context.entry("cluster").or_insert_with(|| "".into());
+            }
         }
-        serde_json::from_value(all)
-    });
-    normalised.map_err(|error| unreadable(error.into()))
+    }
+    serde_json::from_value(all).or(strict)
 }
 
-/// Removes empty settings, joins the lines of Base64, and finds a plugin relative to `folder`.
+/// Reads a file that `kube` has refused. Of a repeated key, the last counts.
+fn read_untyped(path: &Path) -> Option<Value> {
+    let text = path.is_file().then(|| fs::read_to_string(path).ok())??;
+    let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
+    serde_saphyr::from_str_with_options(&text, options).ok()
+}
+
+/// Removes empty settings, joins the lines of Base64, and resolves paths against `folder`.
 fn normalise(section: &mut Value, folder: &Path) {
+    if let Some(plugin) = section.get_mut("exec") {
+        normalise(plugin, folder);
+    }
     if let Some(Value::String(command)) = section.pointer_mut("/exec/command")
         && command.contains(path::is_separator)
         && let beside = folder.join(&command)
@@ -54,11 +75,13 @@ fn normalise(section: &mut Value, folder: &Path) {
     }
     let Some(settings) = section.as_object_mut() else { return };
     settings.retain(|key, value| {
-        let Value::String(text) = value else { return true };
+        let Value::String(text) = value else { return !value.is_null() };
         if key.ends_with("-data") {
             text.retain(|c| !c.is_ascii_whitespace());
+        } else if FILES.contains(&key.as_str()) {
+            *text = folder.join(&text).display().to_string();
         }
-        // `kube` requires `cluster`, and has turned each empty path into the folder.
-        key == "cluster" || !text.is_empty() && Path::new(text) != folder
+        // An empty path has become the folder.
+        !text.is_empty() && Path::new(text) != folder
     });
 }

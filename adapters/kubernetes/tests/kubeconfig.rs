@@ -21,7 +21,12 @@ fn what_kubectl_accepts_works() {
     assert!(connect("k8s://").unwrap_err().to_string().contains("/missing"));
 
     let servers = k8s::start().unwrap();
-    fs::write(file("blank"), "kind: ''\ncurrent-context: ''\n").unwrap();
+    let unused = "contexts: [{name: a, context: {}}]\nusers: [{name: a, user: {exec: {interactiveMode: ''}}}]";
+    fs::write(
+        file("blank"),
+        format!("current-context: a\n{unused}\nkind: ''\ncurrent-context: ''\n"),
+    )
+    .unwrap();
     fs::write(file("token"), format!("{LOCKER}\r\n")).unwrap();
     fs::write(file("login"), format!("#!/bin/sh\necho 'status: {{token: {LOCKER}}}'\n")).unwrap();
     fs::set_permissions(file("login"), fs::Permissions::from_mode(0o700)).unwrap();
@@ -33,6 +38,7 @@ fn what_kubectl_accepts_works() {
     );
     for user in [
         "tokenFile: token, token: ''",
+        "tokenFile: other, tokenFile: token",
         "exec: {command: ./login}, tokenFile: '', client-key: '', as: ''",
     ] {
         k8s::write_kubeconfig(&file("config"), &cluster, user).unwrap();
