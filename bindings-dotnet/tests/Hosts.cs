@@ -154,6 +154,13 @@ internal static class Hosts
             await ThrowsAsync<StoreUnreachableException>(() => refused.Host.StartAsync());
         }
 
+        foreach (var url in new[] { $"redis://{endpoint}?abortConnect=false", $"'{endpoint},abortConnect=true,abortConnect=false'" })
+        {
+            using var lenient = new App(url, LongTtl, Hang);
+            await lenient.Host.StartAsync();
+            await lenient.Host.StopAsync();
+        }
+
         using App app = new($"{endpoint}, AbortConnect = False", LongTtl, Hang), stopped = new(proxy.Url, LongTtl, Hang, false);
         await app.Host.StartAsync();
         await stopped.Host.StartAsync();

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
 
 namespace Tenure.Hosting;
@@ -13,14 +14,15 @@ internal static partial class StoreFactory
             : LockStore.ConnectOnDemand(url, error => LogNotConnected(logger, error.Message));
     }
 
-    /// <summary>Reads that option of a StackExchange.Redis string, which the library accepts and ignores. The last one counts.</summary>
+    /// <summary>Reads that option of a Redis address, which the library accepts and ignores. The last one counts.</summary>
     private static bool AbortConnect(string url)
     {
-        var value = url.Split(',')
-            .Select(item => item.Split('=', 2, StringSplitOptions.TrimEntries))
-            .LastOrDefault(pair => pair is [var key, _] && key.Equals("abortConnect", StringComparison.OrdinalIgnoreCase))?[1];
+        var value = AbortConnectOption().Match(url).Groups[1].Value;
         return !bool.TryParse(value, out var abort) || abort;
     }
+
+    [GeneratedRegex("""(?:^|[,?&"'])\s*abortConnect\s*=\s*(\w+)""", RegexOptions.IgnoreCase | RegexOptions.RightToLeft)]
+    private static partial Regex AbortConnectOption();
 
     [LoggerMessage(5, LogLevel.Warning, "Not connected to the store yet: {Cause}")]
     private static partial void LogNotConnected(ILogger logger, string cause);
