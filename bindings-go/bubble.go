@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// inBubble relies on a bubble's clock having no monotonic reading. Go has no function for this.
+// Go has no function for this. A bubble's clock has no monotonic reading, which is quick to check.
 func inBubble() bool {
 	now := time.Now()
-	return now == now.Round(0)
+	return now == now.Round(0) && bubbleID() != 0
 }
 
 // bubbleID returns the number of the caller's bubble, or 0 if the runtime does not print it.
@@ -73,7 +73,7 @@ func wakeBubble(c change) {
 	}
 	ours := subscription{bubbleID(), c}
 	pollers.Range(func(wake, theirs any) bool {
-		if theirs == ours && ours.bubble != 0 {
+		if theirs == ours {
 			select {
 			case wake.(chan struct{}) <- struct{}{}:
 			default:

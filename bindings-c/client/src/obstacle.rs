@@ -98,7 +98,7 @@ impl Progress {
         self.holder.filter(|_| !self.lacks_majority()).ok_or_else(|| {
             let silence =
                 || Error::new(TENURE_CLIENT_UNREACHABLE, "the store had not answered yet");
-            self.failures.first().or(self.earlier.first()).cloned().unwrap_or_else(silence)
+            self.failures.first().or_else(|| self.earlier.first()).cloned().unwrap_or_else(silence)
         })
     }
 
