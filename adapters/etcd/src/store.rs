@@ -129,6 +129,9 @@ impl Shared {
         let summary = outcome.as_ref().map_err(StoreError::failure).copied();
         self.seats.leave(visit, conversation.seat(), summary);
         let (mut reply, nonce) = (outcome?, call.request.nonce());
+        if conversation.waits() {
+            self.watches.verify(nonce);
+        }
         if conversation.waits() || matches!(reply, Reply::Enqueued { .. }) {
             self.seats.waits(nonce);
         }

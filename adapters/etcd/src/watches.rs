@@ -27,7 +27,8 @@ struct Watch {
     /// Before anybody is hinted at it.
     heard: Arc<AtomicBool>,
     connection: Weak<Connection>,
-    check: WatchCheck,
+    /// `None` until its key is known to have outlived the start of the watch. Otherwise no event may come.
+    check: Option<WatchCheck>,
 }
 
 impl Watches {
@@ -48,8 +49,8 @@ impl Watches {
         }));
         let mut watches = self.watches();
         watches.retain(|_, watch| !watch.task.0.is_finished());
-        let (connection, check) = (Arc::downgrade(connection), WatchCheck::default());
-        watches.insert(nonce, Watch { task, heard, connection, check });
+        let connection = Arc::downgrade(connection);
+        watches.insert(nonce, Watch { task, heard, connection, check: None });
     }
 
     /// Whether the attempt's has heard something; `None` if it has none.
@@ -63,14 +64,21 @@ impl Watches {
         self.watches().get(&nonce).is_some_and(|watch| {
             !watch.heard.load(Ordering::Acquire)
                 && watch.connection.upgrade().is_some_and(|connection| !connection.is_broken())
-                && !watch.check.is_due(ttl)
+                && watch.check.is_some_and(|check| !check.is_due(ttl))
         })
+    }
+
+    /// Records that the watched key still existed after the watch had started.
+    pub(crate) fn verify(&self, nonce: Nonce) {
+        if let Some(watch) = self.watches().get_mut(&nonce) {
+            watch.check = Some(WatchCheck::default());
+        }
     }
 
     /// Records that a poll has found the attempt still waiting.
     pub(crate) fn confirm(&self, nonce: Nonce) {
         if let Some(watch) = self.watches().get_mut(&nonce) {
-            watch.check = WatchCheck::default();
+            watch.check = watch.check.map(|_| WatchCheck::default());
         }
     }
 

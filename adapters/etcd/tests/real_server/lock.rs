@@ -1,7 +1,8 @@
 //! Whole locks: with `etcdctl lock` in one queue, many at once, and through the faults of a server.
 
-use std::{process::Stdio, time::Duration};
+use std::{pin::pin, process::Stdio, time::Duration};
 
+use futures_util::{FutureExt as _, future::maybe_done};
 use tenure::{Lock, LossReason};
 use tenure_core::{Reply, RequestKind};
 use tenure_etcd::EtcdStore;
@@ -10,7 +11,7 @@ use tenure_store::{Inspection, Store as _};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::{Child, Command},
-    time::Instant,
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{asking::*, tap::Tap};
@@ -36,7 +37,7 @@ fn interrupt(child: &Child) {
 /// Until so many hold it or wait for it.
 async fn until_queued(server: &Server, lock: &str, count: usize) {
     while keys(server, lock).len() != count {
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        sleep(Duration::from_millis(10)).await;
     }
 }
 
@@ -102,7 +103,7 @@ async fn a_turn_takes_six_requests_and_no_new_key() {
     let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
     // A release that overtakes the fifth request costs another one.
     while tap.requests() < before + 5 || !tap.latest_is_answered() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        sleep(Duration::from_millis(1)).await;
     }
     assert!(held.release().await.confirmed);
     let guard = waits.await.unwrap();
@@ -126,7 +127,7 @@ async fn a_waiter_with_a_watch_stops_polling() {
     let mut quiet = false;
     for _ in 0..60 {
         let before = tap.requests();
-        tokio::time::sleep(50 * pause).await;
+        sleep(50 * pause).await;
         quiet = tap.requests() == before;
         if quiet {
             break;
@@ -144,7 +145,7 @@ async fn etcdctl_waits_for_tenure() {
     let guard = lock.acquire().await.unwrap();
     let mut other = etcdctl_lock(server.port(), "deploy");
     until_queued(&server, "deploy", 2).await;
-    let none = tokio::time::timeout(Duration::from_millis(300), has_it(&mut other)).await;
+    let none = timeout(Duration::from_millis(300), has_it(&mut other)).await;
     assert!(none.is_err(), "{none:?}");
     guard.release().await;
     has_it(&mut other).await;
@@ -197,7 +198,7 @@ async fn a_thousand_are_held_over_one_connection() {
     }
     let taken: Vec<_> = guards.iter().map(|guard| guard.held().unwrap()).collect();
     while guards.iter().zip(&taken).any(|(guard, taken)| guard.held() == Some(*taken)) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        sleep(Duration::from_millis(50)).await;
     }
     assert!(guards.iter().all(|guard| guard.held().is_some()));
     assert_eq!(tap.connections(), connections);
@@ -263,5 +264,31 @@ async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
             ask(&store, &name("deploy"), RequestKind::Claim { nonce: nonce(2), term }).await;
         assert!(matches!(reply, Ok(Reply::NotYet { .. })), "{reply:?}");
         assert_eq!(tap.requests() - before, requests);
+    }
+}
+
+#[tokio::test]
+async fn a_release_at_any_step_of_setting_up_a_watch_is_noticed() {
+    let (server, lock) = (server(), name("deploy"));
+    let (store, pause) = (store(&server).await, Duration::from_millis(20));
+    for steps in 0..6 {
+        let (holder, waiter) = (2 * steps + 1, 2 * steps + 2);
+        ask(&store, &lock, enqueue(holder)).await.unwrap();
+        ask(&store, &lock, enqueue(waiter)).await.unwrap();
+        let mut watching = pin!(maybe_done(ask(&store, &lock, watch(waiter))));
+        for _ in 0..steps {
+            (&mut watching).now_or_never();
+            sleep(pause).await;
+        }
+        ask(&store, &lock, release(holder)).await.unwrap();
+        watching.await;
+        let claim = RequestKind::Claim { nonce: nonce(waiter), term: TERM };
+        let granted = async {
+            while !matches!(ask(&store, &lock, claim).await, Ok(Reply::Granted { .. })) {
+                sleep(pause).await;
+            }
+        };
+        assert!(timeout(TERM * 2 / 3, granted).await.is_ok(), "after {steps} steps");
+        ask(&store, &lock, release(waiter)).await.unwrap();
     }
 }
