@@ -5,9 +5,10 @@
 use std::{convert::Infallible, env, future::ready, process::ExitCode, time::Duration};
 
 use anyhow::{Result, ensure};
-use tenure::{Tenancy, memory::MemoryStore};
+use tenure::{Fencing, Tenancy, memory::MemoryStore};
 use tenure_behaviour::{Subject, Traits, case_names};
 use tenure_catalogue::{Entry, STORES};
+use tenure_servers::chosen;
 
 /// How many cases each configuration has. A wrong trait would otherwise drop cases in silence.
 const CASE_COUNTS: &str = include_str!("case_counts.txt");
@@ -71,7 +72,12 @@ fn subject(entry: &'static Entry) -> Subject {
     let tickets = ["redis", "postgres", "mysql", "sqlserver", "sqlite"].contains(&entry.feature)
         && entry.traits.tenancy == Tenancy::Term
         && entry.traits.whole;
-    subject.tickets(tickets).traits(entry.traits).rig(move || {
+    let mut traits = entry.traits;
+    // A crash of a current release takes no revisions back.
+    if entry.feature == "etcd" && env::var_os(chosen::ETCD).is_some_and(|it| !it.is_empty()) {
+        traits.fencing = Fencing::Durable;
+    }
+    subject.tickets(tickets).traits(traits).rig(move || {
         let deployment = entry.start()?;
         init(&deployment.url())?;
         anyhow::Ok(deployment)
