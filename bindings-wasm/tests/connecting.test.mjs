@@ -47,7 +47,11 @@ describe("connecting", { concurrency: 4 }, () => {
   });
 
   test("a password file may be in ~ and end in blank lines, and a refusal mentions its spaces", limit, async () => {
-    const [{ port }, server, file] = [await startRedis({ requirepass: "first" }), await startEtcd(), join(folder(), "p")];
+    const [{ port }, server, file] = [
+      await startRedis({ requirepass: "first" }),
+      await startEtcd(),
+      join(folder(), "p"),
+    ];
     await enableAuth(server);
     for (const address of [`redis://127.0.0.1:${port}`, `etcd://app@${server.host}`]) {
       const locks = () => new LockManager(`${address}?password_file=~/${relative(homedir(), file)}`, quiet);
