@@ -81,7 +81,19 @@ fn normalise(section: &mut Value, folder: &Path) {
         } else if FILES.contains(&key.as_str()) {
             *text = folder.join(&text).display().to_string();
         }
-        // An empty path has become the folder.
-        !text.is_empty() && Path::new(text) != folder
+        // An empty password still logs in a user name. An empty path has become the folder.
+        key == "password" || (!text.is_empty() && Path::new(text) != folder)
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn an_empty_password_is_kept() {
+        let mut user = json!({"username": "me", "password": "", "token": ""});
+        super::normalise(&mut user, "/folder".as_ref());
+        assert_eq!(user, json!({"username": "me", "password": ""}));
+    }
 }
