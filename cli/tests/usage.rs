@@ -198,5 +198,5 @@ fn a_build_without_sql_server_names_the_feature() {
     let url = "sqlserver://127.0.0.1:1/app";
     let refused = Home::new().output(["run", "--store", url, "a lock", "--", "true"]);
     assert_eq!(refused.status.code(), Some(64));
-    assert!(stderr(&refused).contains("--features sqlserver"), "{}", stderr(&refused));
+    assert!(stderr(&refused).contains("--path cli --features sqlserver"), "{}", stderr(&refused));
 }

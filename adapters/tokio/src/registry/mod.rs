@@ -103,9 +103,17 @@ fn provider(scheme: &str) -> Result<&'static Provider, ConnectError> {
 fn client(scheme: &str) -> Result<&'static Client, ConnectError> {
     let Provider { name, feature, client, .. } = provider(scheme)?;
     client.as_ref().ok_or_else(|| {
+        // No release file has SQL Server, so its users may never have built Tenure.
+        let commands = if *feature == "sqlserver" {
+            ". In Tenure's repository, run `cargo install --locked --path cli --features sqlserver` \
+             for the command, `cargo xtask dotnet pack --features default,sqlserver` for .NET, or \
+             `cargo xtask c install PREFIX --features default,sqlserver` for C and Go"
+        } else {
+            ""
+        };
         ConnectError::Invalid(format!(
             "this program was built without {name}: build it with Tenure's cargo feature \
-             `{feature}` (--features {feature})"
+             `{feature}` (--features {feature}){commands}"
         ))
     })
 }
