@@ -60,17 +60,23 @@ jobs:
           path: target/dist
           if-no-files-found: error
 
-  # Each job above has a list of checksums for its own files only.
+  # Packs the C client of every platform for NuGet, and writes one list of checksums.
   collect:
     needs: dist
     runs-on: ubuntu-24.04
     steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
-      - run: rm SHA256SUMS && sha256sum -- tenure* > SHA256SUMS
+          path: target/dist
+      - run: rustup update --no-self-update stable && rustup default stable
+      - run: cargo xtask setup dist-build
+      - run: cargo xtask dist nuget
       - uses: actions/upload-artifact@v7
         with:
           name: release
-          path: .
+          path: target/dist
           if-no-files-found: error

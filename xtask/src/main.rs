@@ -141,7 +141,8 @@ Other
                           reuses the npm package and the fencing page of the last build
   release                 record the interfaces and stored data of this commit in tests/released
   dist [TARGET…]          build the release files for these Rust targets into target/dist; by
-                          default those for x86-64 Linux, the sdist, the crates and the npm package
+                          default those for x86-64 Linux, the sdist, the crates, and the npm and
+                          NuGet packages; the target `nuget` packs the latter again
   package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
@@ -205,7 +206,7 @@ fn main() -> ExitCode {
         ["network", args @ ..] => network::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
         ["c", args @ ..] => c::run_with(args),
-        ["dotnet", "pack", options @ ..] => languages::dotnet::pack(options),
+        ["dotnet", "pack", options @ ..] => dist::nuget::pack(options),
         ["servers", "--", command, args @ ..] => servers::run("redis", command, args),
         ["servers", name, "--", command, args @ ..] => servers::run(name, command, args),
         ["servers", name] => servers::wait(name),

@@ -14,6 +14,10 @@ fn names() -> Vec<String> {
     names
 }
 
+fn is_zip(name: &str) -> bool {
+    name.ends_with(".whl") || name.ends_with(".nupkg")
+}
+
 #[test]
 #[ignore = "needs the release files"]
 fn every_file_is_there_and_has_its_checksum() {
@@ -28,6 +32,8 @@ fn every_file_is_there_and_has_its_checksum() {
         format!("tenure-{VERSION}.tgz"),
         format!("tenure-{VERSION}.crate"),
         format!("tenure-cli-{VERSION}.crate"),
+        format!("Tenure.{VERSION}.nupkg"),
+        format!("Tenure.Hosting.{VERSION}.nupkg"),
     ] {
         assert!(names.contains(&expected), "{expected} is not among {names:#?}");
     }
@@ -41,7 +47,7 @@ fn every_file_is_there_and_has_its_checksum() {
 #[test]
 #[ignore = "needs the release files"]
 fn each_archive_has_one_top_folder_and_no_owner() {
-    for name in names().iter().filter(|name| !name.ends_with(".whl")) {
+    for name in names().iter().filter(|name| !is_zip(name)) {
         let list = output(Command::new("tar").arg("-tvf").arg(release::folder().join(name)));
         let list = list.unwrap();
         let top = name.trim_end_matches(".tar.gz").trim_end_matches(".crate");
@@ -61,13 +67,13 @@ fn no_file_names_a_folder_of_this_machine() {
     for name in names() {
         let (file, folder) = (release::folder().join(&name), unpacked.path().join(&name));
         fs::create_dir(&folder).unwrap();
-        let (program, options) = if name.ends_with(".whl") {
+        let (program, options) = if is_zip(&name) {
             ("python3", &["-m", "zipfile", "-e"][..])
         } else {
             ("tar", &["-xf"][..])
         };
         let mut unpack = Command::new(program);
-        unpack.args(options).arg(file).args(name.ends_with(".whl").then_some("."));
+        unpack.args(options).arg(file).args(is_zip(&name).then_some("."));
         output(unpack.current_dir(folder)).unwrap();
     }
     let home = env::home_dir().unwrap();
@@ -117,5 +123,21 @@ fn the_wheel_comes_with_its_licences() {
     let list = list.unwrap();
     for name in ["APACHE", "MIT", "THIRD-PARTY"] {
         assert!(list.contains(&format!(".dist-info/licenses/LICENSE-{name} ")), "{list}");
+    }
+}
+
+/// The archive's library is the one whose glibc version is tested.
+#[test]
+#[ignore = "needs the release files"]
+fn the_nuget_package_has_the_library_of_the_c_archive_and_its_licences() {
+    let (archive, mut unzip) = (Unpacked::c_libraries(), Command::new("python3"));
+    let package = release::folder().join(format!("Tenure.{VERSION}.nupkg"));
+    output(unzip.args(["-m", "zipfile", "-e"]).arg(package).arg(archive.path("nuget"))).unwrap();
+    let read = |path| fs::read(archive.path(path)).expect(path);
+    for (packed, original) in [
+        ("nuget/runtimes/linux-x64/native/libtenure_client.so", "lib/libtenure_client.so"),
+        ("nuget/LICENSE-THIRD-PARTY-linux-x64", "share/doc/tenure-c/THIRD-PARTY-LICENSES"),
+    ] {
+        assert!(read(packed) == read(original), "{packed} differs from {original}");
     }
 }

@@ -20,13 +20,17 @@ use crate::{
     shell::run,
 };
 
+pub(super) fn name(platform: Platform) -> Name {
+    Name::new("tenure-c", platform)
+}
+
 pub(super) fn build(platform: Platform) -> Result<()> {
     let compiler = Compiler::find(platform)?;
     let libraries = [SANS_IO, CLIENT];
     let needed = libraries.iter().map(|library| compile(library, &compiler, platform.system));
     let needed = needed.collect::<Result<Vec<_>>>()?;
 
-    let mut archive = Archive::create(Name::new("tenure-c", platform))?;
+    let mut archive = Archive::create(name(platform))?;
     for (library, needed) in libraries.iter().zip(needed) {
         archive.file(&format!("include/{}.h", library.name), &library.header())?;
         let pkg_config = format!("lib/pkgconfig/{}.pc", library.module());

@@ -13,6 +13,7 @@ use super::{
     platform::{AARCH64_MUSL, X86_64_MUSL},
 };
 use crate::{
+    languages::dotnet,
     python,
     report::Report,
     setup::actionlint_folder,
@@ -33,6 +34,11 @@ pub(crate) fn steps(report: &mut Report) {
     tests.args(["--", "--ignored"]).env("TENURE_DIST", folders::release());
     report.tests("dist: the archives, containers and manifests", &mut tests);
 
+    report.step("dist: a new .NET application, without Rust", || {
+        let programs = tempfile::tempdir()?;
+        link_all_programs_but_rust(programs.path())?;
+        dotnet::follow_readme(&folders::release(), &[("PATH", programs.path().as_os_str())])
+    });
     report.step("dist: the sdist builds", sdist_builds);
     let tenure = match unpack_the_command() {
         Ok(tenure) => tenure,

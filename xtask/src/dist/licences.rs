@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env::consts::ARCH,
     fs,
     path::{Path, PathBuf},
 };
@@ -43,11 +42,6 @@ pub(super) fn add(
         archive.file(&format!("{folder}/{name}"), &root().join(name))?;
     }
     archive.text(&format!("{folder}/THIRD-PARTY-LICENSES"), &third_party(package, platform)?)
-}
-
-/// Like [`third_party`], for a library that is built for this Linux machine.
-pub(crate) fn for_this_machine(package: &str) -> Result<String> {
-    third_party(package, Platform::named(&format!("{ARCH}-unknown-linux-gnu"))?)
 }
 
 /// Lists the dependencies with their licences, and then each distinct text once.

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::{
     c_libraries, checksums, command,
     compiler::Compiler,
-    folders, packages,
+    folders, nuget, packages,
     platform::{Platform, System, X86_64_GLIBC},
 };
 use crate::{c::wasm, setup};
@@ -22,6 +22,7 @@ enum Product {
     Sdist,
     Crates,
     Npm,
+    NuGet,
 }
 
 /// Runs `cargo xtask dist`.
@@ -47,13 +48,15 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
 
 fn products(targets: &[&str]) -> Result<Vec<Product>> {
     if targets.is_empty() {
-        let portable = [Product::CWasm, Product::Sdist, Product::Crates, Product::Npm];
+        let portable =
+            [Product::CWasm, Product::Sdist, Product::Crates, Product::Npm, Product::NuGet];
         return Ok(products_of(X86_64_GLIBC).into_iter().chain(portable).collect());
     }
     let mut products = Vec::new();
     for &target in targets {
         let wanted = match target {
             wasm::TARGET => vec![Product::CWasm],
+            "nuget" => vec![Product::NuGet],
             _ => products_of(Platform::named(target)?),
         };
         for product in wanted {
@@ -62,6 +65,8 @@ fn products(targets: &[&str]) -> Result<Vec<Product>> {
             }
         }
     }
+    // It packs what the others have built.
+    products.sort_by_key(|product| *product == Product::NuGet);
     Ok(products)
 }
 
@@ -77,7 +82,7 @@ impl Product {
     fn platform(&self) -> Option<Platform> {
         match *self {
             Self::Command(it) | Self::Wheel(it) | Self::CLibraries(it) => Some(it),
-            Self::CWasm | Self::Sdist | Self::Crates | Self::Npm => None,
+            Self::CWasm | Self::Sdist | Self::Crates | Self::Npm | Self::NuGet => None,
         }
     }
 
@@ -90,6 +95,7 @@ impl Product {
             Self::Sdist => packages::sdist(),
             Self::Crates => packages::crates(),
             Self::Npm => packages::npm(),
+            Self::NuGet => nuget::build(),
         }
     }
 }
@@ -109,6 +115,13 @@ mod tests {
         assert_eq!(products(&[musl]).unwrap(), all[..1]);
         assert_eq!(products(&[gnu]).unwrap(), all);
         assert_eq!(products(&[musl, gnu]).unwrap(), all);
+    }
+
+    #[test]
+    fn the_nuget_packages_come_after_the_libraries() {
+        for targets in [&[][..], &["nuget", "x86_64-unknown-linux-gnu"]] {
+            assert_eq!(products(targets).unwrap().last(), Some(&Product::NuGet));
+        }
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub(super) const X86_64_MUSL: Platform = Platform { arch: "x86_64", system: Syst
 pub(super) const X86_64_GLIBC: Platform = Platform { arch: "x86_64", system: System::Glibc };
 pub(super) const AARCH64_MUSL: Platform = Platform { arch: "aarch64", system: System::Musl };
 
-const KNOWN: [Platform; 7] = [
+pub(super) const KNOWN: [Platform; 7] = [
     X86_64_MUSL,
     X86_64_GLIBC,
     AARCH64_MUSL,

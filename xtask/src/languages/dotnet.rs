@@ -1,22 +1,16 @@
 //! The .NET packages.
 
-use std::{
-    env::consts::ARCH,
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{ffi::OsStr, fs, path::Path, process::Command};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 
 use super::{newcomer, workplace::Workplace};
 use crate::{
-    c::{self, install},
-    dist::licences,
+    c,
     jobs::{Harness, Job, Queues},
     report::Report,
     setup,
-    shell::{output, root, run, target},
+    shell::{output, root, run},
 };
 
 const SOURCE: &str = "bindings-dotnet";
@@ -49,42 +43,33 @@ pub(crate) fn program(folder: &Path, name: &str) -> Result<Command> {
     built(name)
 }
 
-/// Writes both packages to `target/nuget`. The `options` are those of `cargo xtask c install`.
-pub(crate) fn pack(options: &[&str]) -> Result<()> {
-    pack_into(&target().join("nuget"), options)
-}
-
-/// Follows the README in a new application outside the checkout.
-pub(crate) fn install_step(report: &mut Report) {
-    report.step("dotnet: the README's example in a new application", || {
-        let (packages, outside) = (PLACE.emptied("packages")?, tempfile::tempdir()?);
-        pack_into(&packages, &["--features", "redis"])?;
-        let app = outside.path().join("nightly");
-        let dotnet = || {
-            let mut dotnet = dotnet()?;
-            // The library must come from the package, and the package from no cache.
-            dotnet
-                .env_remove("LD_LIBRARY_PATH")
-                .env("NUGET_PACKAGES", outside.path().join("cache"));
-            dotnet.current_dir(&app);
-            anyhow::Ok(dotnet)
-        };
-        fs::create_dir(&app)?;
-        fs::copy(root().join(SOURCE).join("nuget.config"), app.join("nuget.config"))?;
-        run(dotnet()?.args(["new", "console", "--no-restore", "--no-update-check"]))?;
-        fs::write(app.join("Program.cs"), newcomer::example(SOURCE, "csharp")?)?;
-        for package in ["Tenure", "Tenure.Hosting"] {
-            run(dotnet()?.args(["add", "package", package, "--source"]).arg(&packages))?;
-        }
-        fs::write(app.join("Slip.cs"), MISSING_AWAIT)?;
-        let log = output(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
-        ensure!(log.contains("warning TENURE001"), "the package's analyser did not warn: {log}");
-        newcomer::waits_for_the_command(|| {
-            let mut example = dotnet()?;
-            example.arg("built/nightly.dll");
-            Ok(example)
-        })
-    });
+/// Follows the README in a new application outside the checkout, with the folder of `packages`, and
+/// with these environment variables.
+pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Result<()> {
+    let outside = tempfile::tempdir()?;
+    let app = outside.path().join("nightly");
+    let dotnet = || {
+        let mut dotnet = dotnet()?;
+        // The library must come from the package, and the package from no cache.
+        dotnet.env_remove("LD_LIBRARY_PATH").env("NUGET_PACKAGES", outside.path().join("cache"));
+        dotnet.envs(variables.iter().copied()).current_dir(&app);
+        anyhow::Ok(dotnet)
+    };
+    fs::create_dir(&app)?;
+    fs::copy(root().join(SOURCE).join("nuget.config"), app.join("nuget.config"))?;
+    run(dotnet()?.args(["new", "console", "--no-restore", "--no-update-check"]))?;
+    fs::write(app.join("Program.cs"), newcomer::example(SOURCE, "csharp")?)?;
+    for package in ["Tenure", "Tenure.Hosting"] {
+        run(dotnet()?.args(["add", "package", package, "--source"]).arg(packages))?;
+    }
+    fs::write(app.join("Slip.cs"), MISSING_AWAIT)?;
+    let log = output(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
+    ensure!(log.contains("warning TENURE001"), "the package's analyser did not warn: {log}");
+    newcomer::waits_for_the_command(|| {
+        let mut example = dotnet()?;
+        example.arg("built/nightly.dll");
+        Ok(example)
+    })
 }
 
 /// Writes the listing of the public API into the folder of a release.
@@ -94,28 +79,11 @@ pub(crate) fn record(release: &Path) -> Result<()> {
     run(built("Tenure.Tests")?.arg("ReleasedApi").env("TENURE_RECORD", release))
 }
 
-fn pack_into(folder: &Path, options: &[&str]) -> Result<()> {
-    let mut pack = of_the_solution("pack")?;
-    run(pack
-        .arg(format!("-p:TenureRuntimes={}", runtimes(options)?.display()))
+/// Writes both packages to `folder`. `runtimes` has `RID/native/LIBRARY` for each runtime identifier.
+pub(crate) fn pack(runtimes: &Path, folder: &Path) -> Result<()> {
+    run(of_the_solution("pack")?
+        .arg(format!("-p:TenureRuntimes={}", runtimes.display()))
         .arg(format!("-p:PackageOutputPath={}", folder.display())))
-}
-
-/// Builds the C client, and returns a folder that has it where NuGet expects it.
-fn runtimes(options: &[&str]) -> Result<PathBuf> {
-    let identifier = match ARCH {
-        "x86_64" if cfg!(target_os = "linux") => "linux-x64",
-        "aarch64" if cfg!(target_os = "linux") => "linux-arm64",
-        _ => bail!("this needs 64-bit Linux; see TenureRuntimes in {SOURCE}/README.md"),
-    };
-    let (prefix, runtimes) = (PLACE.emptied("native")?, PLACE.emptied("runtimes")?);
-    install::client(&prefix, options)?;
-    let (native, library) = (runtimes.join(identifier).join("native"), "libtenure_client.so");
-    fs::create_dir_all(&native)?;
-    fs::copy(prefix.join("lib").join(library), native.join(library))?;
-    let licences = licences::for_this_machine(install::CLIENT.package)?;
-    fs::write(runtimes.join("LICENSE-THIRD-PARTY"), licences)?;
-    Ok(runtimes)
 }
 
 fn of_the_solution(subcommand: &str) -> Result<Command> {

@@ -145,7 +145,13 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "dist-tools" => vec![Need::DistTools],
         "dist-build" => all(
             &["dist-tools"],
-            &[System(NODE), System(system::BINARYEN), CrossTargets, Npm(NpmTree::Package)],
+            &[
+                System(NODE),
+                System(system::BINARYEN),
+                CrossTargets,
+                Npm(NpmTree::Package),
+                Need::Sdk(DOTNET),
+            ],
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],
