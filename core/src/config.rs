@@ -173,7 +173,7 @@ impl LeaseConfig {
     }
 
     /// Returns the failure of a renewal or a release as the machine should treat it (L12).
-    pub(crate) const fn softened(&self, failure: Failure) -> Failure {
+    pub(crate) const fn effective_failure(&self, failure: Failure) -> Failure {
         match failure {
             Failure::Refused { retry_after, .. } if self.retry_refusals => {
                 Failure::Refused { permanent: false, retry_after }
@@ -189,7 +189,7 @@ impl LeaseConfig {
     /// that is negative. `term` is capped at [`MAX_TERM`](Self::MAX_TERM).
     #[must_use]
     pub const fn usable(&self, term: Duration) -> Duration {
-        self.usable_of(Micros::of(term)).get()
+        self.usable_micros(Micros::of(term)).get()
     }
 
     /// The part of the allowance that does not depend on the TTL.
@@ -197,10 +197,10 @@ impl LeaseConfig {
         self.quantum.plus(self.margin)
     }
 
-    pub(crate) const fn usable_of(&self, term: Micros) -> Micros {
+    pub(crate) const fn usable_micros(&self, term: Micros) -> Micros {
         let longest = Micros::of(Self::MAX_TERM);
         let term = if term.0 > longest.0 { longest } else { term };
-        term.less(self.drift.of_micros(term)).less(self.quantum).less(self.margin)
+        term.minus(self.drift.of_micros(term)).minus(self.quantum).minus(self.margin)
     }
 
     /// Returns the worst-case failure timings, assuming that the store grants the requested TTL.
@@ -211,41 +211,41 @@ impl LeaseConfig {
         (self.assurance == Assurance::Term).then(|| WorstCase {
             warning: loss.saturating_sub(self.grace()),
             loss,
-            takeover: self.lapse().plus(self.poll_ceiling).get(),
+            takeover: self.max_lifetime().plus(self.poll_ceiling).get(),
         })
     }
 
     /// The same, for a store that is polled and promises a term.
-    pub(crate) const fn polled(self) -> Self {
+    pub(crate) const fn with_polling(self) -> Self {
         Self { waiting: Waiting::Poll, assurance: Assurance::Term, ..self }
     }
 
     /// L1: how long after its last renewal the store has certainly freed a lease that nobody renews.
-    pub(crate) const fn lapse(&self) -> Micros {
+    pub(crate) const fn max_lifetime(&self) -> Micros {
         self.term.plus(self.drift.of_micros(self.term)).plus(self.quantum)
     }
 
     /// How long after the last good renewal was sent the next one is.
-    pub(crate) const fn renew_after(term: Micros) -> Micros {
-        term.part(3)
+    pub(crate) const fn renewal_interval(term: Micros) -> Micros {
+        term.divided_by(3)
     }
 
     /// The longest pause before retry `number` (from 0) of a failed request: never above 4 s, less than what a
     /// queue hands the lock on for.
     pub(crate) fn retry_pause(&self, number: u32) -> Micros {
         let term = self.term.min(Micros(48_000_000));
-        term.part(64).times(1 << number.min(4)).min(term.part(12))
+        term.divided_by(64).times(1 << number.min(4)).min(term.divided_by(12))
     }
 
-    pub(crate) const fn spans(&self) -> Spans {
+    pub(crate) const fn timing(&self) -> Timing {
         let Self { term, grace, attempt_timeout, poll_floor, poll_ceiling, .. } = *self;
-        Spans { term, grace, attempt_timeout, poll_floor, poll_ceiling }
+        Timing { ttl: term, grace, attempt_timeout, poll_floor, poll_ceiling }
     }
 }
 
 /// The spans that the machines read, as they reckon.
-pub(crate) struct Spans {
-    pub(crate) term: Micros,
+pub(crate) struct Timing {
+    pub(crate) ttl: Micros,
     pub(crate) grace: Micros,
     pub(crate) attempt_timeout: Micros,
     pub(crate) poll_floor: Micros,
@@ -393,7 +393,7 @@ impl LeaseConfigBuilder {
             return Err(ConfigError::BlockingNeedsSession);
         }
         let config = self.unchecked();
-        let needed = LeaseConfig::renew_after(config.term)
+        let needed = LeaseConfig::renewal_interval(config.term)
             .plus(config.attempt_timeout.times(2))
             .plus(config.retry_pause(0))
             .plus(config.grace)
@@ -408,10 +408,10 @@ impl LeaseConfigBuilder {
     fn unchecked(self) -> LeaseConfig {
         LeaseConfig {
             term: Micros::of(self.term),
-            grace: Micros::at_least(self.grace_or_default()),
-            quantum: Micros::at_least(self.quantum),
-            margin: Micros::at_least(self.margin),
-            attempt_timeout: Micros::at_least(self.attempt_timeout_or_default()),
+            grace: Micros::rounded_up(self.grace_or_default()),
+            quantum: Micros::rounded_up(self.quantum),
+            margin: Micros::rounded_up(self.margin),
+            attempt_timeout: Micros::rounded_up(self.attempt_timeout_or_default()),
             poll_floor: Micros::of(self.poll_floor),
             poll_ceiling: Micros::of(self.poll_ceiling),
             drift: self.drift,
@@ -423,14 +423,14 @@ impl LeaseConfigBuilder {
 
     fn grace_or_default(&self) -> Duration {
         self.grace.unwrap_or_else(|| {
-            let tenth = Micros::of(self.term).part(10).get();
+            let tenth = Micros::of(self.term).divided_by(10).get();
             tenth.clamp(Duration::from_millis(100), Duration::from_secs(5))
         })
     }
 
     fn attempt_timeout_or_default(&self) -> Duration {
         self.attempt_timeout.unwrap_or_else(|| {
-            let sixth = Micros::of(self.term).part(6).get();
+            let sixth = Micros::of(self.term).divided_by(6).get();
             sixth.min(Duration::from_secs(5))
         })
     }
@@ -536,13 +536,13 @@ pub enum ConfigError {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let said = Micros::of;
+        let shown = Micros::of;
         match *self {
             Self::TermTooShort { term } => {
-                write!(f, "a term of {} is too short: ask for at least 1ms", said(term))
+                write!(f, "a term of {} is too short: ask for at least 1ms", shown(term))
             }
             Self::TermTooLong { term } => {
-                write!(f, "a term of {} is too long: ask for at most 365 days", said(term))
+                write!(f, "a term of {} is too long: ask for at most 365 days", shown(term))
             }
             Self::DriftTooLarge { drift } => {
                 write!(f, "a drift bound of {drift} leaves no term: ask for less than 1000000 ppm")
@@ -554,8 +554,8 @@ impl fmt::Display for ConfigError {
                 f,
                 "a poll pause between {} and {} is no range from 1ms up: \
                  the first must be at least 1ms and not above the second",
-                said(floor),
-                said(ceiling)
+                shown(floor),
+                shown(ceiling)
             ),
             Self::BlockingNeedsSession => f.write_str(
                 "blocking in the store uses up the term that it grants: \
@@ -565,8 +565,8 @@ impl fmt::Display for ConfigError {
                 f,
                 "two renewal attempts and the grace need {}, but only {} of the \
                  term are usable: ask for a longer term, a shorter grace or a shorter attempt timeout",
-                said(needed),
-                said(available)
+                shown(needed),
+                shown(available)
             ),
         }
     }

@@ -80,8 +80,8 @@ impl<K: Eq + Hash, const N: usize> FenceMap<K, N> {
     fn fence(&mut self, key: K) -> Result<&mut Fence, FenceMapError> {
         use heapless::index_map::Entry;
         match self.fences.entry(key) {
-            Entry::Occupied(place) => Ok(place.into_mut()),
-            Entry::Vacant(place) => place.insert(Fence::new()).map_err(|_| FenceMapError::Full),
+            Entry::Occupied(entry) => Ok(entry.into_mut()),
+            Entry::Vacant(entry) => entry.insert(Fence::new()).map_err(|_| FenceMapError::Full),
         }
     }
 }

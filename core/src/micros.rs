@@ -17,10 +17,10 @@ impl Micros {
     }
 
     /// What is begun of a microsecond counts whole: for what is taken off a term.
-    pub(crate) const fn at_least(span: Duration) -> Self {
+    pub(crate) const fn rounded_up(span: Duration) -> Self {
         let whole = Self::of(span);
-        let begun = !span.subsec_nanos().is_multiple_of(1_000);
-        whole.plus(Self(begun as u64))
+        let has_fraction = !span.subsec_nanos().is_multiple_of(1_000);
+        whole.plus(Self(has_fraction as u64))
     }
 
     pub(crate) const fn get(self) -> Duration {
@@ -31,7 +31,7 @@ impl Micros {
         Self(self.0.saturating_add(other.0))
     }
 
-    pub(crate) const fn less(self, other: Self) -> Self {
+    pub(crate) const fn minus(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
 
@@ -40,9 +40,9 @@ impl Micros {
     }
 
     /// One part of `parts`; all of it for zero parts.
-    pub(crate) const fn part(self, parts: u64) -> Self {
-        match self.0.checked_div(parts) {
-            Some(part) => Self(part),
+    pub(crate) const fn divided_by(self, divisor: u64) -> Self {
+        match self.0.checked_div(divisor) {
+            Some(quotient) => Self(quotient),
             None => self,
         }
     }

@@ -58,7 +58,7 @@ impl Instant {
     }
 
     /// For timers: an alarm that overflows never rings.
-    pub(crate) const fn alarm_after(self, span: Micros) -> Self {
+    pub(crate) const fn timer_after(self, span: Micros) -> Self {
         Self { micros: self.micros.saturating_add(span.0) }
     }
 
@@ -119,8 +119,8 @@ impl Drift {
     pub(crate) const fn of_micros(self, span: Micros) -> Micros {
         // In two parts, so that no product exceeds 64 bits for any term.
         let (ppm, million) = (self.ppm as u64, Micros(1_000_000));
-        let whole = span.part(million.0);
-        let rest = span.less(whole.times(million.0));
+        let whole = span.divided_by(million.0);
+        let rest = span.minus(whole.times(million.0));
         whole.times(ppm).plus(Micros(rest.0.saturating_mul(ppm).div_ceil(million.0)))
     }
 }

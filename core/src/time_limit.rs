@@ -54,7 +54,7 @@ impl TimeLimit {
         config: &LeaseConfig,
     ) -> Result<Self, LimitTooShort> {
         let micros = Micros::of(limit);
-        let default = || Micros::of(config.grace()).min(micros.part(2));
+        let default = || Micros::of(config.grace()).min(micros.divided_by(2));
         let grace = grace.map_or_else(default, Micros::of);
         if micros <= grace {
             return Err(LimitTooShort { limit, grace: grace.get() });
@@ -72,7 +72,7 @@ impl TimeLimit {
     /// does nothing once a warning is due, so a holder that was told to stop gets no more time.
     pub fn start(&mut self, now: Instant) {
         if self.is_working(now) {
-            self.end = now.alarm_after(self.limit);
+            self.end = now.timer_after(self.limit);
         }
     }
 
@@ -134,7 +134,7 @@ impl TimeLimit {
         let working = self.state == State::Working;
         match event {
             Event::Acquired { token, basis } => {
-                (self.state, self.end) = (State::Working, now.alarm_after(self.limit));
+                (self.state, self.end) = (State::Working, now.timer_after(self.limit));
                 Some(Event::Acquired { token, basis: self.cap(basis) })
             }
             Event::AtRisk => working.then_some(event),

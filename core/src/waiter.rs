@@ -27,8 +27,8 @@ impl LeaseConfig {
         now: Instant,
     ) -> bool {
         matches!(failure, Failure::NotSent | Failure::Unknown)
-            && until < sent.alarm_after(self.spans().attempt_timeout)
-            && now.since(sent) >= respond_by.since(sent).part(2)
+            && until < sent.timer_after(self.timing().attempt_timeout)
+            && now.since(sent) >= respond_by.since(sent).divided_by(2)
     }
 
     /// Returns the settings for a lock that only orders waiters. Its TTL is the shortest, in whole
@@ -60,7 +60,7 @@ impl LeaseConfig {
     pub fn for_permit_queue(&self, shortest: Duration) -> Self {
         let ttl = shortest.max(PermitLease::QUEUE_TTL);
         let is_slow = self.attempt_timeout() > Self::default().attempt_timeout();
-        self.with_timing(ttl, Micros::of(ttl).part(6).get())
+        self.with_timing(ttl, Micros::of(ttl).divided_by(6).get())
             .filter(|_| ttl < self.term() && !is_slow)
             .unwrap_or_else(|| self.for_waiter(shortest))
     }
@@ -76,7 +76,7 @@ impl LeaseConfig {
     pub fn for_slot_wait(&self, shortest: Duration) -> Option<Self> {
         (self.waiting() == Waiting::Queue)
             .then(|| self.for_waiter(shortest))
-            .filter(|short| short.spans().term <= self.spans().term.part(2))
+            .filter(|short| short.timing().ttl <= self.timing().ttl.divided_by(2))
     }
 
     /// Returns how long a process leaves a lock free after passing it among its own waiters for `elapsed`,
@@ -85,13 +85,13 @@ impl LeaseConfig {
     #[doc(hidden)]
     #[must_use]
     pub fn pause_for_others(&self, elapsed: Duration) -> Option<Duration> {
-        let (spans, elapsed) = (self.spans(), Micros::of(elapsed));
+        let (timing, elapsed) = (self.timing(), Micros::of(elapsed));
         let pause = if self.waiting() == Waiting::PollAndWatch {
-            elapsed.part(10).min(spans.poll_floor.times(5))
+            elapsed.divided_by(10).min(timing.poll_floor.times(5))
         } else {
-            elapsed.part(4)
+            elapsed.divided_by(4)
         };
-        (elapsed >= spans.poll_ceiling).then(|| pause.min(spans.poll_ceiling).get())
+        (elapsed >= timing.poll_ceiling).then(|| pause.min(timing.poll_ceiling).get())
     }
 
     fn with_timing(&self, ttl: Duration, attempt_timeout: Duration) -> Option<Self> {

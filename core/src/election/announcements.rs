@@ -5,10 +5,10 @@ use core::time::Duration;
 use super::vocabulary::{ElectionInput, Leader};
 use crate::{
     Failure, Input, Instant, LeaseConfig, Nonce, OpId, Token,
-    config::Spans,
+    config::Timing,
     lease::{
         relative,
-        slot::{Flight, Slot},
+        request::{RequestState, SentRequest},
     },
     micros::Micros,
 };
@@ -20,17 +20,17 @@ pub(super) struct Announcements {
     /// The edition of the host's value, and of the one that was last sent to the store.
     edition: u32,
     sent: u32,
-    proclaim: Slot,
+    proclaim: RequestState,
     /// Idle until the application starts observing, and never afterwards.
-    look: Slot,
-    sighting: Option<Sighting>,
+    look: RequestState,
+    observation: Option<Observation>,
     /// The leader that the application was last told of.
-    told: Option<Leader>,
+    reported: Option<Leader>,
 }
 
 /// The leader that the store reported, and when that report expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Sighting {
+struct Observation {
     leader: Leader,
     until: Instant,
 }
@@ -42,7 +42,7 @@ pub(super) trait Lock {
     /// Returns the nonce and token of the lease, if it is held.
     fn grant(&self) -> Option<(Nonce, Token)>;
     /// Allocates a request ID that the lock will not use itself.
-    fn depart(&mut self, respond_by: Instant) -> (OpId, Flight);
+    fn allocate_op(&mut self, respond_by: Instant) -> (OpId, SentRequest);
 }
 
 /// What an election outputs once its lock has no more output.
@@ -58,14 +58,14 @@ impl Announcements {
         now: Instant::ZERO,
         edition: 1,
         sent: 0,
-        proclaim: Slot::Idle,
-        look: Slot::Idle,
-        sighting: None,
-        told: None,
+        proclaim: RequestState::Idle,
+        look: RequestState::Idle,
+        observation: None,
+        reported: None,
     };
 
     pub(super) fn leader(&self, now: Instant) -> Option<Leader> {
-        let seen = self.sighting.filter(|seen| self.now <= now && now < seen.until)?;
+        let seen = self.observation.filter(|seen| self.now <= now && now < seen.until)?;
         Some(seen.leader)
     }
 
@@ -83,15 +83,15 @@ impl Announcements {
             | ElectionInput::Seen { op, .. }
                 if op.instance != lock.instance() => {}
             ElectionInput::Lease(Input::Failed { op, failure }) => self.failed(op, failure, config),
-            ElectionInput::Lease(Input::Hint) if self.observes() => self.look.hurry(),
+            ElectionInput::Lease(Input::Hint) if self.observes() => self.look.expedite(),
             ElectionInput::Lease(_) => {}
             ElectionInput::Proclaim => {
                 self.edition = self.edition.wrapping_add(1);
-                self.proclaim.hurry();
+                self.proclaim.expedite();
             }
             ElectionInput::Proclaimed { op } => self.proclaimed(op),
             ElectionInput::Observe if self.observes() => {}
-            ElectionInput::Observe => self.look = Slot::Due,
+            ElectionInput::Observe => self.look = RequestState::Due,
             ElectionInput::Seen { op, leader, remaining } => {
                 self.seen(op, leader, remaining, config);
             }
@@ -100,55 +100,55 @@ impl Announcements {
 
     /// Schedules publishing the value, because the lock was acquired.
     pub(super) const fn elected(&mut self) {
-        self.proclaim = Slot::Due;
+        self.proclaim = RequestState::Due;
     }
 
     /// Returns the next output, after `lock` has returned `Wait(lock_alarm)`.
-    pub(super) fn poll(&mut self, lock: &mut impl Lock, lock_alarm: Option<Instant>) -> Next {
-        let leader = self.sighting.map(|seen| seen.leader);
-        if leader != self.told {
-            self.told = leader;
+    pub(super) fn poll(&mut self, lock: &mut impl Lock, lock_timer: Option<Instant>) -> Next {
+        let leader = self.observation.map(|seen| seen.leader);
+        if leader != self.reported {
+            self.reported = leader;
             return Next::LeaderChanged(leader);
         }
         if let Some(request) = self.next_request(lock) {
             return request;
         }
         // Only a leader publishes.
-        let proclaim = lock.grant().map_or(Instant::NEVER, |_| self.proclaim.alarm());
-        let alarm = lock_alarm
+        let proclaim = lock.grant().map_or(Instant::NEVER, |_| self.proclaim.next_timer());
+        let timer = lock_timer
             .unwrap_or(Instant::NEVER)
             .min(proclaim)
-            .min(self.look.alarm())
-            .min(self.sighting.map_or(Instant::NEVER, |seen| seen.until));
-        Next::Wait((alarm != Instant::NEVER).then_some(alarm))
+            .min(self.look.next_timer())
+            .min(self.observation.map_or(Instant::NEVER, |seen| seen.until));
+        Next::Wait((timer != Instant::NEVER).then_some(timer))
     }
 
     /// Returns a copy that is relative to `now` and to the lock's last request, `sequence`.
     pub(super) fn canonical(&self, sequence: u32, now: Instant) -> Self {
-        let until = |seen: Sighting| Sighting { until: relative(seen.until, now), ..seen };
+        let until = |seen: Observation| Observation { until: relative(seen.until, now), ..seen };
         Self {
             now: relative(self.now, now),
             proclaim: self.proclaim.relative(sequence, now),
             look: self.look.relative(sequence, now),
-            sighting: self.sighting.map(until),
+            observation: self.observation.map(until),
             ..*self
         }
     }
 
     fn next_request(&mut self, lock: &mut impl Lock) -> Option<Next> {
-        let respond_by = self.now.alarm_after(lock.config().spans().attempt_timeout);
-        if self.proclaim == Slot::Due
+        let respond_by = self.now.timer_after(lock.config().timing().attempt_timeout);
+        if self.proclaim == RequestState::Due
             && let Some((nonce, token)) = lock.grant()
         {
-            let (op, flight) = lock.depart(respond_by);
-            self.proclaim = flight.into();
+            let (op, pending) = lock.allocate_op(respond_by);
+            self.proclaim = pending.into();
             self.sent = self.edition;
             let leader = Leader { nonce, token, edition: self.edition };
             return Some(Next::Proclaim { op, leader, respond_by });
         }
-        if self.look == Slot::Due {
-            let (op, flight) = lock.depart(respond_by);
-            self.look = flight.into();
+        if self.look == RequestState::Due {
+            let (op, pending) = lock.allocate_op(respond_by);
+            self.look = pending.into();
             return Some(Next::Look { op, respond_by });
         }
         None
@@ -159,8 +159,8 @@ impl Announcements {
     }
 
     fn proclaimed(&mut self, op: OpId) {
-        if self.proclaim.land(op).is_some() && self.sent != self.edition {
-            self.proclaim = Slot::Due;
+        if self.proclaim.complete(op).is_some() && self.sent != self.edition {
+            self.proclaim = RequestState::Due;
         }
     }
 
@@ -171,13 +171,13 @@ impl Announcements {
         remaining: Option<Duration>,
         config: &LeaseConfig,
     ) {
-        let Some(flight) = self.look.land(op) else { return };
-        self.look = self.later(None, config);
-        let Spans { term, .. } = config.spans();
-        let term = remaining.map_or(term, Micros::of);
-        let until = flight.sent.deadline_after(config.usable_of(term));
-        self.sighting =
-            leader.filter(|_| self.now < until).map(|leader| Sighting { leader, until });
+        let Some(pending) = self.look.complete(op) else { return };
+        self.look = self.after_pause(None, config);
+        let Timing { ttl, .. } = config.timing();
+        let ttl = remaining.map_or(ttl, Micros::of);
+        let until = pending.sent.deadline_after(config.usable_micros(ttl));
+        self.observation =
+            leader.filter(|_| self.now < until).map(|leader| Observation { leader, until });
     }
 
     fn failed(&mut self, op: OpId, failure: Failure, config: &LeaseConfig) {
@@ -185,37 +185,37 @@ impl Announcements {
             Failure::Refused { retry_after, .. } => retry_after,
             Failure::NotSent | Failure::Unknown => None,
         };
-        let later = self.later(retry_after, config);
-        for slot in [&mut self.proclaim, &mut self.look] {
-            if slot.land(op).is_some() {
-                *slot = later;
+        let after_pause = self.after_pause(retry_after, config);
+        for state in [&mut self.proclaim, &mut self.look] {
+            if state.complete(op).is_some() {
+                *state = after_pause;
             }
         }
     }
 
     /// Returns when to read the leader again, or to retry a failed request.
-    fn later(&self, at_least: Option<Duration>, config: &LeaseConfig) -> Slot {
-        let Spans { term, poll_ceiling, .. } = config.spans();
-        let pause = LeaseConfig::renew_after(term).min(poll_ceiling);
-        Slot::At(self.now.alarm_after(pause.max(at_least.map_or(Micros::ZERO, Micros::of))))
+    fn after_pause(&self, at_least: Option<Duration>, config: &LeaseConfig) -> RequestState {
+        let Timing { ttl, poll_ceiling, .. } = config.timing();
+        let pause = LeaseConfig::renewal_interval(ttl).min(poll_ceiling);
+        RequestState::At(self.now.timer_after(pause.max(at_least.map_or(Micros::ZERO, Micros::of))))
     }
 
     fn clock_went_back(&mut self) {
-        self.sighting = None;
+        self.observation = None;
         if self.observes() {
-            self.look = Slot::Due;
+            self.look = RequestState::Due;
         }
     }
 
     /// Applies the effects of time passing.
     fn advance(&mut self, config: &LeaseConfig) {
-        let (now, later) = (self.now, self.later(None, config));
-        self.sighting.take_if(|seen| seen.until <= now);
-        for slot in [&mut self.proclaim, &mut self.look] {
-            if slot.overdue(now) {
-                *slot = later;
+        let (now, after_pause) = (self.now, self.after_pause(None, config));
+        self.observation.take_if(|seen| seen.until <= now);
+        for state in [&mut self.proclaim, &mut self.look] {
+            if state.timed_out(now) {
+                *state = after_pause;
             }
-            slot.ripen(now);
+            state.mark_due(now);
         }
     }
 }

@@ -10,7 +10,7 @@ pub use vocabulary::{ElectionInput, ElectionOutput, Leader};
 use self::announcements::{Announcements, Lock, Next};
 use crate::{
     Event, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Token,
-    lease::slot::Flight,
+    lease::request::SentRequest,
 };
 
 /// The client-side state machine for leader election. A host can be a candidate, the leader, an
@@ -122,8 +122,8 @@ impl Election {
 
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> ElectionOutput {
-        let alarm = match self.lease.poll() {
-            Output::Wait(alarm) => alarm,
+        let timer = match self.lease.poll() {
+            Output::Wait(timer) => timer,
             output @ (Output::Event { .. } | Output::Request { .. }) => {
                 if let Output::Event { event: Event::Acquired { .. }, .. } = output {
                     self.announcements.elected();
@@ -131,13 +131,13 @@ impl Election {
                 return ElectionOutput::Lease(output);
             }
         };
-        match self.announcements.poll(&mut self.lease, alarm) {
+        match self.announcements.poll(&mut self.lease, timer) {
             Next::Proclaim { op, leader, respond_by } => {
                 ElectionOutput::Proclaim { op, leader, respond_by }
             }
             Next::Look { op, respond_by } => ElectionOutput::Look { op, respond_by },
             Next::LeaderChanged(leader) => ElectionOutput::LeaderChanged(leader),
-            Next::Wait(alarm) => ElectionOutput::Lease(Output::Wait(alarm)),
+            Next::Wait(timer) => ElectionOutput::Lease(Output::Wait(timer)),
         }
     }
 
@@ -162,7 +162,7 @@ impl Lock for Lease {
         self.grant()
     }
 
-    fn depart(&mut self, respond_by: Instant) -> (OpId, Flight) {
-        self.depart(respond_by)
+    fn allocate_op(&mut self, respond_by: Instant) -> (OpId, SentRequest) {
+        self.allocate_op(respond_by)
     }
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Event, Held, Input, Instant, LeaseConfig, Nonce, OpId, Quorum, QuorumInput, QuorumOutput,
-    Token, lease::slot::Flight,
+    Token, lease::request::SentRequest,
 };
 
 /// An [`Election`](crate::Election) whose lock is a [`Quorum`] of `N` nodes.
@@ -142,8 +142,8 @@ impl<const N: usize> QuorumElection<N> {
 
     /// Returns the next output. See [`Lease::poll`](crate::Lease::poll).
     pub fn poll(&mut self) -> QuorumElectionOutput {
-        let alarm = match self.quorum.poll() {
-            QuorumOutput::Wait(alarm) => alarm,
+        let timer = match self.quorum.poll() {
+            QuorumOutput::Wait(timer) => timer,
             output @ (QuorumOutput::Event { .. } | QuorumOutput::Request { .. }) => {
                 if let QuorumOutput::Event { event: Event::Acquired { .. }, .. } = output {
                     self.announcements.elected();
@@ -151,13 +151,13 @@ impl<const N: usize> QuorumElection<N> {
                 return QuorumElectionOutput::Quorum(output);
             }
         };
-        match self.announcements.poll(&mut self.quorum, alarm) {
+        match self.announcements.poll(&mut self.quorum, timer) {
             Next::Proclaim { op, leader, respond_by } => {
                 QuorumElectionOutput::Proclaim { op, leader, respond_by }
             }
             Next::Look { op, respond_by } => QuorumElectionOutput::Look { op, respond_by },
             Next::LeaderChanged(leader) => QuorumElectionOutput::LeaderChanged(leader),
-            Next::Wait(alarm) => QuorumElectionOutput::Quorum(QuorumOutput::Wait(alarm)),
+            Next::Wait(timer) => QuorumElectionOutput::Quorum(QuorumOutput::Wait(timer)),
         }
     }
 }
@@ -181,8 +181,8 @@ impl<const N: usize> Lock for Quorum<N> {
         self.lease().grant()
     }
 
-    fn depart(&mut self, respond_by: Instant) -> (OpId, Flight) {
+    fn allocate_op(&mut self, respond_by: Instant) -> (OpId, SentRequest) {
         // Numbered like a request to node 0, which ignores an ID that it is not waiting for.
-        self.depart(0, respond_by)
+        self.allocate_op(0, respond_by)
     }
 }

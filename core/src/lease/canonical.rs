@@ -1,4 +1,5 @@
-use super::*;
+use super::{Lease, Phase, request::RequestState};
+use crate::Instant;
 
 /// `at` counted from `now`. Instants that stand for "always" and "never" stay what they are.
 pub(crate) const fn relative(at: Instant, now: Instant) -> Instant {
@@ -19,21 +20,21 @@ impl Lease {
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let shift = |at| relative(at, now);
-        let slot = |slot: Slot| slot.relative(self.sequence, now);
+        let state = |state: RequestState| state.relative(self.sequence, now);
         let mut canonical = Self {
             generation: 0,
             sequence: 0,
             now: shift(self.now),
-            establish: slot(self.establish),
-            claim: slot(self.claim),
-            watch: slot(self.watch),
-            release: slot(self.release),
+            ttl_request: state(self.ttl_request),
+            claim: state(self.claim),
+            watch: state(self.watch),
+            release: state(self.release),
             ..self.clone()
         };
-        canonical.debts.shift(shift);
+        canonical.cleanups.shift(shift);
         canonical.events.shift(shift);
         match &mut canonical.phase {
-            Phase::Seeking(seeking) => seeking.shift(shift),
+            Phase::Acquiring(acquiring) => acquiring.shift(shift),
             Phase::Held(holding) => holding.shift(shift),
             // A deadline that has passed makes no difference any more.
             Phase::Ending { deadline } if *deadline <= now => *deadline = Instant::ZERO,

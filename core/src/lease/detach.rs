@@ -2,8 +2,8 @@
 
 use core::{error, fmt, task::Poll, time::Duration};
 
-use super::*;
-use crate::Drift;
+use super::{Lease, Phase, request::RequestState};
+use crate::{Drift, Input, Instant, Nonce, Token, micros::Micros};
 
 /// A grant that no machine holds any more, as returned by [`Lease::detach`]. It lasts until its TTL
 /// runs out, and can be extended or released with its nonce. `Debug` omits the nonce.
@@ -41,8 +41,8 @@ impl Detached {
     #[must_use]
     pub const fn time_left(&self, remaining: Duration, elapsed: Duration) -> Duration {
         let remaining = Micros::of(remaining);
-        let usable = remaining.less(self.drift.of_micros(remaining));
-        usable.less(Micros::at_least(self.margin)).less(Micros::at_least(elapsed)).get()
+        let usable = remaining.minus(self.drift.of_micros(remaining));
+        usable.minus(Micros::rounded_up(self.margin)).minus(Micros::rounded_up(elapsed)).get()
     }
 
     /// Returns the pause before a ticket's request is repeated after a temporary failure, or `None` to
@@ -55,7 +55,7 @@ impl Detached {
         elapsed: Duration,
         limit: Option<Duration>,
     ) -> Option<Duration> {
-        let pause = Micros::of(elapsed).part(10).max(Micros(100_000)).min(Micros(1_000_000));
+        let pause = Micros::of(elapsed).divided_by(10).max(Micros(100_000)).min(Micros(1_000_000));
         (attempts < 2 || elapsed < limit.unwrap_or(Duration::from_secs(5))).then_some(pause.get())
     }
 }
@@ -82,19 +82,19 @@ impl Lease {
         if holding.is_session() {
             return Poll::Ready(Err(DetachError::Session));
         }
-        if self.establish.is_flying() {
+        if self.ttl_request.is_in_flight() {
             return Poll::Pending;
         }
         if holding.is_at_risk() {
             return Poll::Ready(Err(DetachError::AtRisk));
         }
-        let (ttl, margin) = (self.config.spans().term, self.config.fixed_allowance());
-        if holding.needs_top_up(ttl.less(margin), self.establish == Slot::Due) {
-            self.establish.hurry();
+        let (ttl, margin) = (self.config.timing().ttl, self.config.fixed_allowance());
+        if holding.needs_top_up(ttl.minus(margin), self.ttl_request == RequestState::Due) {
+            self.ttl_request.expedite();
             return Poll::Pending;
         }
         let (nonce, token, drift) = (holding.nonce, holding.token, self.config.drift());
-        self.events.holding_over();
+        self.events.discard_holding_events();
         self.end();
         self.has_detached = true;
         Poll::Ready(Ok(Detached { nonce, token, ttl: ttl.get(), drift, margin: margin.get() }))

@@ -87,7 +87,7 @@ impl Events {
 
     /// Nothing about the holding is news any more. An `Acquired` that nobody has polled yet was never
     /// true for the application.
-    pub(super) const fn holding_over(&mut self) {
+    pub(super) const fn discard_holding_events(&mut self) {
         self.acquired = None;
         self.risk = None;
         self.stopping = false;

@@ -1,16 +1,24 @@
 //! The lease is held: renewal, the kill-switch, loss.
 
-use super::*;
-use crate::config::Spans;
+use super::{
+    Lease, Phase,
+    cleanup::Action,
+    request::{RequestState, SentRequest},
+    retry_pause,
+};
+use crate::{
+    Basis, Failure, Instant, LeaseConfig, LossReason, Nonce, Output, Promise, Reply, RequestKind,
+    Token, config::Timing, micros::Micros,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Holding {
     pub(super) nonce: Nonce,
     pub(super) token: Token,
-    tenancy: Tenancy,
+    validity: Validity,
     /// The term, less the grace: from here on the holding only ends. Of a session that is at risk
     /// alone, since a session promises no term.
-    stop: Instant,
+    grace_start: Instant,
     deadline: Instant,
     /// Failed renewals since the last good one.
     failures: u32,
@@ -20,7 +28,7 @@ pub(super) struct Holding {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Tenancy {
+enum Validity {
     /// The last term that the store granted.
     Term(Micros),
     /// When the last request that the session answered was sent.
@@ -29,13 +37,13 @@ enum Tenancy {
 
 impl Holding {
     pub(super) const fn is_session(&self) -> bool {
-        matches!(self.tenancy, Tenancy::Session { .. })
+        matches!(self.validity, Validity::Session { .. })
     }
 
     pub(super) const fn basis(&self) -> Basis {
-        match self.tenancy {
-            Tenancy::Term(_) => Basis::Term { until: self.deadline },
-            Tenancy::Session { last_ok } => Basis::Session { last_ok },
+        match self.validity {
+            Validity::Term(_) => Basis::Term { until: self.deadline },
+            Validity::Session { last_ok } => Basis::Session { last_ok },
         }
     }
 
@@ -44,18 +52,18 @@ impl Holding {
     }
 
     pub(super) fn expired(&self, now: Instant) -> bool {
-        self.bounded() && now >= self.deadline
+        self.has_deadline() && now >= self.deadline
     }
 
     /// Returns the deadline, or `NEVER` for a session that is not at risk.
     pub(super) const fn valid_until(&self) -> Instant {
-        if self.bounded() { self.deadline } else { Instant::NEVER }
+        if self.has_deadline() { self.deadline } else { Instant::NEVER }
     }
 
     /// The next instant at which time alone changes something.
-    pub(super) const fn limit(&self) -> Instant {
-        match (self.bounded(), self.stopping) {
-            (true, false) => self.stop,
+    pub(super) const fn phase_timer(&self) -> Instant {
+        match (self.has_deadline(), self.stopping) {
+            (true, false) => self.grace_start,
             (true, true) => self.deadline,
             (false, _) => Instant::NEVER,
         }
@@ -68,57 +76,59 @@ impl Holding {
 
     /// Returns whether the store has granted less than `ttl`, and has not been asked for more yet.
     pub(super) fn needs_top_up(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
-        matches!(self.tenancy, Tenancy::Term(granted) if granted < ttl)
+        matches!(self.validity, Validity::Term(granted) if granted < ttl)
             && (!core::mem::replace(&mut self.topped_up, true) || renewal_is_due)
     }
 
-    const fn bounded(&self) -> bool {
+    const fn has_deadline(&self) -> bool {
         !self.is_session() || self.failures > 0
     }
 
     pub(super) fn shift(&mut self, shift: impl Fn(Instant) -> Instant) {
-        if let Tenancy::Session { last_ok } = &mut self.tenancy {
+        if let Validity::Session { last_ok } = &mut self.validity {
             *last_ok = shift(*last_ok);
         }
-        self.stop = shift(self.stop);
+        self.grace_start = shift(self.grace_start);
         self.deadline = shift(self.deadline);
     }
 
-    const fn rest_on(&mut self, deadline: Instant, grace: Micros) {
+    const fn set_deadline(&mut self, deadline: Instant, grace: Micros) {
         self.deadline = deadline;
-        self.stop = deadline.before(grace);
+        self.grace_start = deadline.before(grace);
     }
 }
 
 impl Lease {
     /// D1 and D2: the deadline of a grant of `term` whose request was first sent at `sent`.
-    fn deadline(&self, sent: Instant, term: Micros) -> Instant {
-        sent.deadline_after(self.config.usable_of(term))
+    fn deadline(&self, sent: Instant, ttl: Micros) -> Instant {
+        sent.deadline_after(self.config.usable_micros(ttl))
     }
 
     /// Until when a grant of `term`, whose request was first sent at `sent`, needs no renewal: a third of the
     /// term, but of a short one half of what there is before the warning.
-    pub(super) fn unspent(&self, sent: Instant, term: Micros) -> Instant {
-        sent.alarm_after(LeaseConfig::renew_after(term).min(self.before_warning(term).part(2)))
+    pub(super) fn renewal_time(&self, sent: Instant, ttl: Micros) -> Instant {
+        sent.timer_after(
+            LeaseConfig::renewal_interval(ttl).min(self.time_before_grace(ttl).divided_by(2)),
+        )
     }
 
     /// A store may grant far less than was asked for, as a queue does that hands the lock on. That bears no
     /// long silence of the store, so it is soon made a full term.
-    fn first_renewal(&self, sent: Instant, term: Micros) -> Instant {
-        let unspent = self.unspent(sent, term);
-        if term >= self.config.spans().term.part(2) {
-            return unspent;
+    fn first_renewal(&self, sent: Instant, ttl: Micros) -> Instant {
+        let renewal_time = self.renewal_time(sent, ttl);
+        if ttl >= self.config.timing().ttl.divided_by(2) {
+            return renewal_time;
         }
-        unspent.min(self.now.alarm_after(self.before_warning(term).part(8)))
+        renewal_time.min(self.now.timer_after(self.time_before_grace(ttl).divided_by(8)))
     }
 
     /// What was renewed for `term` by a request of long ago is not renewed again at once.
-    pub(super) fn soonest_renewal(&self, term: Micros) -> Instant {
-        self.now.alarm_after(self.config.retry_pause(0).min(term.part(64)))
+    pub(super) fn earliest_renewal(&self, ttl: Micros) -> Instant {
+        self.now.timer_after(self.config.retry_pause(0).min(ttl.divided_by(64)))
     }
 
-    fn before_warning(&self, term: Micros) -> Micros {
-        self.config.usable_of(term).less(self.config.spans().grace)
+    fn time_before_grace(&self, ttl: Micros) -> Micros {
+        self.config.usable_micros(ttl).minus(self.config.timing().grace)
     }
 
     /// A grant whose request was first sent at `sent`: held, unless too little of it is left.
@@ -128,7 +138,7 @@ impl Lease {
         token: Token,
         promise: Promise,
         sent: Instant,
-        place: Micros,
+        entry_ttl: Micros,
     ) {
         if let Some(seen) = self.highest
             && token <= seen
@@ -137,54 +147,54 @@ impl Lease {
         }
         self.remember(token);
 
-        let (tenancy, term) = match promise {
-            Promise::Term(term) => (Tenancy::Term(Micros::of(term)), Micros::of(term)),
-            Promise::Place => (Tenancy::Term(place), place),
-            Promise::Session => (Tenancy::Session { last_ok: sent }, self.config.spans().term),
+        let (validity, ttl) = match promise {
+            Promise::Term(ttl) => (Validity::Term(Micros::of(ttl)), Micros::of(ttl)),
+            Promise::Place => (Validity::Term(entry_ttl), entry_ttl),
+            Promise::Session => (Validity::Session { last_ok: sent }, self.config.timing().ttl),
         };
         let mut holding = Holding {
             nonce,
             token,
-            tenancy,
-            stop: Instant::ZERO,
+            validity,
+            grace_start: Instant::ZERO,
             deadline: Instant::ZERO,
             failures: 0,
             stopping: false,
             topped_up: false,
         };
-        holding.rest_on(self.deadline(sent, term), self.config.spans().grace);
-        if holding.bounded() && holding.stop <= self.now {
-            let hopeless = self.config.usable_of(term) <= self.config.spans().grace;
-            return self.grant_too_late(hopeless);
+        holding.set_deadline(self.deadline(sent, ttl), self.config.timing().grace);
+        if holding.has_deadline() && holding.grace_start <= self.now {
+            let ttl_too_short = self.config.usable_micros(ttl) <= self.config.timing().grace;
+            return self.grant_too_late(ttl_too_short);
         }
         self.events.acquired(token, holding.basis());
         self.phase = Phase::Held(holding);
-        self.claim = Slot::Idle;
-        self.watch = Slot::Idle;
+        self.claim = RequestState::Idle;
+        self.watch = RequestState::Idle;
         // The renewal of the place may be under way; it is the lease's now.
-        if !self.establish.is_flying() {
-            self.establish = Slot::At(self.first_renewal(sent, term));
+        if !self.ttl_request.is_in_flight() {
+            self.ttl_request = RequestState::At(self.first_renewal(sent, ttl));
         }
     }
 
-    pub(super) fn send_renewal(&mut self) -> Option<(Output, Flight)> {
+    pub(super) fn send_renewal(&mut self) -> Option<(Output, SentRequest)> {
         // D4: where the store had granted more than we ask for, this shortens the lease, answered or not.
-        let Spans { term, grace, .. } = self.config.spans();
-        let end = self.now.deadline_after(self.config.usable_of(term));
+        let Timing { ttl, grace, .. } = self.config.timing();
+        let end = self.now.deadline_after(self.config.usable_micros(ttl));
         let Phase::Held(holding) = &mut self.phase else { return None };
-        if matches!(holding.tenancy, Tenancy::Term(granted) if granted > term) {
-            holding.rest_on(holding.deadline.min(end), grace);
+        if matches!(holding.validity, Validity::Term(granted) if granted > ttl) {
+            holding.set_deadline(holding.deadline.min(end), grace);
         }
         let nonce = holding.nonce;
-        Some(self.send(RequestKind::Renew { nonce, term: term.get() }))
+        Some(self.send(RequestKind::Renew { nonce, term: ttl.get() }))
     }
 
     pub(super) fn renewal_answered(&mut self, reply: Reply, sent: Instant) {
         match reply {
-            Reply::Renewed { term } => self.renewed(Micros::of(term), sent),
+            Reply::Renewed { term: ttl } => self.renewed(Micros::of(ttl), sent),
             Reply::Gone => self.lose(LossReason::Gone),
             Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. } => {
-                self.late(nonce);
+                self.unexpected_grant(nonce);
                 self.renewal_failed(Failure::Unknown);
             }
             Reply::Busy { .. } | Reply::NotYet { .. } | Reply::Released | Reply::Watching => {
@@ -193,26 +203,26 @@ impl Lease {
         }
     }
 
-    fn renewed(&mut self, term: Micros, sent: Instant) {
+    fn renewed(&mut self, ttl: Micros, sent: Instant) {
         let Phase::Held(holding) = &self.phase else { return };
-        let (tenancy, term, shorter) = match holding.tenancy {
-            Tenancy::Session { last_ok } => {
+        let (validity, ttl, shorter) = match holding.validity {
+            Validity::Session { last_ok } => {
                 let last_ok = last_ok.max(sent);
-                (Tenancy::Session { last_ok }, self.config.spans().term, false)
+                (Validity::Session { last_ok }, self.config.timing().ttl, false)
             }
-            Tenancy::Term(granted) => (Tenancy::Term(term), term, term < granted),
+            Validity::Term(granted) => (Validity::Term(ttl), ttl, ttl < granted),
         };
-        let deadline = self.deadline(sent, term);
+        let deadline = self.deadline(sent, ttl);
         // D3, except that a shorter term ends the lease earlier at the store, too.
         let deadline = if shorter { deadline } else { deadline.max(holding.deadline) };
-        let next = self.unspent(sent, term);
-        let floor = self.soonest_renewal(term);
-        self.establish = Slot::At(next.max(floor));
+        let next = self.renewal_time(sent, ttl);
+        let floor = self.earliest_renewal(ttl);
+        self.ttl_request = RequestState::At(next.max(floor));
 
-        let grace = self.config.spans().grace;
+        let grace = self.config.timing().grace;
         let Phase::Held(holding) = &mut self.phase else { return };
-        holding.tenancy = tenancy;
-        holding.rest_on(deadline, grace);
+        holding.validity = validity;
+        holding.set_deadline(deadline, grace);
         if core::mem::take(&mut holding.failures) > 0 {
             self.events.recovered();
         }
@@ -227,21 +237,21 @@ impl Lease {
         }
         if holding.failures == 0 {
             self.events.at_risk();
-            if let Tenancy::Session { last_ok } = holding.tenancy {
+            if let Validity::Session { last_ok } = holding.validity {
                 // However long ago the last probe was, the retries have their time.
-                let Spans { term, grace, .. } = config.spans();
-                let asked = last_ok.max(self.now.before(LeaseConfig::renew_after(term)));
-                holding.rest_on(asked.deadline_after(config.usable_of(term)), grace);
+                let Timing { ttl, grace, .. } = config.timing();
+                let start = last_ok.max(self.now.before(LeaseConfig::renewal_interval(ttl)));
+                holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);
             }
         }
         let pause = retry_pause(config, jitter, holding.failures);
         holding.failures = holding.failures.saturating_add(1);
-        self.establish = match config.softened(failure) {
-            Failure::Refused { permanent: true, .. } => Slot::Idle,
-            Failure::Refused { permanent: false, retry_after } => Slot::At(
-                self.now.alarm_after(pause.max(retry_after.map_or(Micros::ZERO, Micros::of))),
+        self.ttl_request = match config.effective_failure(failure) {
+            Failure::Refused { permanent: true, .. } => RequestState::Idle,
+            Failure::Refused { permanent: false, retry_after } => RequestState::At(
+                self.now.timer_after(pause.max(retry_after.map_or(Micros::ZERO, Micros::of))),
             ),
-            Failure::NotSent | Failure::Unknown => Slot::At(self.now.alarm_after(pause)),
+            Failure::NotSent | Failure::Unknown => RequestState::At(self.now.timer_after(pause)),
         };
     }
 
@@ -251,27 +261,29 @@ impl Lease {
         if holding.expired(now) {
             return self.lose(LossReason::Expired);
         }
-        if holding.bounded() && !holding.stopping && now >= holding.stop {
+        if holding.has_deadline() && !holding.stopping && now >= holding.grace_start {
             holding.stopping = true;
             self.events.stopping();
-            self.establish = Slot::Idle;
+            self.ttl_request = RequestState::Idle;
         }
     }
 
     pub(super) fn lose(&mut self, reason: LossReason) {
         let Phase::Held(holding) = &self.phase else { return };
         let nonce = holding.nonce;
-        let unknown = self.establish.is_flying();
-        self.events.holding_over();
+        let unknown = self.ttl_request.is_in_flight();
+        self.events.discard_holding_events();
         self.events.lost(reason);
         self.end();
         match reason {
             LossReason::Gone | LossReason::SessionLost => {}
-            LossReason::SessionUnknown => self.owe(nonce, Undo::Disconnect),
+            LossReason::SessionUnknown => self.schedule_cleanup(nonce, Action::Disconnect),
             LossReason::Expired | LossReason::ClockWentBack if unknown => {
-                self.owe(nonce, self.undo_unknown());
+                self.schedule_cleanup(nonce, self.action_for_unknown());
             }
-            LossReason::Expired | LossReason::ClockWentBack => self.owe(nonce, Undo::Release),
+            LossReason::Expired | LossReason::ClockWentBack => {
+                self.schedule_cleanup(nonce, Action::Release)
+            }
             // The machine never loses a lease for these reasons.
             LossReason::TimeLimit | LossReason::Forked | LossReason::Closed => {}
         }

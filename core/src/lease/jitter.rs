@@ -16,7 +16,7 @@ impl Jitter {
 
     /// A span in `low..=high`; `low` where that is empty.
     pub(super) const fn between(&mut self, low: Micros, high: Micros) -> Micros {
-        let width = high.less(low).plus(Micros(1));
+        let width = high.minus(low).plus(Micros(1));
         let part = (self.next() as u128).wrapping_mul(width.0 as u128) >> 64;
         low.plus(Micros(part as u64))
     }

@@ -1,29 +1,28 @@
 //! The lease: acquire, wait, renew, release, kill-switch.
 
+mod acquiring;
 mod canonical;
-pub(crate) mod debts;
+pub(crate) mod cleanup;
 mod detach;
 mod events;
 mod holding;
 mod jitter;
-mod place;
-mod seeking;
-pub(crate) mod slot;
+mod queue;
+pub(crate) mod request;
 
 pub(crate) use self::canonical::relative;
 pub use self::detach::{DetachError, Detached};
 use self::{
-    debts::{Debts, Lapsed, Undo},
+    acquiring::Acquiring,
+    cleanup::{Action, Cleanups, Dropped},
     events::Events,
     holding::Holding,
     jitter::Jitter,
-    place::Place,
-    seeking::Seeking,
-    slot::{Flight, Slot},
+    request::{RequestState, SentRequest},
 };
 use crate::{
     Assurance, Basis, DenyReason, Failure, Input, Instant, LeaseConfig, LossReason, Nonce, OpId,
-    Output, Promise, Reply, RequestKind, Token, Wait, Waiting, micros::Micros,
+    Output, Reply, RequestKind, Token, Wait, micros::Micros,
 };
 
 /// The client-side state machine for one lock. It acquires, renews and releases a lease, and can be
@@ -50,12 +49,12 @@ pub struct Lease {
     jitter: Jitter,
     phase: Phase,
     events: Events,
-    debts: Debts,
+    cleanups: Cleanups,
     /// The one term-establishing request: `Acquire`, `Enqueue` or `Renew`.
-    establish: Slot,
-    claim: Slot,
-    watch: Slot,
-    release: Slot,
+    ttl_request: RequestState,
+    claim: RequestState,
+    watch: RequestState,
+    release: RequestState,
     /// The nonce of the last `Watch` that was sent and not ended by `Unwatch`.
     watched: Option<Nonce>,
     release_found_gone: bool,
@@ -67,7 +66,7 @@ pub struct Lease {
 enum Phase {
     /// Before the first generation, or after a generation's `Closed`.
     Closed,
-    Seeking(Seeking),
+    Acquiring(Acquiring),
     Held(Holding),
     /// The application knows how it ended; the store may still be owed a release.
     Ending {
@@ -103,11 +102,11 @@ impl Lease {
             jitter: Jitter::new([0; 16]),
             phase: Phase::Closed,
             events: Events::NONE,
-            debts: Debts::NONE,
-            establish: Slot::Idle,
-            claim: Slot::Idle,
-            watch: Slot::Idle,
-            release: Slot::Idle,
+            cleanups: Cleanups::NONE,
+            ttl_request: RequestState::Idle,
+            claim: RequestState::Idle,
+            watch: RequestState::Idle,
+            release: RequestState::Idle,
             watched: None,
             release_found_gone: false,
             has_detached: false,
@@ -148,13 +147,13 @@ impl Lease {
     pub(crate) const fn grant(&self) -> Option<(Nonce, Token)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.nonce, holding.token)),
-            Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => None,
+            Phase::Acquiring(_) | Phase::Closed | Phase::Ending { .. } => None,
         }
     }
 
     /// Whether the answer to the term-establishing request `op` is still wanted.
     pub(crate) const fn awaits(&self, op: OpId) -> bool {
-        matches!(self.establish, Slot::Flying { sequence, .. } if sequence == op.sequence)
+        matches!(self.ttl_request, RequestState::InFlight { sequence, .. } if sequence == op.sequence)
     }
 
     /// Processes one input at the host's time `now`. This never fails or rejects an input.
@@ -170,7 +169,7 @@ impl Lease {
         self.advance();
         match input {
             Input::Acquire { entropy, wait } => self.acquire(entropy, wait),
-            Input::Release | Input::Cancel => self.give_up(),
+            Input::Release | Input::Cancel => self.release_or_cancel(),
             Input::Reply { op, reply, as_of } => self.reply(op, reply, as_of),
             Input::Failed { op, failure } => self.failed(op, failure),
             Input::Hint => self.hint(),
@@ -182,13 +181,13 @@ impl Lease {
 
     /// Returns the next output. After every `handle`, call this until it returns [`Output::Wait`].
     pub fn poll(&mut self) -> Output {
-        self.close_if_settled();
+        self.close_if_clean();
         if self.events.any()
-            && let Some(event) = self.events.next(self.holding_now())
+            && let Some(event) = self.events.next(self.current_validity())
         {
             return Output::Event { generation: self.generation, event };
         }
-        self.next_request().unwrap_or_else(|| Output::Wait(self.alarm()))
+        self.next_request().unwrap_or_else(|| Output::Wait(self.next_timer()))
     }
 
     /// Returns the token and validity if the lease is held at the host's time `now`.
@@ -198,8 +197,8 @@ impl Lease {
     #[must_use]
     pub fn held(&self, now: Instant) -> Option<Held> {
         let Phase::Held(holding) = &self.phase else { return None };
-        let session_silent = holding.is_session() && self.establish.overdue(now);
-        if now < self.now || holding.expired(now) || session_silent {
+        let session_timed_out = holding.is_session() && self.ttl_request.timed_out(now);
+        if now < self.now || holding.expired(now) || session_timed_out {
             return None;
         }
         Some(Held { token: holding.token, basis: holding.basis() })
@@ -219,10 +218,10 @@ impl Lease {
         self.release_found_gone
     }
 
-    fn holding_now(&self) -> Option<(Basis, Instant)> {
+    fn current_validity(&self) -> Option<(Basis, Instant)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.basis(), holding.deadline())),
-            Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => None,
+            Phase::Acquiring(_) | Phase::Closed | Phase::Ending { .. } => None,
         }
     }
 
@@ -240,23 +239,23 @@ impl Lease {
             Wait::Until(limit) => (false, limit),
             Wait::Forever => (false, Instant::NEVER),
         };
-        self.phase = Phase::Seeking(Seeking::new(Nonce::from_bytes(entropy), once, limit));
-        self.establish = Slot::Due;
+        self.phase = Phase::Acquiring(Acquiring::new(Nonce::from_bytes(entropy), once, limit));
+        self.ttl_request = RequestState::Due;
     }
 
-    fn give_up(&mut self) {
+    fn release_or_cancel(&mut self) {
         match &self.phase {
-            Phase::Seeking(_) => self.deny(DenyReason::Cancelled),
+            Phase::Acquiring(_) => self.deny(DenyReason::Cancelled),
             Phase::Held(holding) => {
                 let (nonce, deadline) = (holding.nonce, holding.valid_until());
-                self.events.holding_over();
+                self.events.discard_holding_events();
                 self.end();
                 self.phase = Phase::Ending { deadline };
-                if self.release.is_flying() {
-                    self.debts.interrupt();
-                    self.release = Slot::Idle;
+                if self.release.is_in_flight() {
+                    self.cleanups.interrupt();
+                    self.release = RequestState::Idle;
                 }
-                self.debts.owe_first(nonce);
+                self.cleanups.add_requested(nonce);
             }
             Phase::Closed | Phase::Ending { .. } => {}
         }
@@ -266,17 +265,18 @@ impl Lease {
         if op.instance != self.instance {
             return;
         }
-        let since = |flight: Flight| as_of.map_or(flight.sent, |as_of| as_of.min(flight.sent));
-        if let Some(flight) = self.establish.land(op) {
-            self.established(reply, since(flight));
-        } else if let Some(flight) = self.claim.land(op) {
-            self.claimed(reply, since(flight));
-        } else if self.watch.land(op).is_some() {
+        let since =
+            |pending: SentRequest| as_of.map_or(pending.sent, |as_of| as_of.min(pending.sent));
+        if let Some(pending) = self.ttl_request.complete(op) {
+            self.ttl_request_answered(reply, since(pending));
+        } else if let Some(pending) = self.claim.complete(op) {
+            self.claim_answered(reply, since(pending));
+        } else if self.watch.complete(op).is_some() {
             self.watch_answered(reply);
-        } else if self.release.land(op).is_some() {
+        } else if self.release.complete(op).is_some() {
             self.release_answered(reply);
         } else if let Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. } = reply {
-            self.late(nonce);
+            self.unexpected_grant(nonce);
         }
     }
 
@@ -284,54 +284,56 @@ impl Lease {
         if op.instance != self.instance {
             return;
         }
-        if let Some(flight) = self.establish.land(op) {
-            self.flight_failed(flight, failure, Self::establish_failed);
-        } else if let Some(flight) = self.claim.land(op) {
-            self.flight_failed(flight, failure, Self::claim_failed);
-        } else if self.release.land(op).is_some() {
+        if let Some(pending) = self.ttl_request.complete(op) {
+            self.request_failed(pending, failure, Self::ttl_request_failed);
+        } else if let Some(pending) = self.claim.complete(op) {
+            self.request_failed(pending, failure, Self::claim_failed);
+        } else if self.release.complete(op).is_some() {
             self.release_failed(failure);
-        } else if self.watch.land(op).is_some() {
+        } else if self.watch.complete(op).is_some() {
             self.watch_failed();
         }
     }
 
     fn session_lost(&mut self, nonce: Nonce) {
-        let lapsed = self.debts.drop_nonce(nonce);
-        self.debts_lapsed(lapsed);
+        let dropped = self.cleanups.drop_nonce(nonce);
+        self.cleanups_dropped(dropped);
         match &self.phase {
             Phase::Held(holding) if holding.nonce == nonce => self.lose(LossReason::SessionLost),
-            Phase::Seeking(seeking) if seeking.sent_as(nonce) => self.seeking_session_lost(),
-            Phase::Held(_) | Phase::Seeking(_) | Phase::Closed | Phase::Ending { .. } => {}
+            Phase::Acquiring(acquiring) if acquiring.has_sent(nonce) => self.attempt_session_lost(),
+            Phase::Held(_) | Phase::Acquiring(_) | Phase::Closed | Phase::Ending { .. } => {}
         }
     }
 
     /// A grant, or a place, that no request in flight asked for (S7). Releasing the live attempt's own
     /// would free the lease that is held; its live request resolves it.
-    fn late(&mut self, nonce: Nonce) {
-        let live = match &self.phase {
+    fn unexpected_grant(&mut self, nonce: Nonce) {
+        let is_current = match &self.phase {
             // Nobody has asked for it yet, and now nobody will: it is to be released (S12).
-            Phase::Seeking(seeking) if seeking.nonce == nonce && !seeking.sent_as(nonce) => {
-                return self.next_attempt(Some(Undo::Release));
+            Phase::Acquiring(acquiring)
+                if acquiring.nonce == nonce && !acquiring.has_sent(nonce) =>
+            {
+                return self.next_attempt(Some(Action::Release));
             }
-            Phase::Seeking(seeking) => seeking.sent_as(nonce),
+            Phase::Acquiring(acquiring) => acquiring.has_sent(nonce),
             Phase::Held(holding) => holding.nonce == nonce,
             Phase::Closed | Phase::Ending { .. } => false,
         };
         if self.has_detached {
             return;
         }
-        if !live {
-            self.owe(nonce, Undo::Release);
+        if !is_current {
+            self.schedule_cleanup(nonce, Action::Release);
         }
     }
 
-    fn owe(&mut self, nonce: Nonce, undo: Undo) {
-        self.debts.owe(nonce, undo, self.release.is_flying());
+    fn schedule_cleanup(&mut self, nonce: Nonce, action: Action) {
+        self.cleanups.add(nonce, action, self.release.is_in_flight());
     }
 
     /// What a request whose answer nobody will read may have left behind.
-    fn undo_unknown(&self) -> Undo {
-        if self.is_session_store() { Undo::Disconnect } else { Undo::Release }
+    fn action_for_unknown(&self) -> Action {
+        if self.is_session_store() { Action::Disconnect } else { Action::Release }
     }
 
     fn is_session_store(&self) -> bool {
@@ -345,14 +347,14 @@ impl Lease {
         if matches!(reply, Reply::Gone)
             && let Phase::Ending { deadline } = self.phase
             && self.now < deadline
-            && self.debts.sent_once().is_some_and(|debt| debt.asked)
+            && self.cleanups.sent_once().is_some_and(|cleanup| cleanup.requested)
         {
             self.release_found_gone = true;
         }
-        if let Some(debt) = self.debts.acknowledged()
-            && debt.asked
+        if let Some(cleanup) = self.cleanups.acknowledged()
+            && cleanup.requested
         {
-            self.events.released(debt.undo == Undo::Release);
+            self.events.released(cleanup.action == Action::Release);
         }
     }
 
@@ -360,28 +362,29 @@ impl Lease {
         let session = self.is_session_store();
         let (config, jitter) = (&self.config, &mut self.jitter);
         // Closing a session frees its lock sooner than a retry would.
-        let failure = if session { failure } else { config.softened(failure) };
-        self.debts.failed(failure, session, self.now, |tries| retry_pause(config, jitter, tries));
+        let failure = if session { failure } else { config.effective_failure(failure) };
+        self.cleanups
+            .failed(failure, session, self.now, |failures| retry_pause(config, jitter, failures));
     }
 
-    fn debts_lapsed(&mut self, lapsed: Lapsed) {
-        if lapsed.first && self.release.is_flying() {
-            self.release = Slot::Idle;
+    fn cleanups_dropped(&mut self, dropped: Dropped) {
+        if dropped.first && self.release.is_in_flight() {
+            self.release = RequestState::Idle;
         }
-        if lapsed.asked {
+        if dropped.requested {
             self.events.released(false);
         }
     }
 
     fn clock_went_back(&mut self, now: Instant) {
         self.now = now;
-        if self.release.is_flying() {
-            self.release = Slot::Idle;
+        if self.release.is_in_flight() {
+            self.release = RequestState::Idle;
         }
-        self.debts.restart(now, self.config.lapse());
+        self.cleanups.restart(now, self.config.max_lifetime());
         match &self.phase {
             Phase::Held(_) => self.lose(LossReason::ClockWentBack),
-            Phase::Seeking(_) => self.deny(DenyReason::ClockWentBack),
+            Phase::Acquiring(_) => self.deny(DenyReason::ClockWentBack),
             Phase::Ending { .. } => self.phase = Phase::Ending { deadline: Instant::ZERO },
             Phase::Closed => {}
         }
@@ -390,42 +393,42 @@ impl Lease {
     /// Whatever the time alone brings about.
     fn advance(&mut self) {
         let now = self.now;
-        self.advance_waiting();
-        if self.establish.overdue(now) {
-            self.establish = Slot::Idle;
-            self.establish_failed(Failure::Unknown);
+        self.advance_wait();
+        if self.ttl_request.timed_out(now) {
+            self.ttl_request = RequestState::Idle;
+            self.ttl_request_failed(Failure::Unknown);
         }
         self.advance_holding();
-        if self.claim.overdue(now) {
-            self.claim = Slot::Idle;
+        if self.claim.timed_out(now) {
+            self.claim = RequestState::Idle;
             self.claim_failed(Failure::Unknown);
         }
-        if self.watch.overdue(now) {
-            self.watch = Slot::Idle;
+        if self.watch.timed_out(now) {
+            self.watch = RequestState::Idle;
             self.watch_failed();
         }
-        if self.release.overdue(now) {
-            self.release = Slot::Idle;
+        if self.release.timed_out(now) {
+            self.release = RequestState::Idle;
             self.release_failed(Failure::Unknown);
         }
-        self.advance_place();
-        let lapsed = self.debts.lapse(now, self.is_session_store());
-        self.debts_lapsed(lapsed);
-        self.establish.ripen(now);
-        self.claim.ripen(now);
+        self.advance_entry();
+        let dropped = self.cleanups.expire(now, self.is_session_store());
+        self.cleanups_dropped(dropped);
+        self.ttl_request.mark_due(now);
+        self.claim.mark_due(now);
     }
 
     /// The application knows how it ended: nothing but debts and the watch is left.
     fn end(&mut self) {
         self.phase = Phase::Ending { deadline: Instant::ZERO };
-        self.establish = Slot::Idle;
-        self.claim = Slot::Idle;
-        self.watch = Slot::Idle;
+        self.ttl_request = RequestState::Idle;
+        self.claim = RequestState::Idle;
+        self.watch = RequestState::Idle;
     }
 
-    fn close_if_settled(&mut self) {
+    fn close_if_clean(&mut self) {
         if matches!(self.phase, Phase::Ending { .. })
-            && self.debts.is_empty()
+            && self.cleanups.is_empty()
             && self.watched.is_none()
         {
             self.phase = Phase::Closed;
@@ -434,14 +437,14 @@ impl Lease {
     }
 
     fn next_request(&mut self) -> Option<Output> {
-        if !self.release.is_flying()
-            && let Some(debt) = self.debts.pay(self.now, || self.config.lapse())
+        if !self.release.is_in_flight()
+            && let Some(cleanup) = self.cleanups.start_next(self.now, || self.config.max_lifetime())
         {
-            let (output, flight) = self.send(match debt.undo {
-                Undo::Release => RequestKind::Release { nonce: debt.nonce },
-                Undo::Disconnect => RequestKind::Disconnect { nonce: debt.nonce },
+            let (output, pending) = self.send(match cleanup.action {
+                Action::Release => RequestKind::Release { nonce: cleanup.nonce },
+                Action::Disconnect => RequestKind::Disconnect { nonce: cleanup.nonce },
             });
-            self.release = flight.into();
+            self.release = pending.into();
             return Some(output);
         }
         if !self.wants_watch()
@@ -449,61 +452,61 @@ impl Lease {
         {
             return Some(self.send(RequestKind::Unwatch { nonce }).0);
         }
-        if self.establish == Slot::Due {
-            return self.send_establish();
+        if self.ttl_request == RequestState::Due {
+            return self.send_ttl_request();
         }
-        if self.claim == Slot::Due {
+        if self.claim == RequestState::Due {
             return self.send_claim();
         }
-        if self.watch == Slot::Due {
+        if self.watch == RequestState::Due {
             return self.send_watch();
         }
         None
     }
 
-    fn send(&mut self, kind: RequestKind) -> (Output, Flight) {
+    fn send(&mut self, kind: RequestKind) -> (Output, SentRequest) {
         let respond_by =
-            self.now.alarm_after(self.config.spans().attempt_timeout).min(self.limit());
+            self.now.timer_after(self.config.timing().attempt_timeout).min(self.phase_timer());
         self.send_by(kind, respond_by)
     }
 
-    fn send_by(&mut self, kind: RequestKind, respond_by: Instant) -> (Output, Flight) {
-        let (op, flight) = self.depart(respond_by);
-        (Output::Request { op, kind, respond_by }, flight)
+    fn send_by(&mut self, kind: RequestKind, respond_by: Instant) -> (Output, SentRequest) {
+        let (op, pending) = self.allocate_op(respond_by);
+        (Output::Request { op, kind, respond_by }, pending)
     }
 
     /// A request leaves now: its name, and its flight.
-    pub(crate) const fn depart(&mut self, respond_by: Instant) -> (OpId, Flight) {
+    pub(crate) const fn allocate_op(&mut self, respond_by: Instant) -> (OpId, SentRequest) {
         self.sequence = self.sequence.wrapping_add(1);
         let op =
             OpId { instance: self.instance, generation: self.generation, sequence: self.sequence };
-        (op, Flight { sequence: op.sequence, sent: self.now, respond_by })
+        (op, SentRequest { sequence: op.sequence, sent: self.now, respond_by })
     }
 
     /// The instant after which no answer is of use to the phase.
-    fn limit(&self) -> Instant {
+    fn phase_timer(&self) -> Instant {
         match &self.phase {
-            Phase::Seeking(seeking) => seeking.limit(&self.config),
-            Phase::Held(holding) => holding.limit(),
+            Phase::Acquiring(acquiring) => acquiring.phase_timer(&self.config),
+            Phase::Held(holding) => holding.phase_timer(),
             Phase::Closed | Phase::Ending { .. } => Instant::NEVER,
         }
     }
 
-    fn alarm(&self) -> Option<Instant> {
-        let alarm = self
-            .limit()
-            .min(self.establish.alarm())
-            .min(self.claim.alarm())
-            .min(self.watch.alarm())
-            .min(self.release.alarm())
-            .min(self.debts.alarm(self.now));
-        debug_assert!(alarm > self.now || self.now == Instant::NEVER, "Wait must be later");
-        (alarm != Instant::NEVER).then_some(alarm)
+    fn next_timer(&self) -> Option<Instant> {
+        let timer = self
+            .phase_timer()
+            .min(self.ttl_request.next_timer())
+            .min(self.claim.next_timer())
+            .min(self.watch.next_timer())
+            .min(self.release.next_timer())
+            .min(self.cleanups.next_timer(self.now));
+        debug_assert!(timer > self.now || self.now == Instant::NEVER, "Wait must be later");
+        (timer != Instant::NEVER).then_some(timer)
     }
 }
 
 /// The pause before a failed request is sent again, spread over its upper half.
-fn retry_pause(config: &LeaseConfig, jitter: &mut Jitter, tries: u32) -> Micros {
-    let longest = config.retry_pause(tries);
-    jitter.between(longest.part(2), longest)
+fn retry_pause(config: &LeaseConfig, jitter: &mut Jitter, failures: u32) -> Micros {
+    let longest = config.retry_pause(failures);
+    jitter.between(longest.divided_by(2), longest)
 }

@@ -1,4 +1,5 @@
-use super::*;
+use super::Quorum;
+use crate::{Instant, OpId};
 
 impl<const N: usize> Quorum<N> {
     /// Returns a copy normalised relative to `now`, for model checkers. See [`Lease::canonical`].
@@ -18,12 +19,12 @@ impl<const N: usize> Quorum<N> {
         // As `send` numbers them.
         let sequence = self.sequence.wrapping_mul(Self::NODES);
         for node in &mut relative.nodes {
-            node.ask = node.ask.relative(sequence, now);
-            if node.unheard != 0 {
-                node.unheard = sequence.wrapping_sub(node.unheard);
+            node.request = node.request.relative(sequence, now);
+            if node.abandoned != 0 {
+                node.abandoned = sequence.wrapping_sub(node.abandoned);
             }
             node.release = node.release.relative(sequence, now);
-            node.debts.shift(|at| crate::lease::relative(at, now));
+            node.cleanups.shift(|at| crate::lease::relative(at, now));
         }
         relative
     }

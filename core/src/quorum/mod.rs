@@ -11,7 +11,7 @@ use self::node::{Goal, Node, Round, Vote};
 use crate::{
     DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output,
     Reply, RequestKind, Token,
-    lease::slot::{Flight, Slot},
+    lease::request::{RequestState, SentRequest},
     micros::Micros,
 };
 
@@ -60,14 +60,14 @@ pub struct Quorum<const N: usize> {
     /// The highest counter that any node has told.
     counter: Option<Token>,
     /// The nonce that is asked for, or held.
-    live: Option<Nonce>,
+    current: Option<Nonce>,
     round: Option<Round>,
     releasing: Option<Releasing<N>>,
     nodes: [Node; N],
     /// How often in a row somebody else had the lock.
-    refusals: u8,
+    busy_rounds: u8,
     /// The node that a waiter asks first.
-    first: u8,
+    probe_node: u8,
     /// The lease inside has closed; nodes may still be owed a release.
     closing: Option<u32>,
     in_use: bool,
@@ -89,12 +89,12 @@ impl<const N: usize> Quorum<N> {
 
     /// How often an attempt that is to be the only one is made again, since each rival got a part of the nodes. One
     /// of them wins as a rule, as all ask the same node first then.
-    const SPLITS: u8 = 3;
+    const MAX_SPLIT_RETRIES: u8 = 3;
 
     const NODES: u32 = N as u32;
 
     /// Requests are counted modulo this and one: a power of two, so that nine times it fits.
-    const SEQUENCES: u32 = (1 << 28) - 1;
+    const SEQUENCE_MASK: u32 = (1 << 28) - 1;
 
     /// Creates a machine in the closed state. See [`Lease::new`] for `instance`. The machine always
     /// polls the nodes and expects grants with a TTL, regardless of the configuration.
@@ -104,16 +104,16 @@ impl<const N: usize> Quorum<N> {
     pub const fn new(config: LeaseConfig, instance: u32) -> Self {
         const { assert!(N >= 1 && N <= 9, "a quorum has 1 to 9 nodes") }
         Self {
-            lease: Lease::new(config.polled(), instance),
+            lease: Lease::new(config.with_polling(), instance),
             now: Instant::ZERO,
             sequence: 0,
             counter: None,
-            live: None,
+            current: None,
             round: None,
             releasing: None,
             nodes: [Node::NEW; N],
-            refusals: 0,
-            first: 0,
+            busy_rounds: 0,
+            probe_node: 0,
             closing: None,
             in_use: false,
         }
@@ -187,21 +187,21 @@ impl<const N: usize> Quorum<N> {
 
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> QuorumOutput {
-        let lease_alarm = loop {
+        let lease_timer = loop {
             match self.lease.poll() {
                 Output::Event { generation, event: Event::Closed } => {
                     self.closing = Some(generation);
-                    self.refusals = 0;
+                    self.busy_rounds = 0;
                 }
                 Output::Event { generation, event } => {
                     return QuorumOutput::Event { generation, event };
                 }
                 Output::Request { op, kind, respond_by } => self.start(op, kind, respond_by),
-                Output::Wait(alarm) => break alarm.unwrap_or(Instant::NEVER),
+                Output::Wait(timer) => break timer.unwrap_or(Instant::NEVER),
             }
         };
-        let settled = self.nodes.iter().all(Node::settled);
-        if let Some(generation) = self.closing.take_if(|_| settled) {
+        let is_clean = self.nodes.iter().all(Node::is_clean);
+        if let Some(generation) = self.closing.take_if(|_| is_clean) {
             return QuorumOutput::Event { generation, event: Event::Closed };
         }
         if core::mem::take(&mut self.in_use) {
@@ -211,30 +211,30 @@ impl<const N: usize> Quorum<N> {
         if let Some(request) = self.next_request() {
             return request;
         }
-        let alarm =
-            self.nodes.iter().fold(lease_alarm, |alarm, node| alarm.min(node.alarm(self.now)));
-        debug_assert!(alarm > self.now || self.now == Instant::NEVER, "Wait must be later");
-        QuorumOutput::Wait((alarm != Instant::NEVER).then_some(alarm))
+        let timer =
+            self.nodes.iter().fold(lease_timer, |timer, node| timer.min(node.next_timer(self.now)));
+        debug_assert!(timer > self.now || self.now == Instant::NEVER, "Wait must be later");
+        QuorumOutput::Wait((timer != Instant::NEVER).then_some(timer))
     }
 
     /// A request of the lease inside. Its `op` stays here; its children are sent in this same drain,
     /// hence at the instant that the lease counts from.
     fn start(&mut self, parent: OpId, kind: RequestKind, until: Instant) {
         match kind {
-            RequestKind::Acquire { nonce, term, .. } => {
-                let alone = self.live != Some(nonce) && self.asks_one_first();
-                self.enliven(nonce);
-                let goal = Goal::Lock { guess: self.above_every_counter() };
-                self.ask(Round { parent, nonce, term, until, goal, alone });
+            RequestKind::Acquire { nonce, term: ttl, .. } => {
+                let probing = self.current != Some(nonce) && self.should_probe();
+                self.set_nonce(nonce);
+                let goal = Goal::Lock { guess: self.next_token() };
+                self.start_round(Round { parent, nonce, ttl, until, goal, probing });
             }
-            RequestKind::Renew { nonce, term } => {
+            RequestKind::Renew { nonce, term: ttl } => {
                 let token = self.lease.grant().map_or(Token::MIN, |(_, token)| token);
                 let goal = Goal::Renew { token };
-                self.ask(Round { parent, nonce, term, until, goal, alone: false });
+                self.start_round(Round { parent, nonce, ttl, until, goal, probing: false });
             }
             RequestKind::Release { nonce } => {
-                let owing = self.give_back(nonce);
-                let acknowledged = owing.map(|owes| !owes);
+                let targets = self.release_nonce(nonce);
+                let acknowledged = targets.map(|is_target| !is_target);
                 let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
                 self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
                 self.release_acknowledged();
@@ -250,89 +250,93 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    fn ask(&mut self, round: Round) {
-        let first = usize::from(self.first);
+    fn start_round(&mut self, round: Round) {
+        let probe_node = usize::from(self.probe_node);
         let renews = matches!(round.goal, Goal::Renew { .. });
-        let heard = self.nodes.iter().filter(|node| !node.silent).count();
+        let responsive = self.nodes.iter().filter(|node| !node.unresponsive).count();
         for (index, node) in self.nodes.iter_mut().enumerate() {
-            node.stop_asking();
-            node.unheard = 0;
-            node.strayed = renews && node.vote == Vote::Gone;
-            node.silent &= !renews && heard >= Self::MAJORITY;
-            node.vote = Vote::Open;
-            node.ask = if round.alone && index != first { Slot::Idle } else { Slot::Due };
+            node.abandon_request();
+            node.abandoned = 0;
+            node.rejoining = renews && node.vote == Vote::Gone;
+            node.unresponsive &= !renews && responsive >= Self::MAJORITY;
+            node.vote = Vote::Pending;
+            node.request = if round.probing && index != probe_node {
+                RequestState::Idle
+            } else {
+                RequestState::Due
+            };
         }
         self.round = Some(round);
     }
 
     /// Now and then all are asked at once: what a dead client left on the first node alone shall not keep
     /// everybody waiting.
-    const fn asks_one_first(&self) -> bool {
-        const ALL_AT_ONCE: u8 = 4;
-        N > 1 && !self.refusals.is_multiple_of(ALL_AT_ONCE)
+    const fn should_probe(&self) -> bool {
+        const FULL_ROUND_INTERVAL: u8 = 4;
+        N > 1 && !self.busy_rounds.is_multiple_of(FULL_ROUND_INTERVAL)
     }
 
-    fn enliven(&mut self, nonce: Nonce) {
-        if self.live != Some(nonce) {
-            self.live = Some(nonce);
-            self.nodes.iter_mut().for_each(Node::forget);
+    fn set_nonce(&mut self, nonce: Nonce) {
+        if self.current != Some(nonce) {
+            self.current = Some(nonce);
+            self.nodes.iter_mut().for_each(Node::reset_ownership);
         }
     }
 
     /// Nobody wants `nonce` any more: it is released wherever it may be the owner. Returns where.
-    fn give_back(&mut self, nonce: Nonce) -> [bool; N] {
+    fn release_nonce(&mut self, nonce: Nonce) -> [bool; N] {
         if self.round.is_some_and(|round| round.nonce == nonce) {
             self.end_round();
         }
-        let live = self.live == Some(nonce);
-        if live {
-            self.live = None;
+        let current = self.current == Some(nonce);
+        if current {
+            self.current = None;
         }
-        let mut owing = [true; N];
-        for (node, owes) in self.nodes.iter_mut().zip(&mut owing) {
-            if live {
-                *owes = node.may_have;
-                node.forget();
+        let mut targets = [true; N];
+        for (node, is_target) in self.nodes.iter_mut().zip(&mut targets) {
+            if current {
+                *is_target = node.may_own;
+                node.reset_ownership();
             }
-            if *owes {
-                node.owe(nonce);
+            if *is_target {
+                node.schedule_cleanup(nonce);
             }
         }
-        owing
+        targets
     }
 
     fn end_round(&mut self) {
         self.round = None;
-        self.nodes.iter_mut().for_each(Node::stop_asking);
+        self.nodes.iter_mut().for_each(Node::abandon_request);
     }
 
     fn next_request(&mut self) -> Option<QuorumOutput> {
         let (now, config) = (self.now, *self.lease.config());
         for index in 0..N {
             let node = self.nodes.get_mut(index)?;
-            if !node.release.is_flying()
-                && let Some(debt) = node.debts.pay(now, || config.lapse())
+            if !node.release.is_in_flight()
+                && let Some(cleanup) = node.cleanups.start_next(now, || config.max_lifetime())
             {
-                let respond_by = now.alarm_after(config.spans().attempt_timeout);
-                let kind = NodeRequest::Release { nonce: debt.nonce };
-                let (request, flight) = self.send(index, kind, respond_by);
-                self.nodes.get_mut(index)?.release = flight.into();
+                let respond_by = now.timer_after(config.timing().attempt_timeout);
+                let kind = NodeRequest::Release { nonce: cleanup.nonce };
+                let (request, pending) = self.send(index, kind, respond_by);
+                self.nodes.get_mut(index)?.release = pending.into();
                 return Some(request);
             }
             let node = self.nodes.get(index)?;
-            if node.ask == Slot::Due
+            if node.request == RequestState::Due
                 && let Some(round) = self.round
             {
                 // A part of what is left, so that others can be asked behind a node that is silent.
-                let parts = if round.alone { 8 } else { 2 };
-                let patience = round.until.since(now).part(parts).max(Micros(1));
-                let respond_by = now.alarm_after(patience);
-                let kind = round.request(node.strayed);
-                let (request, flight) = self.send(index, kind, respond_by);
+                let divisor = if round.probing { 8 } else { 2 };
+                let timeout = round.until.since(now).divided_by(divisor).max(Micros(1));
+                let respond_by = now.timer_after(timeout);
+                let kind = round.request(node.rejoining);
+                let (request, pending) = self.send(index, kind, respond_by);
                 let node = self.nodes.get_mut(index)?;
-                node.ask = flight.into();
+                node.request = pending.into();
                 if let NodeRequest::Lock { .. } = kind {
-                    node.tries();
+                    node.lock_sent();
                 }
                 return Some(request);
             }
@@ -345,10 +349,10 @@ impl<const N: usize> Quorum<N> {
         index: usize,
         kind: NodeRequest,
         respond_by: Instant,
-    ) -> (QuorumOutput, Flight) {
+    ) -> (QuorumOutput, SentRequest) {
         let node = u8::try_from(index).unwrap_or(u8::MAX);
-        let (op, flight) = self.depart(node, respond_by);
-        (QuorumOutput::Request { node, op, kind, respond_by }, flight)
+        let (op, pending) = self.allocate_op(node, respond_by);
+        (QuorumOutput::Request { node, op, kind, respond_by }, pending)
     }
 
     pub(crate) const fn lease(&self) -> &Lease {
@@ -356,14 +360,14 @@ impl<const N: usize> Quorum<N> {
     }
 
     /// Allocates the ID of a request to `node`.
-    pub(crate) fn depart(&mut self, node: u8, respond_by: Instant) -> (OpId, Flight) {
+    pub(crate) fn allocate_op(&mut self, node: u8, respond_by: Instant) -> (OpId, SentRequest) {
         // Each number leaves the same rest for the same node: an answer tells where it came from.
-        self.sequence = self.sequence.wrapping_add(1) & Self::SEQUENCES;
+        self.sequence = self.sequence.wrapping_add(1) & Self::SEQUENCE_MASK;
         let sequence = self.sequence.wrapping_mul(Self::NODES).wrapping_add(u32::from(node));
         let (instance, generation) = (self.lease.instance(), self.lease.generation());
         let op = OpId { instance, generation, sequence };
-        let flight = Flight { sequence, sent: self.now, respond_by };
-        (op, flight)
+        let pending = SentRequest { sequence, sent: self.now, respond_by };
+        (op, pending)
     }
 
     fn reply(&mut self, op: OpId, reply: NodeReply) {
@@ -375,16 +379,17 @@ impl<const N: usize> Quorum<N> {
         }
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
-        node.silent = false;
-        if node.ask.land(op).is_some() {
+        node.unresponsive = false;
+        if node.request.complete(op).is_some() {
             self.voted(index, reply);
-        } else if node.release.land(op).is_some() {
+        } else if node.release.complete(op).is_some() {
             self.release_answered(index, reply);
         } else if let NodeReply::Locked { nonce, .. } = reply
-            && self.live != Some(nonce)
+            && self.current != Some(nonce)
         {
-            node.owe(nonce);
-        } else if reply == NodeReply::Gone && node.unheard == op.sequence && self.round.is_none() {
+            node.schedule_cleanup(nonce);
+        } else if reply == NodeReply::Gone && node.abandoned == op.sequence && self.round.is_none()
+        {
             node.vote = Vote::Gone;
         }
     }
@@ -395,9 +400,9 @@ impl<const N: usize> Quorum<N> {
         }
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
-        if node.ask.land(op).is_some() {
-            self.no_vote(index, failure);
-        } else if node.release.land(op).is_some() {
+        if node.request.complete(op).is_some() {
+            self.vote_failed(index, failure);
+        } else if node.release.complete(op).is_some() {
             self.release_failed(index, failure);
         }
     }
@@ -414,9 +419,9 @@ impl<const N: usize> Quorum<N> {
             return self.release_failed(index, Failure::Unknown);
         }
         let Some(node) = self.nodes.get_mut(index) else { return };
-        let gone = reply == NodeReply::Gone && node.debts.sent_once().is_some();
-        let Some(debt) = node.debts.acknowledged() else { return };
-        if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == debt.nonce)
+        let gone = reply == NodeReply::Gone && node.cleanups.sent_once().is_some();
+        let Some(cleanup) = node.cleanups.acknowledged() else { return };
+        if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == cleanup.nonce)
             && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
         {
             // A node that acknowledges again, after a late grant, has been counted.
@@ -441,8 +446,9 @@ impl<const N: usize> Quorum<N> {
     fn release_failed(&mut self, index: usize, failure: Failure) {
         let (now, config) = (self.now, *self.lease.config());
         if let Some(node) = self.nodes.get_mut(index) {
-            node.debts
-                .failed(config.softened(failure), false, now, |tries| config.retry_pause(tries));
+            node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {
+                config.retry_pause(failures)
+            });
         }
     }
 
@@ -450,8 +456,8 @@ impl<const N: usize> Quorum<N> {
         self.end_round();
         self.releasing = None;
         for node in &mut self.nodes {
-            node.release = Slot::Idle;
-            node.debts.restart(now, self.lease.config().lapse());
+            node.release = RequestState::Idle;
+            node.cleanups.restart(now, self.lease.config().max_lifetime());
         }
     }
 
@@ -464,24 +470,24 @@ impl<const N: usize> Quorum<N> {
         }
         for index in 0..N {
             let Some(node) = self.nodes.get_mut(index) else { return };
-            let lapsed = node.debts.lapse(now, false);
-            if lapsed.first {
-                node.release = Slot::Idle;
+            let dropped = node.cleanups.expire(now, false);
+            if dropped.first {
+                node.release = RequestState::Idle;
             }
-            if node.release.overdue(now) {
-                node.release = Slot::Idle;
+            if node.release.timed_out(now) {
+                node.release = RequestState::Idle;
                 self.release_failed(index, Failure::Unknown);
             }
             let Some(node) = self.nodes.get_mut(index) else { return };
-            if node.ask.overdue(now) {
-                node.ask = Slot::Idle;
-                node.silent = true;
-                self.no_vote(index, Failure::Unknown);
+            if node.request.timed_out(now) {
+                node.request = RequestState::Idle;
+                node.unresponsive = true;
+                self.vote_failed(index, Failure::Unknown);
             }
         }
     }
 
-    fn above_every_counter(&self) -> Token {
+    fn next_token(&self) -> Token {
         let highest = self.counter.max(self.lease.highest_token());
         highest.map_or(Token::MIN, |highest| highest.next().unwrap_or(Token::MAX))
     }

@@ -3,8 +3,8 @@ use core::time::Duration;
 use crate::{
     Failure, Instant, Nonce, Token,
     lease::{
-        debts::{Debts, Undo},
-        slot::Slot,
+        cleanup::{Action, Cleanups},
+        request::RequestState,
     },
 };
 
@@ -12,37 +12,37 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     /// The request of the round that is under way.
-    pub(super) ask: Slot,
+    pub(super) request: RequestState,
     pub(super) vote: Vote,
     /// The live nonce may be the owner here.
-    pub(super) may_have: bool,
+    pub(super) may_own: bool,
     /// The same, before the last `Lock` was sent.
-    had: bool,
+    may_own_before: bool,
     /// A `Lock` of the live nonce was not answered: it may yet be executed.
-    doubt: bool,
+    unresolved: bool,
     /// Asked to take the lock again in a renewal, since it said `Gone` to the last. So it counts as gone.
-    pub(super) strayed: bool,
+    pub(super) rejoining: bool,
     /// It did not answer in time, and has said nothing since. Who asks a majority of others for the lock does not
     /// wait for it again.
-    pub(super) silent: bool,
+    pub(super) unresponsive: bool,
     /// The request that the last round did not wait for; 0 if there is none.
-    pub(super) unheard: u32,
+    pub(super) abandoned: u32,
     /// Releases have a slot of their own, as in [`Lease`](crate::Lease): they wait for no round.
-    pub(super) release: Slot,
-    pub(super) debts: Debts,
+    pub(super) release: RequestState,
+    pub(super) cleanups: Cleanups,
 }
 
 /// A node's part in the round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Vote {
     /// Not asked, or not answered yet.
-    Open,
+    Pending,
     /// `Locked`; what it says of the counter has been noted.
-    Locked { term: Duration, accepted: bool },
+    Locked { ttl: Duration, accepted: bool },
     /// `Raised`.
     Raised,
     /// `Renewed`.
-    Renewed { term: Duration },
+    Renewed { ttl: Duration },
     /// `Busy`, with what is left of the other's term.
     Busy { retry_after: Option<Duration> },
     /// `Higher`.
@@ -50,75 +50,77 @@ pub(super) enum Vote {
     /// `Gone`.
     Gone,
     /// No vote.
-    None(Failure),
+    Failed(Failure),
 }
 
 impl Node {
     pub(super) const NEW: Self = Self {
-        ask: Slot::Idle,
-        vote: Vote::Open,
-        may_have: false,
-        had: false,
-        doubt: false,
-        strayed: false,
-        silent: false,
-        unheard: 0,
-        release: Slot::Idle,
-        debts: Debts::NONE,
+        request: RequestState::Idle,
+        vote: Vote::Pending,
+        may_own: false,
+        may_own_before: false,
+        unresolved: false,
+        rejoining: false,
+        unresponsive: false,
+        abandoned: 0,
+        release: RequestState::Idle,
+        cleanups: Cleanups::NONE,
     };
 
     /// A `Lock` is sent.
-    pub(super) const fn tries(&mut self) {
-        self.had = self.may_have;
-        self.may_have = true;
+    pub(super) const fn lock_sent(&mut self) {
+        self.may_own_before = self.may_own;
+        self.may_own = true;
     }
 
     /// That `Lock` did nothing. An earlier one may have.
-    pub(super) const fn did_nothing(&mut self) {
-        self.may_have = self.had || self.doubt;
+    pub(super) const fn lock_not_executed(&mut self) {
+        self.may_own = self.may_own_before || self.unresolved;
     }
 
     /// The node said that the live nonce is not the owner.
-    pub(super) const fn has_not(&mut self) {
-        self.may_have = self.doubt;
+    pub(super) const fn not_owner(&mut self) {
+        self.may_own = self.unresolved;
     }
 
     /// What was asked may be executed, answered or not.
-    pub(super) const fn doubts(&mut self) {
-        self.doubt = true;
+    pub(super) const fn mark_unresolved(&mut self) {
+        self.unresolved = true;
     }
 
     /// The answer is of no use any more.
-    pub(super) const fn stop_asking(&mut self) {
-        if let Slot::Flying { sequence, .. } = self.ask {
-            self.doubts();
-            self.unheard = sequence;
+    pub(super) const fn abandon_request(&mut self) {
+        if let RequestState::InFlight { sequence, .. } = self.request {
+            self.mark_unresolved();
+            self.abandoned = sequence;
         }
-        self.ask = Slot::Idle;
+        self.request = RequestState::Idle;
     }
 
     /// Releases `nonce` here.
-    pub(super) fn owe(&mut self, nonce: Nonce) {
-        self.debts.owe(nonce, Undo::Release, self.release.is_flying());
+    pub(super) fn schedule_cleanup(&mut self, nonce: Nonce) {
+        self.cleanups.add(nonce, Action::Release, self.release.is_in_flight());
     }
 
     /// The live nonce is another one from here on.
-    pub(super) const fn forget(&mut self) {
-        self.may_have = false;
-        self.had = false;
-        self.doubt = false;
+    pub(super) const fn reset_ownership(&mut self) {
+        self.may_own = false;
+        self.may_own_before = false;
+        self.unresolved = false;
     }
 
-    pub(super) const fn awaited(&self) -> bool {
-        matches!(self.vote, Vote::Open) && !matches!(self.ask, Slot::Idle) && !self.silent
+    pub(super) const fn is_awaited(&self) -> bool {
+        matches!(self.vote, Vote::Pending)
+            && !matches!(self.request, RequestState::Idle)
+            && !self.unresponsive
     }
 
-    pub(super) fn settled(&self) -> bool {
-        self.debts.is_empty()
+    pub(super) fn is_clean(&self) -> bool {
+        self.cleanups.is_empty()
     }
 
-    pub(super) fn alarm(&self, now: Instant) -> Instant {
-        self.ask.alarm().min(self.release.alarm()).min(self.debts.alarm(now))
+    pub(super) fn next_timer(&self, now: Instant) -> Instant {
+        self.request.next_timer().min(self.release.next_timer()).min(self.cleanups.next_timer(now))
     }
 }
 
@@ -129,7 +131,7 @@ pub(super) enum Goal {
     Lock { guess: Token },
     /// Phase two: a token above every counter that phase one saw, on nodes that gave the lock. The
     /// term is the least that they granted.
-    Raise { token: Token, least: Duration },
+    Raise { token: Token, min_ttl: Duration },
     /// Another term; `token` is the lease's, for nodes that were away for longer than one.
     Renew { token: Token },
 }
@@ -139,10 +141,10 @@ pub(super) enum Goal {
 pub(super) struct Round {
     pub(super) parent: crate::OpId,
     pub(super) nonce: Nonce,
-    pub(super) term: Duration,
+    pub(super) ttl: Duration,
     /// The parent's `respond_by`.
     pub(super) until: Instant,
     pub(super) goal: Goal,
     /// Only the first node is asked so far.
-    pub(super) alone: bool,
+    pub(super) probing: bool,
 }

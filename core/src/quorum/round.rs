@@ -1,23 +1,29 @@
 use core::time::Duration;
 
-use super::*;
+use super::{
+    NodeReply, NodeRequest, Quorum,
+    node::{Goal, Node, Round, Vote},
+};
+use crate::{Failure, Input, Reply, Token, lease::request::RequestState};
 
 impl Round {
     /// What it asks of a node; `strayed` as in [`Node`].
-    pub(super) const fn request(&self, strayed: bool) -> NodeRequest {
-        let (nonce, term) = (self.nonce, self.term);
+    pub(super) const fn request(&self, rejoining: bool) -> NodeRequest {
+        let (nonce, ttl) = (self.nonce, self.ttl);
         match self.goal {
-            Goal::Lock { guess } => NodeRequest::Lock { nonce, term, guess },
+            Goal::Lock { guess } => NodeRequest::Lock { nonce, term: ttl, guess },
             Goal::Raise { token, .. } => NodeRequest::Raise { nonce, token },
-            Goal::Renew { token } if strayed => NodeRequest::Lock { nonce, term, guess: token },
-            Goal::Renew { .. } => NodeRequest::Renew { nonce, term },
+            Goal::Renew { token } if rejoining => {
+                NodeRequest::Lock { nonce, term: ttl, guess: token }
+            }
+            Goal::Renew { .. } => NodeRequest::Renew { nonce, term: ttl },
         }
     }
 }
 
 /// The votes of a round, counted.
 #[derive(Clone, Copy, Debug, Default)]
-struct Count {
+struct Tally {
     locked: usize,
     accepted: usize,
     raised: usize,
@@ -25,17 +31,17 @@ struct Count {
     busy: usize,
     higher: usize,
     gone: usize,
-    open: usize,
+    pending: usize,
 }
 
 impl<const N: usize> Quorum<N> {
     pub(super) fn voted(&mut self, index: usize, reply: NodeReply) {
         let (Some(round), Some(node)) = (self.round, self.nodes.get(index)) else { return };
-        let vote = match (round.request(node.strayed), reply) {
-            (NodeRequest::Lock { .. }, NodeReply::Locked { nonce, term, accepted, .. })
+        let vote = match (round.request(node.rejoining), reply) {
+            (NodeRequest::Lock { .. }, NodeReply::Locked { nonce, term: ttl, accepted, .. })
                 if nonce == round.nonce =>
             {
-                Vote::Locked { term, accepted }
+                Vote::Locked { ttl, accepted }
             }
             (NodeRequest::Lock { .. }, NodeReply::Busy { retry_after, .. }) => {
                 Vote::Busy { retry_after }
@@ -45,7 +51,7 @@ impl<const N: usize> Quorum<N> {
                 self.counter = self.counter.max(Some(counter));
                 Vote::Higher
             }
-            (NodeRequest::Renew { .. }, NodeReply::Renewed { term }) => Vote::Renewed { term },
+            (NodeRequest::Renew { .. }, NodeReply::Renewed { term: ttl }) => Vote::Renewed { ttl },
             (NodeRequest::Raise { .. } | NodeRequest::Renew { .. }, NodeReply::Gone) => Vote::Gone,
             // Not an answer to what was asked.
             (
@@ -57,188 +63,191 @@ impl<const N: usize> Quorum<N> {
                 | NodeReply::Renewed { .. }
                 | NodeReply::Gone
                 | NodeReply::Released,
-            ) => Vote::None(Failure::Unknown),
+            ) => Vote::Failed(Failure::Unknown),
         };
         self.vote(index, vote);
     }
 
-    pub(super) fn no_vote(&mut self, index: usize, failure: Failure) {
-        self.vote(index, Vote::None(failure));
+    pub(super) fn vote_failed(&mut self, index: usize, failure: Failure) {
+        self.vote(index, Vote::Failed(failure));
     }
 
     fn vote(&mut self, index: usize, vote: Vote) {
         let (Some(round), Some(node)) = (self.round, self.nodes.get_mut(index)) else { return };
         node.vote = vote;
         match vote {
-            Vote::None(Failure::Unknown) => node.doubts(),
-            Vote::Busy { .. } | Vote::Gone => node.has_not(),
-            Vote::None(_) if matches!(round.request(node.strayed), NodeRequest::Lock { .. }) => {
-                node.did_nothing();
+            Vote::Failed(Failure::Unknown) => node.mark_unresolved(),
+            Vote::Busy { .. } | Vote::Gone => node.not_owner(),
+            Vote::Failed(_)
+                if matches!(round.request(node.rejoining), NodeRequest::Lock { .. }) =>
+            {
+                node.lock_not_executed();
             }
-            Vote::None(_)
-            | Vote::Open
+            Vote::Failed(_)
+            | Vote::Pending
             | Vote::Locked { .. }
             | Vote::Raised
             | Vote::Renewed { .. }
             | Vote::Higher => {}
         }
-        if round.alone && !matches!(vote, Vote::Busy { .. }) {
-            return self.ask_the_others(round, matches!(vote, Vote::None(_)));
+        if round.probing && !matches!(vote, Vote::Busy { .. }) {
+            return self.end_probe(round, matches!(vote, Vote::Failed(_)));
         }
-        let count = self.count();
+        let tally = self.tally();
         if matches!(round.goal, Goal::Lock { .. })
-            && count.locked.saturating_add(count.busy) >= Self::MAJORITY
+            && tally.locked.saturating_add(tally.busy) >= Self::MAJORITY
         {
-            self.hurry_the_others(round);
+            self.shorten_timeouts(round);
         }
         match round.goal {
-            Goal::Lock { guess } => self.decide_lock(round, guess, count),
-            Goal::Raise { token, least } => self.decide_raise(round, token, least, count),
-            Goal::Renew { .. } => self.decide_renewal(round, count),
+            Goal::Lock { guess } => self.decide_lock(round, guess, tally),
+            Goal::Raise { token, min_ttl } => self.decide_raise(round, token, min_ttl, tally),
+            Goal::Renew { .. } => self.decide_renewal(round, tally),
         }
     }
 
-    fn ask_the_others(&mut self, round: Round, failed: bool) {
-        self.round = Some(Round { alone: false, ..round });
-        let first = usize::from(self.first);
+    fn end_probe(&mut self, round: Round, failed: bool) {
+        self.round = Some(Round { probing: false, ..round });
+        let probe_node = usize::from(self.probe_node);
         for (index, node) in self.nodes.iter_mut().enumerate() {
-            if index != first {
-                node.ask = Slot::Due;
+            if index != probe_node {
+                node.request = RequestState::Due;
             }
         }
         if failed {
-            let next = first.saturating_add(1).checked_rem(N);
-            self.first = next.and_then(|next| u8::try_from(next).ok()).unwrap_or_default();
+            let next = probe_node.saturating_add(1).checked_rem(N);
+            self.probe_node = next.and_then(|next| u8::try_from(next).ok()).unwrap_or_default();
         }
     }
 
     /// Most have answered, and it is still open who gets the lock: then each keeps what it has from the others for
     /// as long as it waits for a node that is silent.
-    fn hurry_the_others(&mut self, round: Round) {
+    fn shorten_timeouts(&mut self, round: Round) {
         for node in &mut self.nodes {
-            node.ask.shorten(|sent| sent.alarm_after(round.until.since(sent).part(8)));
+            node.request
+                .shorten_timeout(|sent| sent.timer_after(round.until.since(sent).divided_by(8)));
         }
     }
 
-    fn count(&self) -> Count {
-        let mut count = Count::default();
+    fn tally(&self) -> Tally {
+        let mut tally = Tally::default();
         for node in &self.nodes {
             let kind = match node.vote {
                 // It did not have the lock before this renewal, whatever it says now.
-                Vote::Locked { .. } | Vote::Busy { .. } if node.strayed => &mut count.gone,
+                Vote::Locked { .. } | Vote::Busy { .. } if node.rejoining => &mut tally.gone,
                 Vote::Locked { accepted, .. } => {
                     if accepted {
-                        add(&mut count.accepted);
+                        add(&mut tally.accepted);
                     }
-                    &mut count.locked
+                    &mut tally.locked
                 }
-                Vote::Raised => &mut count.raised,
-                Vote::Renewed { .. } => &mut count.renewed,
-                Vote::Busy { .. } => &mut count.busy,
-                Vote::Higher => &mut count.higher,
-                Vote::Gone => &mut count.gone,
-                Vote::Open if node.awaited() => &mut count.open,
-                Vote::Open | Vote::None(_) => continue,
+                Vote::Raised => &mut tally.raised,
+                Vote::Renewed { .. } => &mut tally.renewed,
+                Vote::Busy { .. } => &mut tally.busy,
+                Vote::Higher => &mut tally.higher,
+                Vote::Gone => &mut tally.gone,
+                Vote::Pending if node.is_awaited() => &mut tally.pending,
+                Vote::Pending | Vote::Failed(_) => continue,
             };
             add(kind);
         }
-        count
+        tally
     }
 
-    fn decide_lock(&mut self, round: Round, guess: Token, count: Count) {
-        let least = self.least_granted();
-        if count.accepted >= Self::MAJORITY {
-            return self.granted(round, guess, least);
+    fn decide_lock(&mut self, round: Round, guess: Token, tally: Tally) {
+        let min_ttl = self.min_granted_ttl();
+        if tally.accepted >= Self::MAJORITY {
+            return self.granted(round, guess, min_ttl);
         }
-        if count.locked.saturating_add(count.open) < Self::MAJORITY {
+        if tally.locked.saturating_add(tally.pending) < Self::MAJORITY {
             // One more lock would show that rivals have a part of the nodes each.
-            let may_be_split = count.busy > 0 && count.locked == 0 && count.open > 0;
-            if may_be_split && self.lease.asks_once() {
-                return self.hurry_the_others(round);
+            let may_be_split = tally.busy > 0 && tally.locked == 0 && tally.pending > 0;
+            if may_be_split && self.lease.tries_once() {
+                return self.shorten_timeouts(round);
             }
-            return self.not_granted(round, count);
+            return self.not_granted(round, tally);
         }
-        let accepted_at_most = count.accepted.saturating_add(count.open);
-        if count.locked >= Self::MAJORITY && accepted_at_most < Self::MAJORITY {
-            self.raise(round, least);
+        let accepted_at_most = tally.accepted.saturating_add(tally.pending);
+        if tally.locked >= Self::MAJORITY && accepted_at_most < Self::MAJORITY {
+            self.raise(round, min_ttl);
         }
     }
 
     /// Phase two, on the nodes that gave the lock.
-    fn raise(&mut self, round: Round, least: Duration) {
-        let token = self.above_every_counter();
-        self.round = Some(Round { goal: Goal::Raise { token, least }, ..round });
+    fn raise(&mut self, round: Round, min_ttl: Duration) {
+        let token = self.next_token();
+        self.round = Some(Round { goal: Goal::Raise { token, min_ttl }, ..round });
         for node in &mut self.nodes {
-            node.stop_asking();
+            node.abandon_request();
             if let Vote::Locked { .. } | Vote::Raised | Vote::Higher = node.vote {
-                node.ask = Slot::Due;
+                node.request = RequestState::Due;
             }
-            node.vote = Vote::Open;
+            node.vote = Vote::Pending;
         }
     }
 
-    fn decide_raise(&mut self, round: Round, token: Token, least: Duration, count: Count) {
-        if count.raised >= Self::MAJORITY {
-            return self.granted(round, token, least);
+    fn decide_raise(&mut self, round: Round, token: Token, min_ttl: Duration, tally: Tally) {
+        if tally.raised >= Self::MAJORITY {
+            return self.granted(round, token, min_ttl);
         }
-        if count.raised.saturating_add(count.open) >= Self::MAJORITY {
+        if tally.raised.saturating_add(tally.pending) >= Self::MAJORITY {
             return;
         }
-        let answered = count.raised.saturating_add(count.higher);
+        let answered = tally.raised.saturating_add(tally.higher);
         if answered >= Self::MAJORITY {
-            return self.raise(round, least);
+            return self.raise(round, min_ttl);
         }
-        if answered.saturating_add(count.open) >= Self::MAJORITY {
+        if answered.saturating_add(tally.pending) >= Self::MAJORITY {
             return;
         }
-        self.undecided(round, Failure::Unknown);
+        self.fail_round(round, Failure::Unknown);
     }
 
-    fn decide_renewal(&mut self, round: Round, count: Count) {
-        if count.renewed >= Self::MAJORITY {
-            let term = self.least_granted();
+    fn decide_renewal(&mut self, round: Round, tally: Tally) {
+        if tally.renewed >= Self::MAJORITY {
+            let ttl = self.min_granted_ttl();
             self.end_round();
-            return self.answer(round, Reply::Renewed { term });
+            return self.answer(round, Reply::Renewed { term: ttl });
         }
-        if count.gone > N.saturating_sub(Self::MAJORITY) {
-            self.give_back(round.nonce);
+        if tally.gone > N.saturating_sub(Self::MAJORITY) {
+            self.release_nonce(round.nonce);
             return self.answer(round, Reply::Gone);
         }
-        let may_be_gone = count.gone > 0
-            && count.gone.saturating_add(count.open) > N.saturating_sub(Self::MAJORITY);
-        if count.renewed.saturating_add(count.open) < Self::MAJORITY && !may_be_gone {
+        let may_be_gone = tally.gone > 0
+            && tally.gone.saturating_add(tally.pending) > N.saturating_sub(Self::MAJORITY);
+        if tally.renewed.saturating_add(tally.pending) < Self::MAJORITY && !may_be_gone {
             let failure = self.worst_failure();
-            self.undecided(round, failure);
+            self.fail_round(round, failure);
         }
     }
 
-    fn granted(&mut self, round: Round, token: Token, term: Duration) {
+    fn granted(&mut self, round: Round, token: Token, ttl: Duration) {
         self.end_round();
-        self.refusals = 0;
+        self.busy_rounds = 0;
         self.counter = self.counter.max(Some(token));
-        let promise = crate::Promise::Term(term);
+        let promise = crate::Promise::Term(ttl);
         self.answer(round, Reply::Granted { nonce: round.nonce, token, promise });
     }
 
     /// A majority is out of reach. Somebody else's locks make that `Busy`, and ours are given back;
     /// otherwise it depends on what the nodes failed with.
-    fn not_granted(&mut self, round: Round, count: Count) {
+    fn not_granted(&mut self, round: Round, tally: Tally) {
         let failure = self.worst_failure();
-        if count.busy == 0 && failure == Failure::Unknown {
-            return self.undecided(round, failure);
+        if tally.busy == 0 && failure == Failure::Unknown {
+            return self.fail_round(round, failure);
         }
-        let retry_after = self.nodes.iter().filter_map(Node::busy_for).min();
-        self.give_back(round.nonce);
-        self.lease.attempt_given_back(count.locked > 0 && self.refusals < Self::SPLITS);
-        if count.busy > 0 {
-            self.refusals = self.refusals.wrapping_add(1);
+        let retry_after = self.nodes.iter().filter_map(Node::holder_ttl).min();
+        self.release_nonce(round.nonce);
+        self.lease.attempt_released(tally.locked > 0 && self.busy_rounds < Self::MAX_SPLIT_RETRIES);
+        if tally.busy > 0 {
+            self.busy_rounds = self.busy_rounds.wrapping_add(1);
             self.answer(round, Reply::Busy { retry_after, holder: None });
         } else {
-            self.undecided(round, failure);
+            self.fail_round(round, failure);
         }
     }
 
-    fn undecided(&mut self, round: Round, failure: Failure) {
+    fn fail_round(&mut self, round: Round, failure: Failure) {
         self.end_round();
         self.lease.handle(self.now, Input::Failed { op: round.parent, failure });
     }
@@ -247,16 +256,16 @@ impl<const N: usize> Quorum<N> {
         self.lease.handle(self.now, Input::Reply { op: round.parent, reply, as_of: None });
     }
 
-    fn least_granted(&self) -> Duration {
-        let voters = self.nodes.iter().filter(|node| !node.strayed);
+    fn min_granted_ttl(&self) -> Duration {
+        let voters = self.nodes.iter().filter(|node| !node.rejoining);
         let granted = voters.filter_map(|node| match node.vote {
-            Vote::Locked { term, .. } | Vote::Renewed { term } => Some(term),
-            Vote::Open
+            Vote::Locked { ttl, .. } | Vote::Renewed { ttl } => Some(ttl),
+            Vote::Pending
             | Vote::Raised
             | Vote::Busy { .. }
             | Vote::Higher
             | Vote::Gone
-            | Vote::None(_) => None,
+            | Vote::Failed(_) => None,
         });
         granted.min().unwrap_or_default()
     }
@@ -265,9 +274,9 @@ impl<const N: usize> Quorum<N> {
     /// good that the others do not matter.
     fn worst_failure(&self) -> Failure {
         let failures = self.nodes.iter().filter_map(|node| match node.vote {
-            Vote::None(failure) => Some(failure),
-            Vote::Open if node.ask.is_flying() => Some(Failure::Unknown),
-            Vote::Open
+            Vote::Failed(failure) => Some(failure),
+            Vote::Pending if node.request.is_in_flight() => Some(Failure::Unknown),
+            Vote::Pending
             | Vote::Locked { .. }
             | Vote::Raised
             | Vote::Renewed { .. }
@@ -275,9 +284,9 @@ impl<const N: usize> Quorum<N> {
             | Vote::Higher
             | Vote::Gone => None,
         });
-        let for_good =
+        let is_permanent =
             |failure: &Failure| matches!(failure, Failure::Refused { permanent: true, .. });
-        let mut refusals = failures.clone().filter(for_good);
+        let mut refusals = failures.clone().filter(is_permanent);
         if let Some(refused) = refusals.nth(N.saturating_sub(Self::MAJORITY)) {
             return refused;
         }
@@ -297,20 +306,20 @@ impl<const N: usize> Quorum<N> {
 }
 
 impl Node {
-    fn busy_for(&self) -> Option<Duration> {
+    fn holder_ttl(&self) -> Option<Duration> {
         match self.vote {
             Vote::Busy { retry_after } => retry_after,
-            Vote::Open
+            Vote::Pending
             | Vote::Locked { .. }
             | Vote::Raised
             | Vote::Renewed { .. }
             | Vote::Higher
             | Vote::Gone
-            | Vote::None(_) => None,
+            | Vote::Failed(_) => None,
         }
     }
 }
 
-const fn add(count: &mut usize) {
-    *count = count.saturating_add(1);
+const fn add(tally: &mut usize) {
+    *tally = tally.saturating_add(1);
 }

@@ -1,0 +1,440 @@
+//! The lease is wanted: attempts, their outcomes, the waiting between them.
+
+use core::time::Duration;
+
+use super::{
+    Lease, Phase,
+    cleanup::Action,
+    queue::QueueEntry,
+    request::{RequestState, SentRequest},
+    retry_pause,
+};
+use crate::{
+    DenyReason, Failure, Instant, LeaseConfig, Nonce, Output, Promise, Reply, RequestKind, Token,
+    Waiting, config::Timing, micros::Micros,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Acquiring {
+    pub(super) nonce: Nonce,
+    /// One answer is enough.
+    pub(super) once: bool,
+    /// It is not enough, as rivals have taken a part of the nodes each.
+    split: bool,
+    /// When the waiting ends.
+    until: Instant,
+    /// When the first request that may have been executed under this nonce was sent.
+    first_sent: Option<Instant>,
+    /// A request under this nonce brought no answer.
+    pub(super) unresolved: bool,
+    pub(super) entry: Option<QueueEntry>,
+    /// Failed requests in a row.
+    pub(super) failures: u16,
+    /// The last pause between two polls.
+    last_pause: Micros,
+    /// A hint came while a request was under way, or while the place could not be renewed.
+    pub(super) hinted: bool,
+    /// A `Watch` was sent and did not fail; in a queue: and its hint has not come yet.
+    pub(super) watching: bool,
+    /// The store has reported another holder, and no request has failed by itself since.
+    pub(super) found_busy: bool,
+    /// What to say if the wait ends now.
+    pub(super) deny_reason: DenyReason,
+}
+
+impl Acquiring {
+    pub(super) const fn new(nonce: Nonce, once: bool, until: Instant) -> Self {
+        Self {
+            nonce,
+            once,
+            split: false,
+            until,
+            first_sent: None,
+            unresolved: false,
+            entry: None,
+            failures: 0,
+            last_pause: Micros::ZERO,
+            hinted: false,
+            watching: false,
+            found_busy: false,
+            deny_reason: DenyReason::Failed(Failure::Unknown),
+        }
+    }
+
+    /// Whether `nonce` is the live attempt's, and the store may know it.
+    pub(super) fn has_sent(&self, nonce: Nonce) -> bool {
+        self.nonce == nonce && self.first_sent.is_some()
+    }
+
+    /// The next instant at which time alone changes something.
+    pub(super) fn phase_timer(&self, config: &LeaseConfig) -> Instant {
+        self.until.min(self.entry.map_or(Instant::NEVER, |entry| entry.end(config)))
+    }
+
+    pub(super) fn shift(&mut self, shift: impl Fn(Instant) -> Instant) {
+        self.until = shift(self.until);
+        self.first_sent = self.first_sent.map(&shift);
+        if let Some(entry) = &mut self.entry {
+            entry.renewed_at = shift(entry.renewed_at);
+        }
+    }
+
+    fn next_attempt(&mut self) {
+        self.nonce = self.nonce.next();
+        self.first_sent = None;
+        self.unresolved = false;
+        self.entry = None;
+    }
+}
+
+impl Lease {
+    pub(super) fn deny(&mut self, reason: DenyReason) {
+        let Phase::Acquiring(acquiring) = &self.phase else { return };
+        let nonce = acquiring.nonce;
+        let queued = acquiring.entry.is_some();
+        let unknown = acquiring.unresolved
+            || self.claim.is_in_flight()
+            || (self.ttl_request.is_in_flight() && !queued);
+        self.events.denied(reason);
+        self.end();
+        if unknown {
+            self.schedule_cleanup(nonce, self.action_for_unknown());
+        } else if queued {
+            self.schedule_cleanup(nonce, Action::Release);
+        }
+    }
+
+    pub(super) fn send_ttl_request(&mut self) -> Option<Output> {
+        let ttl = self.config.term();
+        let (output, pending) = match &mut self.phase {
+            Phase::Acquiring(acquiring) => {
+                let nonce = acquiring.nonce;
+                let block = self.config.waiting() == Waiting::Block && !acquiring.once;
+                if let Some(entry) = &mut acquiring.entry {
+                    // D4: this may shorten the place, answered or not.
+                    let renewed = QueueEntry { renewed_at: self.now, ttl: Micros::of(ttl) };
+                    if renewed.end(&self.config) < entry.end(&self.config) {
+                        *entry = renewed;
+                    }
+                    self.send(RequestKind::Renew { nonce, term: ttl })
+                } else {
+                    acquiring.first_sent.get_or_insert(self.now);
+                    match self.config.waiting() {
+                        Waiting::Queue => self.send(RequestKind::Enqueue { nonce, term: ttl }),
+                        Waiting::Block if block => {
+                            // Silence is all that there is to hear until the lease is free.
+                            acquiring.deny_reason = DenyReason::Busy;
+                            let limit = self.phase_timer();
+                            self.send_by(RequestKind::Acquire { nonce, term: ttl, block }, limit)
+                        }
+                        Waiting::Poll | Waiting::PollAndWatch | Waiting::Block => {
+                            self.send(RequestKind::Acquire { nonce, term: ttl, block })
+                        }
+                    }
+                }
+            }
+            Phase::Held(_) => self.send_renewal()?,
+            Phase::Closed | Phase::Ending { .. } => return None,
+        };
+        self.ttl_request = pending.into();
+        Some(output)
+    }
+
+    pub(super) fn send_claim(&mut self) -> Option<Output> {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return None };
+        acquiring.hinted = false;
+        let (nonce, ttl) = (acquiring.nonce, self.config.term());
+        let (output, pending) = self.send(RequestKind::Claim { nonce, term: ttl });
+        self.claim = pending.into();
+        Some(output)
+    }
+
+    pub(super) fn send_watch(&mut self) -> Option<Output> {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return None };
+        // Its hint may overtake its answer.
+        acquiring.watching = true;
+        let nonce = self.watched.unwrap_or(acquiring.nonce);
+        let (output, pending) = self.send(RequestKind::Watch { nonce });
+        self.watch = pending.into();
+        self.watched = Some(nonce);
+        Some(output)
+    }
+
+    /// Whether the watch that was sent is still of use: the waiting goes on, in a queue for the
+    /// same place.
+    pub(super) fn wants_watch(&self) -> bool {
+        match &self.phase {
+            Phase::Acquiring(acquiring) => match self.config.waiting() {
+                Waiting::Queue => self.watched == Some(acquiring.nonce),
+                Waiting::Poll | Waiting::PollAndWatch | Waiting::Block => true,
+            },
+            Phase::Held(_) | Phase::Closed | Phase::Ending { .. } => false,
+        }
+    }
+
+    /// The answer to the term-establishing request in flight, counted as sent at `sent`.
+    pub(super) fn ttl_request_answered(&mut self, reply: Reply, sent: Instant) {
+        match self.phase {
+            Phase::Acquiring(acquiring) => match acquiring.entry {
+                Some(_) => self.entry_renewed(reply, sent),
+                None => self.acquire_answered(acquiring, reply, sent),
+            },
+            Phase::Held(_) => self.renewal_answered(reply, sent),
+            Phase::Closed | Phase::Ending { .. } => {}
+        }
+    }
+
+    pub(super) fn ttl_request_failed(&mut self, failure: Failure) {
+        match &self.phase {
+            Phase::Acquiring(_) => self.attempt_failed(failure),
+            Phase::Held(_) => self.renewal_failed(failure),
+            Phase::Closed | Phase::Ending { .. } => {}
+        }
+    }
+
+    fn acquire_answered(&mut self, acquiring: Acquiring, reply: Reply, sent: Instant) {
+        // D2: the answer may be that of an earlier send of the same nonce.
+        let first = acquiring.first_sent.map_or(sent, |first| first.min(sent));
+        match reply {
+            Reply::Granted { nonce, token, promise }
+                if nonce == acquiring.nonce && promise != Promise::Place =>
+            {
+                self.granted(nonce, token, promise, first, self.config.timing().ttl);
+            }
+            Reply::Enqueued { nonce, term: ttl, retry_after }
+                if nonce == acquiring.nonce && self.config.waiting() == Waiting::Queue =>
+            {
+                self.enqueued(Micros::of(ttl), first, retry_after);
+            }
+            Reply::Busy { retry_after, holder } => self.busy(retry_after, holder),
+            Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. } => {
+                self.unexpected_grant(nonce);
+                self.attempt_failed(Failure::Unknown);
+            }
+            Reply::NotYet { .. }
+            | Reply::Renewed { .. }
+            | Reply::Gone
+            | Reply::Released
+            | Reply::Watching => self.attempt_failed(Failure::Unknown),
+        }
+    }
+
+    fn busy(&mut self, retry_after: Option<Duration>, holder: Option<Token>) {
+        if let Some(holder) = holder {
+            self.remember(holder);
+        }
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        acquiring.failures = 0;
+        acquiring.found_busy = true;
+        acquiring.deny_reason = DenyReason::Busy;
+        let (unresolved, hinted) = (acquiring.unresolved, core::mem::take(&mut acquiring.hinted));
+        if acquiring.once && !core::mem::take(&mut acquiring.split) {
+            return self.deny(DenyReason::Busy);
+        }
+        self.next_attempt(unresolved.then(|| self.action_for_unknown()));
+        if self.config.waiting() == Waiting::PollAndWatch {
+            self.ensure_watch();
+        }
+        self.ttl_request =
+            if hinted { RequestState::Due } else { RequestState::At(self.next_poll(retry_after)) };
+    }
+
+    /// Decorrelated jitter between the floor and the ceiling ("Exponential Backoff And Jitter", AWS
+    /// Architecture Blog, 2015), and not later than the holder's term is known to end, plus a floor.
+    pub(super) fn next_poll(&mut self, holder_ttl: Option<Duration>) -> Instant {
+        let Timing { poll_floor: floor, poll_ceiling: ceiling, .. } = self.config.timing();
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return self.now };
+        let longest = acquiring.last_pause.times(3).max(floor).min(ceiling);
+        let mut pause = self.jitter.between(floor, longest);
+        acquiring.last_pause = pause;
+        if let Some(left) = holder_ttl {
+            let spread = self.jitter.between(Micros::ZERO, floor);
+            pause = pause.min(Micros::of(left).plus(spread));
+        }
+        self.now.timer_after(pause.max(Micros(1_000)))
+    }
+
+    /// Passes the failure of `flight` to `handle`. If the end of the wait has caused it, the request is
+    /// retried or undone as usual, but a busy lock is still reported as busy (C5).
+    pub(super) fn request_failed(
+        &mut self,
+        pending: SentRequest,
+        failure: Failure,
+        handle: fn(&mut Self, Failure),
+    ) {
+        let times = (pending.sent, pending.respond_by);
+        let stays_busy = matches!(&self.phase, Phase::Acquiring(acquiring)
+            if acquiring.found_busy
+                && matches!(acquiring.deny_reason, DenyReason::Busy)
+                && self.config.is_cut_short(failure, times, acquiring.until, self.now));
+        handle(self, failure);
+        if stays_busy && let Phase::Acquiring(acquiring) = &mut self.phase {
+            (acquiring.found_busy, acquiring.deny_reason) = (true, DenyReason::Busy);
+        }
+    }
+
+    pub(super) fn attempt_failed(&mut self, failure: Failure) {
+        let retry = self.next_retry(failure);
+        // The same nonce resolves what is unknown, while half of its term since the first send is left.
+        let half = self.config.usable_micros(self.config.timing().ttl).divided_by(2);
+        let session = self.is_session_store();
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        acquiring.found_busy = false;
+        acquiring.deny_reason = DenyReason::Failed(failure);
+        let nonce_is_fresh = acquiring.first_sent.is_some_and(|sent| retry.since(sent) < half);
+        if acquiring.entry.is_some() {
+            let unknown = failure == Failure::Unknown;
+            if acquiring.once && (!nonce_is_fresh || unknown && session) {
+                acquiring.unresolved |= unknown;
+                return self.deny(DenyReason::Failed(failure));
+            }
+            return self.entry_request_failed(failure, retry);
+        }
+        if failure == Failure::Unknown {
+            acquiring.unresolved = true;
+        } else if !acquiring.unresolved {
+            // Not executed: but a copy of the request may be, so the nonce is not used again (S12).
+            acquiring.next_attempt();
+        }
+        let (once, unresolved) = (acquiring.once, acquiring.unresolved);
+        let resolving = unresolved && nonce_is_fresh && !session;
+
+        let permanent = matches!(failure, Failure::Refused { permanent: true, .. });
+        let is_final = failure != Failure::Unknown || !resolving;
+        if permanent || (once && is_final) {
+            return self.deny(DenyReason::Failed(failure));
+        }
+        if unresolved && !resolving {
+            self.next_attempt(Some(self.action_for_unknown()));
+        }
+        self.ttl_request = RequestState::At(retry);
+    }
+
+    pub(super) fn next_retry(&mut self, failure: Failure) -> Instant {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return self.now };
+        let pause = retry_pause(&self.config, &mut self.jitter, acquiring.failures.into());
+        acquiring.failures = acquiring.failures.saturating_add(1);
+        self.now.timer_after(match failure {
+            Failure::Refused { retry_after, .. } => {
+                pause.max(retry_after.map_or(Micros::ZERO, Micros::of))
+            }
+            Failure::NotSent | Failure::Unknown => pause,
+        })
+    }
+
+    /// Goes on under a fresh nonce; the old one's debt is `owed`.
+    pub(super) fn next_attempt(&mut self, cleanup: Option<Action>) {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        let nonce = acquiring.nonce;
+        acquiring.next_attempt();
+        if let Some(action) = cleanup {
+            self.schedule_cleanup(nonce, action);
+        }
+    }
+
+    /// Whether the first answer is to be the last.
+    pub(crate) const fn tries_once(&self) -> bool {
+        matches!(self.phase, Phase::Acquiring(Acquiring { once: true, .. }))
+    }
+
+    /// The attempt under way was undone by the quorum around this lease: its nonce is not used again. If it was
+    /// `split`, nobody may have the lock, and the next answer is not the last one.
+    pub(crate) fn attempt_released(&mut self, split: bool) {
+        self.next_attempt(None);
+        if let Phase::Acquiring(acquiring) = &mut self.phase {
+            acquiring.split = split;
+        }
+    }
+
+    /// The store granted what is of no use.
+    pub(super) fn grant_too_late(&mut self, ttl_too_short: bool) {
+        let retry = self.next_poll(None);
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        acquiring.deny_reason = DenyReason::TooLate;
+        let give_up = acquiring.once || ttl_too_short;
+        if acquiring.entry.is_some() {
+            acquiring.watching = false;
+            self.watch = RequestState::Idle;
+        }
+        self.ttl_request = RequestState::Idle;
+        self.claim = RequestState::Idle;
+        self.next_attempt(Some(Action::Release));
+        if give_up {
+            return self.deny(DenyReason::TooLate);
+        }
+        self.ttl_request = RequestState::At(retry);
+    }
+
+    pub(super) fn watch_answered(&mut self, reply: Reply) {
+        if matches!(reply, Reply::Watching) {
+            // What happened between the last look and the watch was not hinted at.
+            self.check_now();
+        } else {
+            self.watch_failed();
+        }
+    }
+
+    /// Without a watch the polls go on, and the next one asks for it again.
+    pub(super) const fn watch_failed(&mut self) {
+        if let Phase::Acquiring(acquiring) = &mut self.phase {
+            acquiring.watching = false;
+        }
+    }
+
+    pub(super) fn hint(&mut self) {
+        if let Phase::Acquiring(acquiring) = &mut self.phase
+            && acquiring.entry.is_some()
+        {
+            acquiring.watching = false;
+        }
+        self.check_now();
+    }
+
+    pub(super) fn ensure_watch(&mut self) {
+        let Phase::Acquiring(acquiring) = &self.phase else { return };
+        if !acquiring.watching {
+            self.watch.expedite();
+        }
+    }
+
+    /// Asks at once; if a request is under way, once more after it. A store that gives no answer is not asked
+    /// sooner: the request that is tried again then looks itself, or renews the place and is followed by a look.
+    fn check_now(&mut self) {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        let queued = acquiring.entry.is_some();
+        let state = if queued { &mut self.claim } else { &mut self.ttl_request };
+        if state.is_in_flight() || queued && acquiring.failures > 0 {
+            acquiring.hinted = true;
+        } else if acquiring.failures == 0 {
+            state.expedite();
+        }
+    }
+
+    pub(super) fn attempt_session_lost(&mut self) {
+        let retry = self.next_poll(None);
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        let once = acquiring.once;
+        acquiring.deny_reason = DenyReason::SessionLost;
+        self.restart_attempt(retry, None);
+        if once {
+            self.deny(DenyReason::SessionLost);
+        }
+    }
+
+    /// Drops whatever is under way, and goes on under a fresh nonce at `retry`.
+    pub(super) fn restart_attempt(&mut self, retry: Instant, cleanup: Option<Action>) {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        acquiring.watching = false;
+        self.claim = RequestState::Idle;
+        self.watch = RequestState::Idle;
+        self.ttl_request = RequestState::At(retry);
+        self.next_attempt(cleanup);
+    }
+
+    pub(super) fn advance_wait(&mut self) {
+        let Phase::Acquiring(acquiring) = &self.phase else { return };
+        if acquiring.until <= self.now {
+            self.deny(acquiring.deny_reason);
+        }
+    }
+}

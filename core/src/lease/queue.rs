@@ -1,0 +1,175 @@
+//! A place in the store's queue: kept by renewal, turned into the lease by `Claim`.
+
+use core::time::Duration;
+
+use super::{Lease, Phase, cleanup::Action, request::RequestState};
+use crate::{Assurance, DenyReason, Failure, Instant, LeaseConfig, Promise, Reply, micros::Micros};
+
+/// A place in the store's queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct QueueEntry {
+    /// When the last acknowledged `Enqueue` or `Renew` was sent: `Claim` establishes no term.
+    pub(super) renewed_at: Instant,
+    pub(super) ttl: Micros,
+}
+
+impl QueueEntry {
+    pub(super) fn end(&self, config: &LeaseConfig) -> Instant {
+        self.renewed_at.deadline_after(config.usable_micros(self.ttl))
+    }
+}
+
+impl Lease {
+    pub(super) fn enqueued(&mut self, ttl: Micros, sent: Instant, retry_after: Option<Duration>) {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        acquiring.unresolved = false;
+        acquiring.entry = Some(QueueEntry { renewed_at: sent, ttl });
+        self.schedule_entry_renewal(sent, ttl);
+        match retry_after {
+            Some(_) => self.not_yet(retry_after),
+            None => self.claim = RequestState::Due,
+        }
+    }
+
+    fn schedule_entry_renewal(&mut self, sent: Instant, ttl: Micros) {
+        let next = sent.timer_after(LeaseConfig::renewal_interval(ttl));
+        let floor = self.earliest_renewal(ttl);
+        self.ttl_request = RequestState::At(next.max(floor));
+    }
+
+    pub(super) fn entry_renewed(&mut self, reply: Reply, sent: Instant) {
+        match reply {
+            Reply::Renewed { term: ttl } => {
+                let ttl = Micros::of(ttl);
+                let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+                let Some(entry) = &mut acquiring.entry else { return };
+                let renewed = QueueEntry { renewed_at: sent, ttl };
+                if ttl < entry.ttl || renewed.end(&self.config) > entry.end(&self.config) {
+                    *entry = renewed;
+                }
+                acquiring.failures = 0;
+                if acquiring.hinted {
+                    self.claim.expedite();
+                }
+                self.schedule_entry_renewal(sent, ttl);
+            }
+            Reply::Gone => self.entry_lost(Action::Release),
+            Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. } => {
+                self.unexpected_grant(nonce);
+                self.attempt_failed(Failure::Unknown);
+            }
+            Reply::Busy { .. } | Reply::NotYet { .. } | Reply::Released | Reply::Watching => {
+                self.attempt_failed(Failure::Unknown);
+            }
+        }
+    }
+
+    /// A renewal of the place, or a claim, brought no answer.
+    pub(super) fn entry_request_failed(&mut self, failure: Failure, retry: Instant) {
+        match failure {
+            Failure::Unknown if self.config.assurance() == Assurance::Session => {
+                self.entry_lost(Action::Disconnect);
+            }
+            Failure::Refused { permanent: true, .. } => self.deny(DenyReason::Failed(failure)),
+            Failure::Unknown | Failure::NotSent | Failure::Refused { .. } => {
+                if self.ttl_request.is_idle() {
+                    self.ttl_request = RequestState::At(retry);
+                }
+                if self.claim.is_idle() {
+                    self.claim = RequestState::At(retry);
+                }
+            }
+        }
+    }
+
+    /// The place is released and taken again under a fresh nonce.
+    fn entry_lost(&mut self, action: Action) {
+        let retry = self.next_poll(None);
+        self.restart_attempt(retry, Some(action));
+    }
+
+    /// The answer to a claim, counted as sent at `sent`.
+    pub(super) fn claim_answered(&mut self, reply: Reply, sent: Instant) {
+        let Phase::Acquiring(acquiring) = self.phase else { return };
+        let Some(entry) = acquiring.entry else { return };
+        match reply {
+            Reply::Granted { nonce, token, promise } if nonce == acquiring.nonce => {
+                let renewed_at = entry.renewed_at.min(sent);
+                let (promise, sent) = match promise {
+                    Promise::Session => (promise, sent),
+                    Promise::Place => (promise, renewed_at),
+                    Promise::Term(ttl) => {
+                        let ttl = Micros::of(ttl).min(entry.ttl);
+                        if self.renewal_time(renewed_at, ttl) <= self.now {
+                            return self.claim_again();
+                        }
+                        (Promise::Term(ttl.get()), renewed_at)
+                    }
+                };
+                self.granted(nonce, token, promise, sent, entry.ttl);
+            }
+            Reply::NotYet { retry_after } => self.not_yet(retry_after),
+            Reply::Gone => self.entry_lost(Action::Release),
+            Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. } => {
+                self.unexpected_grant(nonce);
+                self.claim_failed(Failure::Unknown);
+            }
+            Reply::Busy { .. } | Reply::Renewed { .. } | Reply::Released | Reply::Watching => {
+                self.claim_failed(Failure::Unknown);
+            }
+        }
+    }
+
+    /// The lock was handed on for a short time, of which little is left. Claimed once more, it has its
+    /// term.
+    fn claim_again(&mut self) {
+        let retry = self.next_retry(Failure::Unknown);
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        let previous = core::mem::replace(&mut acquiring.deny_reason, DenyReason::TooLate);
+        self.claim = if previous == DenyReason::TooLate {
+            RequestState::At(retry)
+        } else {
+            RequestState::Due
+        };
+    }
+
+    fn not_yet(&mut self, retry_after: Option<Duration>) {
+        let next = match retry_after.map(Micros::of) {
+            Some(longest) => {
+                let pause = self.jitter.between(longest.divided_by(2), longest);
+                self.now.timer_after(pause.max(Micros(1_000)))
+            }
+            None => self.next_poll(None),
+        };
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        if acquiring.once {
+            return self.deny(DenyReason::Busy);
+        }
+        acquiring.failures = 0;
+        acquiring.found_busy = true;
+        acquiring.deny_reason = DenyReason::Busy;
+        let hinted = core::mem::take(&mut acquiring.hinted);
+        if retry_after.is_none() {
+            self.ensure_watch();
+        }
+        self.claim = if hinted { RequestState::Due } else { RequestState::At(next) };
+    }
+
+    pub(super) fn claim_failed(&mut self, failure: Failure) {
+        let Phase::Acquiring(acquiring) = &self.phase else { return };
+        if acquiring.entry.is_some() {
+            self.attempt_failed(failure);
+        }
+    }
+
+    pub(super) fn advance_entry(&mut self) {
+        let Phase::Acquiring(acquiring) = &self.phase else { return };
+        if acquiring.entry.is_some_and(|entry| entry.end(&self.config) <= self.now) {
+            self.entry_lost(if self.ttl_request.is_in_flight() || self.claim.is_in_flight() {
+                self.action_for_unknown()
+            } else {
+                Action::Release
+            });
+        }
+    }
+}
