@@ -192,7 +192,7 @@ impl LeaseConfig {
         self.usable_micros(Micros::of(term)).get()
     }
 
-    /// The part of the allowance that does not depend on the TTL.
+    /// Returns what is subtracted from every TTL in addition to the drift.
     pub(crate) const fn fixed_allowance(&self) -> Micros {
         self.quantum.plus(self.margin)
     }
@@ -215,23 +215,25 @@ impl LeaseConfig {
         })
     }
 
-    /// The same, for a store that is polled and promises a term.
+    /// Returns this configuration for a store that is polled and grants a TTL.
     pub(crate) const fn with_polling(self) -> Self {
         Self { waiting: Waiting::Poll, assurance: Assurance::Term, ..self }
     }
 
-    /// L1: how long after its last renewal the store has certainly freed a lease that nobody renews.
+    /// Returns the longest time that the store keeps a lease after its last renewal (L1).
     pub(crate) const fn max_lifetime(&self) -> Micros {
         self.term.plus(self.drift.of_micros(self.term)).plus(self.quantum)
     }
 
-    /// How long after the last good renewal was sent the next one is.
+    /// Returns the time from sending a successful renewal to sending the next.
     pub(crate) const fn renewal_interval(term: Micros) -> Micros {
         term.divided_by(3)
     }
 
-    /// The longest pause before retry `number` (from 0) of a failed request: never above 4 s, less than what a
-    /// queue hands the lock on for.
+    /// Returns the exponential backoff before retry `number`, counted from 0.
+    ///
+    /// It is at most 4 s. That is shorter than the time for which a queue reserves the lock for its
+    /// next waiter, so a waiter does not miss its turn while it backs off.
     pub(crate) fn retry_pause(&self, number: u32) -> Micros {
         let term = self.term.min(Micros(48_000_000));
         term.divided_by(64).times(1 << number.min(4)).min(term.divided_by(12))
@@ -243,7 +245,7 @@ impl LeaseConfig {
     }
 }
 
-/// The spans that the machines read, as they reckon.
+/// The configured durations in microseconds.
 pub(crate) struct Timing {
     pub(crate) ttl: Micros,
     pub(crate) grace: Micros,

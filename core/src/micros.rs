@@ -1,7 +1,7 @@
 use core::{fmt, time::Duration};
 
-/// A span in whole microseconds: what the machines reckon in. A `Duration` is twice the size and
-/// many times the work.
+/// A duration in whole microseconds, with saturating arithmetic. The machines use it because a
+/// `Duration` is twice as large and much slower.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub(crate) struct Micros(pub(crate) u64);
@@ -9,14 +9,14 @@ pub(crate) struct Micros(pub(crate) u64);
 impl Micros {
     pub(crate) const ZERO: Self = Self(0);
 
-    /// What is left of a microsecond is dropped: towards an earlier end.
+    /// Converts a duration, rounding down, so that a TTL is never overestimated.
     #[cfg_attr(target_os = "none", inline(never))] // Each copy is large on a 32-bit processor.
     pub(crate) const fn of(span: Duration) -> Self {
         let micros = span.as_secs().saturating_mul(1_000_000);
         Self(micros.saturating_add(span.subsec_micros() as u64))
     }
 
-    /// What is begun of a microsecond counts whole: for what is taken off a term.
+    /// Converts a duration, rounding up. Use it for values that are subtracted from a TTL.
     pub(crate) const fn rounded_up(span: Duration) -> Self {
         let whole = Self::of(span);
         let has_fraction = !span.subsec_nanos().is_multiple_of(1_000);
@@ -39,7 +39,7 @@ impl Micros {
         Self(self.0.saturating_mul(factor))
     }
 
-    /// One part of `parts`; all of it for zero parts.
+    /// Divides, rounding down. A divisor of zero returns `self`.
     pub(crate) const fn divided_by(self, divisor: u64) -> Self {
         match self.0.checked_div(divisor) {
             Some(quotient) => Self(quotient),
@@ -48,7 +48,8 @@ impl Micros {
     }
 }
 
-/// As people say it. `Duration` can say more, and takes kilobytes for it.
+/// Writes a duration such as `250ms` or `1.500s`. `Duration`'s own formatting takes kilobytes of
+/// code.
 impl fmt::Display for Micros {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(micros) = *self;

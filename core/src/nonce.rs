@@ -39,10 +39,10 @@ impl Nonce {
         Some(Self(bytes))
     }
 
-    /// The nonce of the next attempt: a walk that comes back after 2^128 steps, so that two attempts
+    /// Returns the nonce of the next attempt. The sequence has a period of 2^128, so two attempts
     /// of one generation never share a nonce (S12).
     pub(crate) const fn next(self) -> Self {
-        // The golden ratio's bits; odd, so that the walk meets every value before it repeats one.
+        // The bits of the golden ratio. An odd step visits every value before it repeats one.
         const STEP: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
         Self(u128::from_le_bytes(self.0).wrapping_add(STEP).to_le_bytes())
     }

@@ -49,7 +49,8 @@ impl Instant {
         Some(Self { micros: self.micros.checked_add(Micros::of(span).0)? })
     }
 
-    /// For deadlines: one that overflows ends at once.
+    /// Returns the deadline `self + span`. On overflow it returns `self`, so the lease ends at
+    /// once.
     pub(crate) const fn deadline_after(self, span: Micros) -> Self {
         match self.micros.checked_add(span.0) {
             Some(micros) => Self { micros },
@@ -57,7 +58,8 @@ impl Instant {
         }
     }
 
-    /// For timers: an alarm that overflows never rings.
+    /// Returns the timer `self + span`. On overflow it returns `NEVER`, so the timer does not
+    /// fire.
     pub(crate) const fn timer_after(self, span: Micros) -> Self {
         Self { micros: self.micros.saturating_add(span.0) }
     }
@@ -117,7 +119,7 @@ impl Drift {
     }
 
     pub(crate) const fn of_micros(self, span: Micros) -> Micros {
-        // In two parts, so that no product exceeds 64 bits for any term.
+        // Whole seconds and the remainder are scaled separately, so that no TTL overflows 64 bits.
         let (ppm, million) = (self.ppm as u64, Micros(1_000_000));
         let whole = span.divided_by(million.0);
         let rest = span.minus(whole.times(million.0));

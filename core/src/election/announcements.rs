@@ -17,11 +17,12 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Announcements {
     now: Instant,
-    /// The edition of the host's value, and of the one that was last sent to the store.
+    /// The edition of the host's current value.
     edition: u32,
+    /// The edition that was last sent to the store.
     sent: u32,
     proclaim: RequestState,
-    /// Idle until the application starts observing, and never afterwards.
+    /// The request that reads the leader. It is `Idle` only until the application starts observing.
     look: RequestState,
     observation: Option<Observation>,
     /// The leader that the application was last told of.

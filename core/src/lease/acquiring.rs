@@ -1,4 +1,7 @@
-//! The lease is wanted: attempts, their outcomes, the waiting between them.
+//! The `Acquiring` phase: attempts, their outcomes, and the pauses between them.
+//!
+//! An *attempt* is all the requests that use one nonce. `queue.rs` covers an attempt that has an
+//! entry in the store's queue.
 
 use core::time::Duration;
 
@@ -16,29 +19,33 @@ use crate::{
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Acquiring {
+    /// The current attempt's nonce.
     pub(super) nonce: Nonce,
-    /// One answer is enough.
+    /// Whether the caller tries only once, instead of waiting for the holder.
     pub(super) once: bool,
-    /// It is not enough, as rivals have taken a part of the nodes each.
+    /// Whether competing clients have split a quorum's nodes. Possibly none of them has the lock,
+    /// so the next `Busy` is retried despite `once`.
     split: bool,
-    /// When the waiting ends.
+    /// The deadline of the wait.
     until: Instant,
-    /// When the first request that may have been executed under this nonce was sent.
+    /// When this nonce was first sent. A grant's deadline counts from this time (D2).
     first_sent: Option<Instant>,
-    /// A request under this nonce brought no answer.
+    /// Whether a request with this nonce has an unknown outcome, so the store may have granted it.
     pub(super) unresolved: bool,
     pub(super) entry: Option<QueueEntry>,
-    /// Failed requests in a row.
+    /// The number of consecutive failed requests.
     pub(super) failures: u16,
     /// The last pause between two polls.
     last_pause: Micros,
-    /// A hint came while a request was under way, or while the place could not be renewed.
+    /// Whether a hint is still to be acted on. See [`Lease::check_now`].
     pub(super) hinted: bool,
-    /// A `Watch` was sent and did not fail; in a queue: and its hint has not come yet.
+    /// Whether a `Watch` was sent and has not failed. In a queue, a watch also ends with its first
+    /// hint.
     pub(super) watching: bool,
-    /// The store has reported another holder, and no request has failed by itself since.
+    /// Whether the store has reported another holder, and no request has failed since. A request
+    /// that the wait's deadline cut short does not count as failed.
     pub(super) found_busy: bool,
-    /// What to say if the wait ends now.
+    /// The reason to report if the wait ends now.
     pub(super) deny_reason: DenyReason,
 }
 
@@ -61,12 +68,12 @@ impl Acquiring {
         }
     }
 
-    /// Whether `nonce` is the live attempt's, and the store may know it.
+    /// Returns whether `nonce` is the current attempt's, and has been sent.
     pub(super) fn has_sent(&self, nonce: Nonce) -> bool {
         self.nonce == nonce && self.first_sent.is_some()
     }
 
-    /// The next instant at which time alone changes something.
+    /// Returns the deadline of the wait or that of the queue entry, whichever is earlier.
     pub(super) fn phase_timer(&self, config: &LeaseConfig) -> Instant {
         self.until.min(self.entry.map_or(Instant::NEVER, |entry| entry.end(config)))
     }
@@ -88,6 +95,8 @@ impl Acquiring {
 }
 
 impl Lease {
+    /// Ends the wait, and schedules the cleanup of anything that the attempt may have left in the
+    /// store.
     pub(super) fn deny(&mut self, reason: DenyReason) {
         let Phase::Acquiring(acquiring) = &self.phase else { return };
         let nonce = acquiring.nonce;
@@ -111,7 +120,8 @@ impl Lease {
                 let nonce = acquiring.nonce;
                 let block = self.config.waiting() == Waiting::Block && !acquiring.once;
                 if let Some(entry) = &mut acquiring.entry {
-                    // D4: this may shorten the place, answered or not.
+                    // If the store had granted a longer TTL, this renewal shortens the entry even
+                    // if its reply is lost (D4).
                     let renewed = QueueEntry { renewed_at: self.now, ttl: Micros::of(ttl) };
                     if renewed.end(&self.config) < entry.end(&self.config) {
                         *entry = renewed;
@@ -122,7 +132,8 @@ impl Lease {
                     match self.config.waiting() {
                         Waiting::Queue => self.send(RequestKind::Enqueue { nonce, term: ttl }),
                         Waiting::Block if block => {
-                            // Silence is all that there is to hear until the lease is free.
+                            // The store does not reply until the lock is free, so no reply means
+                            // busy.
                             acquiring.deny_reason = DenyReason::Busy;
                             let limit = self.phase_timer();
                             self.send_by(RequestKind::Acquire { nonce, term: ttl, block }, limit)
@@ -151,7 +162,7 @@ impl Lease {
 
     pub(super) fn send_watch(&mut self) -> Option<Output> {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return None };
-        // Its hint may overtake its answer.
+        // Set before the reply, because the watch's hint may arrive first.
         acquiring.watching = true;
         let nonce = self.watched.unwrap_or(acquiring.nonce);
         let (output, pending) = self.send(RequestKind::Watch { nonce });
@@ -160,8 +171,8 @@ impl Lease {
         Some(output)
     }
 
-    /// Whether the watch that was sent is still of use: the waiting goes on, in a queue for the
-    /// same place.
+    /// Returns whether the last watch is still needed. In a queue, a watch belongs to one entry.
+    /// Otherwise it serves the whole wait.
     pub(super) fn wants_watch(&self) -> bool {
         match &self.phase {
             Phase::Acquiring(acquiring) => match self.config.waiting() {
@@ -172,7 +183,7 @@ impl Lease {
         }
     }
 
-    /// The answer to the term-establishing request in flight, counted as sent at `sent`.
+    /// Handles the reply to the TTL request. Deadlines count from `sent`.
     pub(super) fn ttl_request_answered(&mut self, reply: Reply, sent: Instant) {
         match self.phase {
             Phase::Acquiring(acquiring) => match acquiring.entry {
@@ -193,7 +204,8 @@ impl Lease {
     }
 
     fn acquire_answered(&mut self, acquiring: Acquiring, reply: Reply, sent: Instant) {
-        // D2: the answer may be that of an earlier send of the same nonce.
+        // The store may have granted an earlier copy of this request, and started the TTL then
+        // (D2).
         let first = acquiring.first_sent.map_or(sent, |first| first.min(sent));
         match reply {
             Reply::Granted { nonce, token, promise }
@@ -231,6 +243,7 @@ impl Lease {
         if acquiring.once && !core::mem::take(&mut acquiring.split) {
             return self.deny(DenyReason::Busy);
         }
+        // An earlier copy of the request may still reach the store, and be granted.
         self.next_attempt(unresolved.then(|| self.action_for_unknown()));
         if self.config.waiting() == Waiting::PollAndWatch {
             self.ensure_watch();
@@ -239,8 +252,9 @@ impl Lease {
             if hinted { RequestState::Due } else { RequestState::At(self.next_poll(retry_after)) };
     }
 
-    /// Decorrelated jitter between the floor and the ceiling ("Exponential Backoff And Jitter", AWS
-    /// Architecture Blog, 2015), and not later than the holder's term is known to end, plus a floor.
+    /// Returns when to poll next. The pause uses decorrelated jitter ("Exponential Backoff And
+    /// Jitter", AWS Architecture Blog, 2015). If the holder's remaining TTL is known, the poll
+    /// comes at most `poll_floor` after it expires.
     pub(super) fn next_poll(&mut self, holder_ttl: Option<Duration>) -> Instant {
         let Timing { poll_floor: floor, poll_ceiling: ceiling, .. } = self.config.timing();
         let Phase::Acquiring(acquiring) = &mut self.phase else { return self.now };
@@ -254,8 +268,10 @@ impl Lease {
         self.now.timer_after(pause.max(Micros(1_000)))
     }
 
-    /// Passes the failure of `flight` to `handle`. If the end of the wait has caused it, the request is
-    /// retried or undone as usual, but a busy lock is still reported as busy (C5).
+    /// Passes a request's failure to `handle`.
+    ///
+    /// A request that is sent just before the wait's deadline gets a short timeout. If it fails
+    /// only for that reason, a lock that was busy is still reported as busy (C5).
     pub(super) fn request_failed(
         &mut self,
         pending: SentRequest,
@@ -273,9 +289,15 @@ impl Lease {
         }
     }
 
+    /// Handles a failed request: retries with the same nonce, starts a new attempt, or ends the
+    /// wait.
+    ///
+    /// After an unknown outcome, a retry with the same nonce reveals whether the store granted it
+    /// (S10). This applies even to a caller that tries only once. A session is closed instead.
     pub(super) fn attempt_failed(&mut self, failure: Failure) {
         let retry = self.next_retry(failure);
-        // The same nonce resolves what is unknown, while half of its term since the first send is left.
+        // A grant counts from the nonce's first send (D2). Once half of the usable TTL has passed,
+        // the nonce is no longer worth retrying.
         let half = self.config.usable_micros(self.config.timing().ttl).divided_by(2);
         let session = self.is_session_store();
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
@@ -293,7 +315,8 @@ impl Lease {
         if failure == Failure::Unknown {
             acquiring.unresolved = true;
         } else if !acquiring.unresolved {
-            // Not executed: but a copy of the request may be, so the nonce is not used again (S12).
+            // The request was not executed. A duplicate of it still could be, so the nonce is not
+            // reused (S12).
             acquiring.next_attempt();
         }
         let (once, unresolved) = (acquiring.once, acquiring.unresolved);
@@ -310,6 +333,7 @@ impl Lease {
         self.ttl_request = RequestState::At(retry);
     }
 
+    /// Counts a failure, and returns when to retry.
     pub(super) fn next_retry(&mut self, failure: Failure) -> Instant {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return self.now };
         let pause = retry_pause(&self.config, &mut self.jitter, acquiring.failures.into());
@@ -322,7 +346,7 @@ impl Lease {
         })
     }
 
-    /// Goes on under a fresh nonce; the old one's debt is `owed`.
+    /// Switches to a new nonce, and schedules `cleanup` for the old one.
     pub(super) fn next_attempt(&mut self, cleanup: Option<Action>) {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         let nonce = acquiring.nonce;
@@ -332,13 +356,13 @@ impl Lease {
         }
     }
 
-    /// Whether the first answer is to be the last.
+    /// Returns whether the machine is acquiring for a caller that tries only once.
     pub(crate) const fn tries_once(&self) -> bool {
         matches!(self.phase, Phase::Acquiring(Acquiring { once: true, .. }))
     }
 
-    /// The attempt under way was undone by the quorum around this lease: its nonce is not used again. If it was
-    /// `split`, nobody may have the lock, and the next answer is not the last one.
+    /// Switches to a new nonce, because the enclosing quorum releases the current one itself. See
+    /// [`Acquiring::split`] for `split`.
     pub(crate) fn attempt_released(&mut self, split: bool) {
         self.next_attempt(None);
         if let Phase::Acquiring(acquiring) = &mut self.phase {
@@ -346,7 +370,10 @@ impl Lease {
         }
     }
 
-    /// The store granted what is of no use.
+    /// Releases a grant that arrived after its grace period would have begun, and tries again.
+    ///
+    /// The wait ends instead if the caller tries only once, or if the store's TTL is too short for
+    /// any grant to be usable.
     pub(super) fn grant_too_late(&mut self, ttl_too_short: bool) {
         let retry = self.next_poll(None);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
@@ -367,14 +394,14 @@ impl Lease {
 
     pub(super) fn watch_answered(&mut self, reply: Reply) {
         if matches!(reply, Reply::Watching) {
-            // What happened between the last look and the watch was not hinted at.
+            // A release between the last poll and the start of the watch produced no hint.
             self.check_now();
         } else {
             self.watch_failed();
         }
     }
 
-    /// Without a watch the polls go on, and the next one asks for it again.
+    /// Polling continues without the watch. The next busy reply requests a new one.
     pub(super) const fn watch_failed(&mut self) {
         if let Phase::Acquiring(acquiring) = &mut self.phase {
             acquiring.watching = false;
@@ -397,8 +424,10 @@ impl Lease {
         }
     }
 
-    /// Asks at once; if a request is under way, once more after it. A store that gives no answer is not asked
-    /// sooner: the request that is tried again then looks itself, or renews the place and is followed by a look.
+    /// Asks the store for the lock now, or as soon as the request in flight is answered.
+    ///
+    /// The backoff after a failure is not shortened. Without a queue entry, the retry asks for the
+    /// lock anyway. With one, `hinted` causes a claim after the next successful request.
     fn check_now(&mut self) {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         let queued = acquiring.entry.is_some();
@@ -421,7 +450,7 @@ impl Lease {
         }
     }
 
-    /// Drops whatever is under way, and goes on under a fresh nonce at `retry`.
+    /// Abandons the attempt and its requests, and starts a new attempt at `retry`.
     pub(super) fn restart_attempt(&mut self, retry: Instant, cleanup: Option<Action>) {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         acquiring.watching = false;

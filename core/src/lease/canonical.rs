@@ -1,9 +1,11 @@
+//! Normalisation of a machine's state, for model checkers.
+
 use super::{Lease, Phase, request::RequestState};
 use crate::Instant;
 
-/// `at` counted from `now`. Instants that stand for "always" and "never" stay what they are.
+/// Returns `at` relative to `now`. The markers `ZERO` and `NEVER` are unchanged.
 pub(crate) const fn relative(at: Instant, now: Instant) -> Instant {
-    // The middle of the range, so that the past stays in it as well as the future.
+    // `now` maps to the middle of the range, which leaves room for earlier and later times.
     const ORIGIN: u64 = 1 << 63;
     match at.as_micros() {
         0 | u64::MAX => at,

@@ -1,10 +1,14 @@
+//! Removal of what a finished attempt or lease may have left in the store.
+
 use crate::{Failure, Instant, Nonce, micros::Micros};
 
-/// What may still lie in the store under a nonce that is of no use any more. Overflow is safe: nobody
-/// renews a ghost, so it lapses by itself.
+/// The nonces that are no longer used, but may still have a grant or a queue entry in the store.
+///
+/// If the list is full, a new cleanup replaces an old one. That is safe: nothing renews the old
+/// nonce, so its grant expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Cleanups {
-    /// The first is the one whose release is under way, if one is.
+    /// If a cleanup's request is in flight, that cleanup is at index 0.
     entries: [Option<Cleanup>; 3],
 }
 
@@ -12,19 +16,23 @@ pub(crate) struct Cleanups {
 pub(crate) struct Cleanup {
     pub(crate) nonce: Nonce,
     pub(crate) action: Action,
-    /// The application asked for it, and is told how it ended.
+    /// Whether this is the application's own release, whose result is reported as `Released`.
     pub(crate) requested: bool,
-    /// A grant came in while the release was under way: it may have come after it.
+    /// Whether a grant for this nonce arrived while the release was in flight. The store may have
+    /// executed the release first, so it must be sent again.
     resend: bool,
     failures: u8,
     /// How many of its requests may have left the host.
     sends: u8,
+    /// When to send the request. `NEVER` while it is in flight, and after a permanent refusal.
     retry_at: Instant,
-    /// One term after the first release was sent: the store has freed a lease by itself, while a
-    /// session is to be closed then. `Disconnect` never lapses.
+    /// When to stop trying to release: one TTL after the first try. By then a lease has expired in
+    /// the store. A session lock has not, so its cleanup becomes a `Disconnect`, which never
+    /// expires.
     expires_at: Instant,
 }
 
+/// The request that a cleanup sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Action {
     Release,
@@ -38,8 +46,8 @@ impl Cleanups {
         self.entries.iter().all(Option::is_none)
     }
 
-    /// Adds a debt, or makes the one of the same nonce due again. `paying`: the first debt's release
-    /// is under way.
+    /// Adds a cleanup, or makes the existing one for `nonce` due again. `in_flight` says whether
+    /// the request of the first cleanup is in flight.
     pub(crate) fn add(&mut self, nonce: Nonce, action: Action, in_flight: bool) {
         let mut first = in_flight;
         for cleanup in self.entries.iter_mut().flatten() {
@@ -84,8 +92,8 @@ impl Cleanups {
         }
     }
 
-    /// The debt to pay next, moved to the front and marked as sent: the application's own, then the
-    /// least tried.
+    /// Selects a cleanup that is due, moves it to the front, and marks it as sent. The
+    /// application's release has priority, then the cleanup with the fewest failures.
     #[inline]
     pub(crate) fn start_next(
         &mut self,
@@ -114,15 +122,16 @@ impl Cleanups {
         Some(*cleanup)
     }
 
-    /// Returns the debt being paid, if its request is a release and no earlier one can have reached
-    /// the store. A repeated release may find nothing because the first one was executed.
+    /// Returns the cleanup in flight, if it is a release and no earlier copy can have reached the
+    /// store. Only then does `Gone` show a loss: a repeated release also gets `Gone` if the first
+    /// one worked.
     pub(crate) fn sent_once(&self) -> Option<Cleanup> {
         self.entries
             .first()?
             .filter(|cleanup| cleanup.action == Action::Release && cleanup.sends == 1)
     }
 
-    /// The release under way was acknowledged. Returns the debt if that settles it.
+    /// Handles the reply to the request in flight. Returns the cleanup if it is finished.
     pub(crate) fn acknowledged(&mut self) -> Option<Cleanup> {
         let first = self.entries.first_mut()?;
         let cleanup = first.as_mut()?;
@@ -134,7 +143,7 @@ impl Cleanups {
         first.take()
     }
 
-    /// The release under way brought no answer.
+    /// Handles the failure of the request in flight.
     pub(crate) fn failed(
         &mut self,
         failure: Failure,
@@ -163,21 +172,21 @@ impl Cleanups {
             Failure::Refused { retry_after, .. } if cleanup.action == Action::Release => {
                 now.timer_after(pause.max(retry_after.map_or(Micros::ZERO, Micros::of)))
             }
-            // Nothing but an answer ends a `Disconnect`: no pause that a stranger chose holds it up.
+            // A `Disconnect` ignores the store's `retry_after`. It never expires, so a huge value
+            // would keep the machine from closing.
             Failure::Refused { .. } | Failure::Unknown | Failure::NotSent => now.timer_after(pause),
         };
     }
 
-    /// The release under way is given up for a more urgent one; it is sent again later.
+    /// Abandons the request in flight, which is sent again later.
     pub(crate) fn interrupt(&mut self) {
         if let Some(cleanup) = self.entries.first_mut().and_then(Option::as_mut) {
             cleanup.retry_at = Instant::ZERO;
         }
     }
 
-    /// Drops every debt whose lease the store has freed by itself, and closes the session of one
-    /// that cannot be released. Returns whether the first was among them (its request is of no use
-    /// any more), and whether the application's was dropped.
+    /// Drops the cleanups that have reached `expires_at`. For a session, it turns them into a
+    /// `Disconnect` instead.
     pub(crate) fn expire(&mut self, now: Instant, session: bool) -> Dropped {
         let mut dropped = Dropped::default();
         for (index, entry) in self.entries.iter_mut().enumerate() {
@@ -195,7 +204,7 @@ impl Cleanups {
         dropped
     }
 
-    /// Drops the debt of a nonce whose session has ended. Returns the same as [`lapse`](Self::lapse).
+    /// Drops the cleanup of `nonce`, for example because its session has ended.
     pub(crate) fn drop_nonce(&mut self, nonce: Nonce) -> Dropped {
         let mut dropped = Dropped::default();
         for (index, entry) in self.entries.iter_mut().enumerate() {
@@ -210,7 +219,7 @@ impl Cleanups {
         dropped
     }
 
-    /// The clock went back: nothing that was noted by it counts.
+    /// Makes every cleanup due and restarts its expiry, because the clock went backwards.
     pub(crate) fn restart(&mut self, now: Instant, lifetime: Micros) {
         for cleanup in self.entries.iter_mut().flatten() {
             cleanup.retry_at = Instant::ZERO;
@@ -220,7 +229,7 @@ impl Cleanups {
         }
     }
 
-    /// The next retry after `now`, or lapse.
+    /// Returns the time of the next retry or expiry.
     pub(crate) fn next_timer(&self, now: Instant) -> Instant {
         self.entries
             .iter()
@@ -241,13 +250,16 @@ impl Cleanups {
     }
 }
 
+/// Which cleanups were dropped without a reply.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Dropped {
+    /// The one at index 0, so the request in flight is obsolete.
     pub(crate) first: bool,
+    /// The application's release, which is then reported as unconfirmed.
     pub(crate) requested: bool,
 }
 
-/// `rotate_right(1)`, which the compiler cannot see never to panic.
+/// Equivalent to `entries.rotate_right(1)`, whose panic path the compiler does not remove.
 fn rotate_right(entries: &mut [Option<Cleanup>]) {
     if let [first, rest @ ..] = entries {
         rest.iter_mut().for_each(|entry| core::mem::swap(first, entry));

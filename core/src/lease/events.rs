@@ -1,10 +1,12 @@
+//! The events that the application has not polled yet.
+
 use crate::{Basis, DenyReason, Event, Instant, LossReason, Token};
 
-/// What the application has not been told yet: a slot for each event, since within a generation the
-/// order of events is fixed. Bounded however rarely it is drained.
+/// The pending events. Their order within a generation is fixed, so one field for each replaces a
+/// queue, and the size is bounded however rarely the host polls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Events {
-    /// Whether any of the others may be set: there is nothing to tell at most polls.
+    /// Whether any event may be pending. This is a fast path, since most polls have none.
     any: bool,
     lost: Option<LossReason>,
     went_back: Option<(Token, Token)>,
@@ -37,8 +39,9 @@ impl Events {
         in_use: false,
     };
 
-    /// `Lost` first; the others in the order in which they can happen. What concerns the holding is
-    /// told from the holding as it is now: its basis and deadline.
+    /// Takes the next event: `Lost` first, then the others in the order in which they can happen.
+    /// `holding` is the lease's current validity and deadline, which `Recovered` and `Stopping`
+    /// carry.
     pub(super) fn next(&mut self, holding: Option<(Basis, Instant)>) -> Option<Event> {
         let event = self.take_first(holding);
         self.any = event.is_some();
@@ -85,8 +88,8 @@ impl Events {
         self.any = true;
     }
 
-    /// Nothing about the holding is news any more. An `Acquired` that nobody has polled yet was never
-    /// true for the application.
+    /// Discards the pending events of a lease that has ended. This includes `Acquired`, which would
+    /// make the application start work without the lock.
     pub(super) const fn discard_holding_events(&mut self) {
         self.acquired = None;
         self.risk = None;
@@ -108,7 +111,7 @@ impl Events {
         self.any = true;
     }
 
-    /// An `AtRisk` that nobody has polled is over before it was told.
+    /// Queues `Recovered`. If `AtRisk` has not been polled yet, the two cancel out.
     pub(super) const fn recovered(&mut self) {
         self.any = true;
         self.risk = match self.risk {
@@ -146,7 +149,7 @@ impl Events {
         self.any
     }
 
-    /// Whether `Closed` is still to be told: until then the generation is live.
+    /// Returns whether `Closed` is pending. No new generation can start until it is polled.
     pub(super) const fn closing(&self) -> bool {
         self.closed
     }

@@ -1,4 +1,4 @@
-//! The lease is held: renewal, the kill-switch, loss.
+//! The `Held` phase: renewal, the grace period and loss.
 
 use super::{
     Lease, Phase,
@@ -16,12 +16,13 @@ pub(super) struct Holding {
     pub(super) nonce: Nonce,
     pub(super) token: Token,
     validity: Validity,
-    /// The term, less the grace: from here on the holding only ends. Of a session that is at risk
-    /// alone, since a session promises no term.
+    /// The deadline minus the grace period. From this time, the lease is not renewed again.
     grace_start: Instant,
+    /// When the lease ends. This and `grace_start` apply only if [`Self::has_deadline`].
     deadline: Instant,
-    /// Failed renewals since the last good one.
+    /// The number of consecutive failed renewals.
     failures: u32,
+    /// Whether the grace period has begun.
     stopping: bool,
     /// Whether a renewal was requested for a detach.
     topped_up: bool,
@@ -29,9 +30,9 @@ pub(super) struct Holding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Validity {
-    /// The last term that the store granted.
+    /// A lease with a TTL. The value is the TTL that the store granted last.
     Term(Micros),
-    /// When the last request that the session answered was sent.
+    /// A session lock. `last_ok` is the send time of the last request that was answered.
     Session { last_ok: Instant },
 }
 
@@ -60,7 +61,7 @@ impl Holding {
         if self.has_deadline() { self.deadline } else { Instant::NEVER }
     }
 
-    /// The next instant at which time alone changes something.
+    /// Returns the start of the grace period, or the deadline once that period has begun.
     pub(super) const fn phase_timer(&self) -> Instant {
         match (self.has_deadline(), self.stopping) {
             (true, false) => self.grace_start,
@@ -74,12 +75,15 @@ impl Holding {
         self.failures > 0 || self.stopping
     }
 
-    /// Returns whether the store has granted less than `ttl`, and has not been asked for more yet.
+    /// Returns whether a detach must wait for a renewal, because the store granted less than `ttl`.
+    /// It asks for only one extra renewal, since the store may never grant more.
     pub(super) fn needs_top_up(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
         matches!(self.validity, Validity::Term(granted) if granted < ttl)
             && (!core::mem::replace(&mut self.topped_up, true) || renewal_is_due)
     }
 
+    /// A lease with a TTL always has a deadline. A session lock has one only while its renewals
+    /// fail.
     const fn has_deadline(&self) -> bool {
         !self.is_session() || self.failures > 0
     }
@@ -99,21 +103,24 @@ impl Holding {
 }
 
 impl Lease {
-    /// D1 and D2: the deadline of a grant of `term` whose request was first sent at `sent`.
+    /// Returns the deadline of a grant whose request was first sent at `sent` (D1, D2).
     fn deadline(&self, sent: Instant, ttl: Micros) -> Instant {
         sent.deadline_after(self.config.usable_micros(ttl))
     }
 
-    /// Until when a grant of `term`, whose request was first sent at `sent`, needs no renewal: a third of the
-    /// term, but of a short one half of what there is before the warning.
+    /// Returns when a grant is due for renewal: after a third of its TTL, or halfway to its grace
+    /// period if that is earlier.
     pub(super) fn renewal_time(&self, sent: Instant, ttl: Micros) -> Instant {
         sent.timer_after(
             LeaseConfig::renewal_interval(ttl).min(self.time_before_grace(ttl).divided_by(2)),
         )
     }
 
-    /// A store may grant far less than was asked for, as a queue does that hands the lock on. That bears no
-    /// long silence of the store, so it is soon made a full term.
+    /// Returns when to renew a new grant.
+    ///
+    /// A store may grant less than half of the requested TTL, as a queue does when it hands over
+    /// the lock. Even a brief outage would lose such a lease, so it is renewed early to get the
+    /// full TTL.
     fn first_renewal(&self, sent: Instant, ttl: Micros) -> Instant {
         let renewal_time = self.renewal_time(sent, ttl);
         if ttl >= self.config.timing().ttl.divided_by(2) {
@@ -122,7 +129,8 @@ impl Lease {
         renewal_time.min(self.now.timer_after(self.time_before_grace(ttl).divided_by(8)))
     }
 
-    /// What was renewed for `term` by a request of long ago is not renewed again at once.
+    /// Returns the earliest time for the next renewal. After a slow reply, that renewal may already
+    /// be due, and this keeps renewals from running back to back.
     pub(super) fn earliest_renewal(&self, ttl: Micros) -> Instant {
         self.now.timer_after(self.config.retry_pause(0).min(ttl.divided_by(64)))
     }
@@ -131,7 +139,8 @@ impl Lease {
         self.config.usable_micros(ttl).minus(self.config.timing().grace)
     }
 
-    /// A grant whose request was first sent at `sent`: held, unless too little of it is left.
+    /// Enters `Held` with a grant whose request was first sent at `sent`. If its grace period has
+    /// already begun, the grant is released instead.
     pub(super) fn granted(
         &mut self,
         nonce: Nonce,
@@ -171,14 +180,15 @@ impl Lease {
         self.phase = Phase::Held(holding);
         self.claim = RequestState::Idle;
         self.watch = RequestState::Idle;
-        // The renewal of the place may be under way; it is the lease's now.
+        // If a renewal of the queue entry is in flight, it now counts as the lease's renewal.
         if !self.ttl_request.is_in_flight() {
             self.ttl_request = RequestState::At(self.first_renewal(sent, ttl));
         }
     }
 
     pub(super) fn send_renewal(&mut self) -> Option<(Output, SentRequest)> {
-        // D4: where the store had granted more than we ask for, this shortens the lease, answered or not.
+        // If the store had granted a longer TTL, this renewal shortens the lease even if its reply
+        // is lost (D4).
         let Timing { ttl, grace, .. } = self.config.timing();
         let end = self.now.deadline_after(self.config.usable_micros(ttl));
         let Phase::Held(holding) = &mut self.phase else { return None };
@@ -213,7 +223,8 @@ impl Lease {
             Validity::Term(granted) => (Validity::Term(ttl), ttl, ttl < granted),
         };
         let deadline = self.deadline(sent, ttl);
-        // D3, except that a shorter term ends the lease earlier at the store, too.
+        // The deadline only moves forward (D3), unless the store has granted a shorter TTL than
+        // before.
         let deadline = if shorter { deadline } else { deadline.max(holding.deadline) };
         let next = self.renewal_time(sent, ttl);
         let floor = self.earliest_renewal(ttl);
@@ -228,17 +239,20 @@ impl Lease {
         }
     }
 
-    /// A renewal brought no answer: never a release, never a longer lease (S11).
+    /// Reports `AtRisk`, and schedules a retry. A failed renewal never releases the lease, and
+    /// never extends a TTL (S11). A permanent refusal is retried only with `retry_refusals`.
     pub(super) fn renewal_failed(&mut self, failure: Failure) {
         let (config, jitter) = (&self.config, &mut self.jitter);
         let Phase::Held(holding) = &mut self.phase else { return };
+        // The session may have ended, and then no TTL keeps other clients out.
         if holding.is_session() && failure == Failure::Unknown {
             return self.lose(LossReason::SessionUnknown);
         }
         if holding.failures == 0 {
             self.events.at_risk();
             if let Validity::Session { last_ok } = holding.validity {
-                // However long ago the last probe was, the retries have their time.
+                // The session gets a deadline for its retries. It counts from at most one renewal
+                // interval ago, so that there is time to retry even after the process was paused.
                 let Timing { ttl, grace, .. } = config.timing();
                 let start = last_ok.max(self.now.before(LeaseConfig::renewal_interval(ttl)));
                 holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);
@@ -255,6 +269,8 @@ impl Lease {
         };
     }
 
+    /// Fires the deadline and the start of the grace period. The latter abandons any renewal in
+    /// flight, so no reply can save the lease after `Stopping`.
     pub(super) fn advance_holding(&mut self) {
         let now = self.now;
         let Phase::Held(holding) = &mut self.phase else { return };
@@ -268,6 +284,7 @@ impl Lease {
         }
     }
 
+    /// Reports `Lost`, and schedules a cleanup unless the store is known to have dropped the lease.
     pub(super) fn lose(&mut self, reason: LossReason) {
         let Phase::Held(holding) = &self.phase else { return };
         let nonce = holding.nonce;

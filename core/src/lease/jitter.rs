@@ -1,7 +1,8 @@
 use crate::micros::Micros;
 
-/// Spreads the requests of many machines over time. Seeded by the host's entropy, so the same
-/// inputs give the same outputs (S30). SplitMix64 (Steele, Lea and Flood, OOPSLA 2014).
+/// Randomises pauses, so that clients do not retry in step. The host's entropy is the seed, so the
+/// same inputs give the same outputs (S30). The generator is SplitMix64 (Steele, Lea and Flood,
+/// OOPSLA 2014).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Jitter {
     state: u64,
@@ -14,7 +15,7 @@ impl Jitter {
         Self { state: low.wrapping_add(high.wrapping_mul(0xd6e8_feb8_6659_fd93)) }
     }
 
-    /// A span in `low..=high`; `low` where that is empty.
+    /// Returns a duration in `low..=high`, or `low` if that range is empty.
     pub(super) const fn between(&mut self, low: Micros, high: Micros) -> Micros {
         let width = high.minus(low).plus(Micros(1));
         let part = (self.next() as u128).wrapping_mul(width.0 as u128) >> 64;

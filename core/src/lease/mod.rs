@@ -1,4 +1,35 @@
-//! The lease: acquire, wait, renew, release, kill-switch.
+//! The state machine of one lease.
+//!
+//! # States
+//!
+//! | [`Phase`] | Meaning | Next | Code |
+//! |---|---|---|---|
+//! | `Closed` | Not in use | `Acquiring`, on `Acquire` | here |
+//! | `Acquiring` | Asks the store for the lock | `Held` on a usable grant, or `Ending` with `Denied` | `acquiring.rs`, `queue.rs` |
+//! | `Held` | Renews the lease | `Ending`, on a release, a loss or a detach | `holding.rs`, `detach.rs` |
+//! | `Ending` | Removes what is left in the store | `Closed`, when nothing is left | `cleanup.rs` |
+//!
+//! Cleanups also run in the other phases, for the nonces of earlier attempts.
+//!
+//! # Timers
+//!
+//! [`Lease::advance`] fires the timers before and after each input. `poll` returns the earliest one
+//! in `Wait`.
+//!
+//! | Timer | Phase | Stored in | When it fires |
+//! |---|---|---|---|
+//! | Wait deadline | `Acquiring` | `Acquiring::until` | Reports `Denied` |
+//! | Poll or retry | `Acquiring` | `ttl_request`, `claim` | Sends `Acquire`, `Enqueue` or `Claim` |
+//! | Queue entry's deadline | `Acquiring` | `Acquiring::entry` | Releases the entry, and queues again |
+//! | Renewal or its retry | `Acquiring`, `Held` | `ttl_request` | Sends `Renew` for the entry or the lease |
+//! | Grace period | `Held` | `Holding::grace_start` | Reports `Stopping`, and stops renewing |
+//! | Lease deadline | `Held` | `Holding::deadline` | Reports `Lost`, and releases |
+//! | Request timeout | Any | Each [`RequestState`] | Fails the request as `Unknown` |
+//! | Cleanup retry | Any | `Cleanup::retry_at` | Sends `Release` or `Disconnect` |
+//! | Cleanup expiry | Any | `Cleanup::expires_at` | Stops trying to release, or closes the session |
+//!
+//! A method for one phase starts with `let Phase::… else { return }`, and does nothing in the other
+//! phases. It returns instead of asserting, because the core must not panic.
 
 mod acquiring;
 mod canonical;
@@ -43,19 +74,22 @@ pub struct Lease {
     config: LeaseConfig,
     instance: u32,
     generation: u32,
+    /// The number of the last request.
     sequence: u32,
+    /// The time of the last `handle`.
     now: Instant,
     highest: Option<Token>,
     jitter: Jitter,
     phase: Phase,
     events: Events,
     cleanups: Cleanups,
-    /// The one term-establishing request: `Acquire`, `Enqueue` or `Renew`.
+    /// The request that sets a TTL in the store: `Acquire`, `Enqueue` or `Renew`.
     ttl_request: RequestState,
     claim: RequestState,
     watch: RequestState,
+    /// The `Release` or `Disconnect` of the first entry in `cleanups`.
     release: RequestState,
-    /// The nonce of the last `Watch` that was sent and not ended by `Unwatch`.
+    /// The nonce of the last `Watch`, until its `Unwatch` is sent.
     watched: Option<Nonce>,
     release_found_gone: bool,
     /// Whether any generation has ended with [`detach`](Self::detach).
@@ -68,9 +102,10 @@ enum Phase {
     Closed,
     Acquiring(Acquiring),
     Held(Holding),
-    /// The application knows how it ended; the store may still be owed a release.
+    /// The wait or the lease is over. Cleanups or an `Unwatch` may remain.
     Ending {
-        /// The deadline of the lease if the application has released it, or else `ZERO`.
+        /// The lease's deadline if the application released it, and otherwise `ZERO`. Only
+        /// [`Lease::release_found_gone`] depends on it.
         deadline: Instant,
     },
 }
@@ -143,7 +178,7 @@ impl Lease {
         self.sequence
     }
 
-    /// The attempt that holds the lease, and its token, as of the last `handle`.
+    /// Returns the nonce and token of the lease, if it was held at the last `handle`.
     pub(crate) const fn grant(&self) -> Option<(Nonce, Token)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.nonce, holding.token)),
@@ -151,7 +186,7 @@ impl Lease {
         }
     }
 
-    /// Whether the answer to the term-establishing request `op` is still wanted.
+    /// Returns whether `op` is the TTL request in flight.
     pub(crate) const fn awaits(&self, op: OpId) -> bool {
         matches!(self.ttl_request, RequestState::InFlight { sequence, .. } if sequence == op.sequence)
     }
@@ -251,6 +286,7 @@ impl Lease {
                 self.events.discard_holding_events();
                 self.end();
                 self.phase = Phase::Ending { deadline };
+                // The application's release does not wait behind another cleanup.
                 if self.release.is_in_flight() {
                     self.cleanups.interrupt();
                     self.release = RequestState::Idle;
@@ -305,11 +341,15 @@ impl Lease {
         }
     }
 
-    /// A grant, or a place, that no request in flight asked for (S7). Releasing the live attempt's own
-    /// would free the lease that is held; its live request resolves it.
+    /// Handles a grant or queue entry that is not the expected reply to a request in flight. It is
+    /// never used, and is normally released (S7).
+    ///
+    /// The current attempt's nonce is not released, because that could free a lease that is held or
+    /// is about to be. The attempt's next reply or its own cleanup deals with the grant.
     fn unexpected_grant(&mut self, nonce: Nonce) {
         let is_current = match &self.phase {
-            // Nobody has asked for it yet, and now nobody will: it is to be released (S12).
+            // The store reports a nonce that was never sent. Release it, and use the next one
+            // (S12).
             Phase::Acquiring(acquiring)
                 if acquiring.nonce == nonce && !acquiring.has_sent(nonce) =>
             {
@@ -319,6 +359,7 @@ impl Lease {
             Phase::Held(holding) => holding.nonce == nonce,
             Phase::Closed | Phase::Ending { .. } => false,
         };
+        // The grant may be the detached one, which must stay in the store (S45).
         if self.has_detached {
             return;
         }
@@ -331,7 +372,8 @@ impl Lease {
         self.cleanups.add(nonce, action, self.release.is_in_flight());
     }
 
-    /// What a request whose answer nobody will read may have left behind.
+    /// Returns how to clean up after a request whose outcome is unknown. A session may still be
+    /// executing the request, so only closing it is reliable.
     fn action_for_unknown(&self) -> Action {
         if self.is_session_store() { Action::Disconnect } else { Action::Release }
     }
@@ -376,6 +418,7 @@ impl Lease {
         }
     }
 
+    /// Ends the wait or the lease, because its timers cannot be trusted any more (S23).
     fn clock_went_back(&mut self, now: Instant) {
         self.now = now;
         if self.release.is_in_flight() {
@@ -390,7 +433,7 @@ impl Lease {
         }
     }
 
-    /// Whatever the time alone brings about.
+    /// Fires every timer that is due.
     fn advance(&mut self) {
         let now = self.now;
         self.advance_wait();
@@ -418,7 +461,7 @@ impl Lease {
         self.claim.mark_due(now);
     }
 
-    /// The application knows how it ended: nothing but debts and the watch is left.
+    /// Enters `Ending`, and abandons every request except a cleanup's.
     fn end(&mut self) {
         self.phase = Phase::Ending { deadline: Instant::ZERO };
         self.ttl_request = RequestState::Idle;
@@ -436,6 +479,7 @@ impl Lease {
         }
     }
 
+    /// Returns the next request that is due. Cleanups go first, because they may free the lock.
     fn next_request(&mut self) -> Option<Output> {
         if !self.release.is_in_flight()
             && let Some(cleanup) = self.cleanups.start_next(self.now, || self.config.max_lifetime())
@@ -475,7 +519,7 @@ impl Lease {
         (Output::Request { op, kind, respond_by }, pending)
     }
 
-    /// A request leaves now: its name, and its flight.
+    /// Allocates the ID of a request that is sent now.
     pub(crate) const fn allocate_op(&mut self, respond_by: Instant) -> (OpId, SentRequest) {
         self.sequence = self.sequence.wrapping_add(1);
         let op =
@@ -483,7 +527,7 @@ impl Lease {
         (op, SentRequest { sequence: op.sequence, sent: self.now, respond_by })
     }
 
-    /// The instant after which no answer is of use to the phase.
+    /// Returns the phase's next timer, which also caps the timeout of each new request.
     fn phase_timer(&self) -> Instant {
         match &self.phase {
             Phase::Acquiring(acquiring) => acquiring.phase_timer(&self.config),
@@ -505,7 +549,7 @@ impl Lease {
     }
 }
 
-/// The pause before a failed request is sent again, spread over its upper half.
+/// Returns a random pause before a retry, between half of the backoff and all of it.
 fn retry_pause(config: &LeaseConfig, jitter: &mut Jitter, failures: u32) -> Micros {
     let longest = config.retry_pause(failures);
     jitter.between(longest.divided_by(2), longest)

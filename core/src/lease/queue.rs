@@ -1,19 +1,22 @@
-//! A place in the store's queue: kept by renewal, turned into the lease by `Claim`.
+//! Waiting in the store's queue. `Enqueue` creates an entry, `Renew` keeps it alive, and `Claim`
+//! turns it into the lease once it is first.
 
 use core::time::Duration;
 
 use super::{Lease, Phase, cleanup::Action, request::RequestState};
 use crate::{Assurance, DenyReason, Failure, Instant, LeaseConfig, Promise, Reply, micros::Micros};
 
-/// A place in the store's queue.
+/// The attempt's entry in the store's queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct QueueEntry {
-    /// When the last acknowledged `Enqueue` or `Renew` was sent: `Claim` establishes no term.
+    /// When the last acknowledged `Enqueue` or `Renew` was sent. A `Claim` does not restart the
+    /// TTL.
     pub(super) renewed_at: Instant,
     pub(super) ttl: Micros,
 }
 
 impl QueueEntry {
+    /// Returns the deadline after which the store may have dropped the entry.
     pub(super) fn end(&self, config: &LeaseConfig) -> Instant {
         self.renewed_at.deadline_after(config.usable_micros(self.ttl))
     }
@@ -64,7 +67,7 @@ impl Lease {
         }
     }
 
-    /// A renewal of the place, or a claim, brought no answer.
+    /// Handles the failure of a claim, or of the entry's renewal.
     pub(super) fn entry_request_failed(&mut self, failure: Failure, retry: Instant) {
         match failure {
             Failure::Unknown if self.config.assurance() == Assurance::Session => {
@@ -82,13 +85,14 @@ impl Lease {
         }
     }
 
-    /// The place is released and taken again under a fresh nonce.
+    /// Cleans up the entry, and joins the queue again with a new nonce.
     fn entry_lost(&mut self, action: Action) {
         let retry = self.next_poll(None);
         self.restart_attempt(retry, Some(action));
     }
 
-    /// The answer to a claim, counted as sent at `sent`.
+    /// Handles the reply to a claim. A TTL counts from the entry's last renewal, or from `sent` if
+    /// that is earlier.
     pub(super) fn claim_answered(&mut self, reply: Reply, sent: Instant) {
         let Phase::Acquiring(acquiring) = self.phase else { return };
         let Some(entry) = acquiring.entry else { return };
@@ -120,8 +124,10 @@ impl Lease {
         }
     }
 
-    /// The lock was handed on for a short time, of which little is left. Claimed once more, it has its
-    /// term.
+    /// Repeats a claim whose grant is already due for renewal.
+    ///
+    /// A store may hand the lock to the next waiter with a short TTL, and give it the full TTL at
+    /// the next claim. The first repeat is immediate, and later ones back off.
     fn claim_again(&mut self) {
         let retry = self.next_retry(Failure::Unknown);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };

@@ -1,28 +1,31 @@
+//! The state of a request, from scheduling to its reply or timeout.
+
 use super::relative;
 use crate::{Instant, OpId};
 
-/// One kind of request: nothing to do, planned, to be sent at the next poll, or under way. There is
-/// one slot for each kind, which is what bounds the requests in flight.
+/// The state of one kind of request. A machine has one of these for each kind, which bounds the
+/// number of requests in flight (C2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum RequestState {
+    /// There is nothing to send.
     #[default]
     Idle,
+    /// The request becomes due at this time.
     At(Instant),
+    /// The next `poll` sends the request.
     Due,
-    /// The fields of a [`Flight`], inline, which saves eight bytes a slot.
-    InFlight {
-        sequence: u32,
-        sent: Instant,
-        respond_by: Instant,
-    },
+    /// The request awaits its reply. Repeating the fields of [`SentRequest`] here, instead of
+    /// nesting it, saves eight bytes.
+    InFlight { sequence: u32, sent: Instant, respond_by: Instant },
 }
 
-/// A request that was polled and not answered yet.
+/// A request that `poll` has returned, and that has no reply yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SentRequest {
-    /// Alone names the request: no machine uses a number twice.
+    /// Identifies the request, because a machine never reuses a sequence number.
     pub(crate) sequence: u32,
-    /// The last `handle` before it was polled, hence not later than its bytes left.
+    /// The time of the last `handle` before the request was polled. The actual send is no earlier,
+    /// so a deadline can safely count from this time (D1).
     pub(crate) sent: Instant,
     pub(crate) respond_by: Instant,
 }
@@ -34,6 +37,7 @@ impl SentRequest {
 }
 
 impl RequestState {
+    /// Makes a scheduled request due if its time has come.
     pub(crate) fn mark_due(&mut self, now: Instant) {
         if let Self::At(at) = *self
             && at <= now
@@ -42,12 +46,12 @@ impl RequestState {
         }
     }
 
-    /// The flight whose time for an answer is over.
+    /// Returns whether the request is in flight and has reached its timeout.
     pub(crate) fn timed_out(&self, now: Instant) -> bool {
         matches!(*self, Self::InFlight { respond_by, .. } if respond_by <= now)
     }
 
-    /// Ends the flight that `op` names.
+    /// If `op` is the request in flight, returns it and becomes idle.
     pub(crate) fn complete(&mut self, op: OpId) -> Option<SentRequest> {
         let Self::InFlight { sequence, sent, respond_by } = *self else { return None };
         let pending = SentRequest { sequence, sent, respond_by };
@@ -58,7 +62,7 @@ impl RequestState {
         Some(pending)
     }
 
-    /// Less time for the answer: until `by`.
+    /// Moves the timeout to `by(sent)`, if that is earlier.
     pub(crate) fn shorten_timeout(&mut self, by: impl Fn(Instant) -> Instant) {
         if let Self::InFlight { sent, respond_by, .. } = self {
             *respond_by = by(*sent).min(*respond_by);
@@ -94,7 +98,7 @@ impl RequestState {
         }
     }
 
-    /// Makes it due now, unless it is under way.
+    /// Makes the request due now, unless it is in flight.
     pub(crate) const fn expedite(&mut self) {
         if !self.is_in_flight() {
             *self = Self::Due;

@@ -16,7 +16,7 @@ impl<const N: usize> Quorum<N> {
         if let Some(releasing) = &mut relative.releasing {
             releasing.parent = OpId { generation: 0, sequence: 0, ..releasing.parent };
         }
-        // As `send` numbers them.
+        // Scaled like the sequence numbers from `allocate_op`.
         let sequence = self.sequence.wrapping_mul(Self::NODES);
         for node in &mut relative.nodes {
             node.request = node.request.relative(sequence, now);

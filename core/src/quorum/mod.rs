@@ -1,4 +1,8 @@
-//! The quorum: many stores as one.
+//! A lock on a majority of independent stores.
+//!
+//! An inner [`Lease`] keeps the deadline and decides when to acquire, renew and release. Each of
+//! its acquires and renewals becomes a *round* of requests to the nodes. `round.rs` counts the
+//! votes, and gives the inner lease one reply.
 
 mod canonical;
 mod node;
@@ -57,23 +61,24 @@ pub struct Quorum<const N: usize> {
     lease: Lease,
     now: Instant,
     sequence: u32,
-    /// The highest counter that any node has told.
+    /// The highest token counter that any node has reported.
     counter: Option<Token>,
-    /// The nonce that is asked for, or held.
+    /// The nonce that is being acquired, or is held.
     current: Option<Nonce>,
     round: Option<Round>,
     releasing: Option<Releasing<N>>,
     nodes: [Node; N],
-    /// How often in a row somebody else had the lock.
+    /// The number of consecutive rounds that ended as `Busy`.
     busy_rounds: u8,
-    /// The node that a waiter asks first.
+    /// The node that a waiter *probes*: it asks this node alone before it asks the others.
     probe_node: u8,
-    /// The lease inside has closed; nodes may still be owed a release.
+    /// The generation whose `Closed` is held back until every node's cleanups have finished.
     closing: Option<u32>,
+    /// Whether `Denied { InUse }` is pending, for an `Acquire` that came during `closing`.
     in_use: bool,
 }
 
-/// A release of the lease inside, and the nodes that have acknowledged it.
+/// The inner lease's release, and the nodes that have acknowledged it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Releasing<const N: usize> {
     parent: OpId,
@@ -87,13 +92,13 @@ impl<const N: usize> Quorum<N> {
     /// The number of nodes that form a majority: more than half of `N`.
     pub const MAJORITY: usize = N / 2 + 1;
 
-    /// How often an attempt that is to be the only one is made again, since each rival got a part of the nodes. One
-    /// of them wins as a rule, as all ask the same node first then.
+    /// How often a caller that tries only once retries after competing clients have split the
+    /// nodes. The retries all probe the same node first, so one client usually wins.
     const MAX_SPLIT_RETRIES: u8 = 3;
 
     const NODES: u32 = N as u32;
 
-    /// Requests are counted modulo this and one: a power of two, so that nine times it fits.
+    /// The request counter wraps at 2^28, so that multiplying it by up to nine nodes fits a `u32`.
     const SEQUENCE_MASK: u32 = (1 << 28) - 1;
 
     /// Creates a machine in the closed state. See [`Lease::new`] for `instance`. The machine always
@@ -217,8 +222,9 @@ impl<const N: usize> Quorum<N> {
         QuorumOutput::Wait((timer != Instant::NEVER).then_some(timer))
     }
 
-    /// A request of the lease inside. Its `op` stays here; its children are sent in this same drain,
-    /// hence at the instant that the lease counts from.
+    /// Turns the inner lease's request `parent` into requests to the nodes. They are polled before
+    /// the next `handle`, so they have the send time from which the inner lease counts its
+    /// deadline.
     fn start(&mut self, parent: OpId, kind: RequestKind, until: Instant) {
         match kind {
             RequestKind::Acquire { nonce, term: ttl, .. } => {
@@ -269,8 +275,9 @@ impl<const N: usize> Quorum<N> {
         self.round = Some(round);
     }
 
-    /// Now and then all are asked at once: what a dead client left on the first node alone shall not keep
-    /// everybody waiting.
+    /// Returns whether the next attempt starts with a probe. The first attempt does not, nor does
+    /// every fourth after it. Otherwise a dead client's lock on the probed node alone would block
+    /// all waiters.
     const fn should_probe(&self) -> bool {
         const FULL_ROUND_INTERVAL: u8 = 4;
         N > 1 && !self.busy_rounds.is_multiple_of(FULL_ROUND_INTERVAL)
@@ -283,7 +290,8 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// Nobody wants `nonce` any more: it is released wherever it may be the owner. Returns where.
+    /// Schedules a release of `nonce` on every node where it may be the owner, and returns those
+    /// nodes.
     fn release_nonce(&mut self, nonce: Nonce) -> [bool; N] {
         if self.round.is_some_and(|round| round.nonce == nonce) {
             self.end_round();
@@ -327,7 +335,8 @@ impl<const N: usize> Quorum<N> {
             if node.request == RequestState::Due
                 && let Some(round) = self.round
             {
-                // A part of what is left, so that others can be asked behind a node that is silent.
+                // A node gets only part of the round's remaining time. If it does not reply, there
+                // is still time for the other nodes or the second phase.
                 let divisor = if round.probing { 8 } else { 2 };
                 let timeout = round.until.since(now).divided_by(divisor).max(Micros(1));
                 let respond_by = now.timer_after(timeout);
@@ -361,7 +370,7 @@ impl<const N: usize> Quorum<N> {
 
     /// Allocates the ID of a request to `node`.
     pub(crate) fn allocate_op(&mut self, node: u8, respond_by: Instant) -> (OpId, SentRequest) {
-        // Each number leaves the same rest for the same node: an answer tells where it came from.
+        // The sequence number modulo `N` is the node's index, so a reply identifies its node.
         self.sequence = self.sequence.wrapping_add(1) & Self::SEQUENCE_MASK;
         let sequence = self.sequence.wrapping_mul(Self::NODES).wrapping_add(u32::from(node));
         let (instance, generation) = (self.lease.instance(), self.lease.generation());
@@ -390,6 +399,8 @@ impl<const N: usize> Quorum<N> {
             node.schedule_cleanup(nonce);
         } else if reply == NodeReply::Gone && node.abandoned == op.sequence && self.round.is_none()
         {
+            // The round ended without this reply. Remember it, so that the next renewal locks the
+            // node again.
             node.vote = Vote::Gone;
         }
     }
@@ -431,7 +442,7 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// A release that a majority has acknowledged is one.
+    /// Answers the inner lease's release once a majority has acknowledged it.
     fn release_acknowledged(&mut self) {
         let acknowledged = |releasing: &mut Releasing<N>| {
             releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
@@ -461,11 +472,11 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// Whatever the time alone brings about. The lease inside has been told already.
+    /// Fires the nodes' timers that are due. The inner lease has already fired its own.
     fn advance(&mut self) {
         let now = self.now;
         if self.round.is_some_and(|round| !self.lease.awaits(round.parent)) {
-            // The lease inside has taken its silence for what it is, or has no use for it any more.
+            // The inner lease's request has timed out, or was abandoned.
             self.end_round();
         }
         for index in 0..N {
@@ -487,6 +498,7 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
+    /// Returns a token above every counter and token seen.
     fn next_token(&self) -> Token {
         let highest = self.counter.max(self.lease.highest_token());
         highest.map_or(Token::MIN, |highest| highest.next().unwrap_or(Token::MAX))

@@ -1,3 +1,5 @@
+//! What a quorum tracks for each node and for the current round.
+
 use core::time::Duration;
 
 use crate::{
@@ -8,48 +10,49 @@ use crate::{
     },
 };
 
-/// One node, as the quorum sees it.
+/// The client's view of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Node {
-    /// The request of the round that is under way.
+    /// This node's request in the current round.
     pub(super) request: RequestState,
     pub(super) vote: Vote,
-    /// The live nonce may be the owner here.
+    /// Whether the current nonce may own the lock on this node, and so needs a release there.
     pub(super) may_own: bool,
-    /// The same, before the last `Lock` was sent.
+    /// The value of `may_own` before the last `Lock` was sent.
     may_own_before: bool,
-    /// A `Lock` of the live nonce was not answered: it may yet be executed.
+    /// Whether a request with the current nonce got no reply, so the node may still execute it.
     unresolved: bool,
-    /// Asked to take the lock again in a renewal, since it said `Gone` to the last. So it counts as gone.
+    /// Whether this renewal sends `Lock`, because the node answered the previous round with `Gone`.
+    /// The node did not keep the lease throughout, so its reply counts as `Gone` in this round too.
     pub(super) rejoining: bool,
-    /// It did not answer in time, and has said nothing since. Who asks a majority of others for the lock does not
-    /// wait for it again.
+    /// Whether a request timed out, and the node has not replied since. An acquire does not wait
+    /// for such a node, provided that a majority is responsive.
     pub(super) unresponsive: bool,
-    /// The request that the last round did not wait for; 0 if there is none.
+    /// The sequence number of the request that the last round did not wait for, or 0.
     pub(super) abandoned: u32,
-    /// Releases have a slot of their own, as in [`Lease`](crate::Lease): they wait for no round.
+    /// Separate from `request`, so that a release never waits for a round.
     pub(super) release: RequestState,
     pub(super) cleanups: Cleanups,
 }
 
-/// A node's part in the round.
+/// A node's reply in the current round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Vote {
     /// Not asked, or not answered yet.
     Pending,
-    /// `Locked`; what it says of the counter has been noted.
+    /// The node granted the lock. `accepted` says whether it also accepted the guessed token.
     Locked { ttl: Duration, accepted: bool },
-    /// `Raised`.
+    /// The node accepted the token.
     Raised,
-    /// `Renewed`.
+    /// The node extended the lock.
     Renewed { ttl: Duration },
-    /// `Busy`, with what is left of the other's term.
+    /// Another client owns the lock, with this remaining TTL.
     Busy { retry_after: Option<Duration> },
-    /// `Higher`.
+    /// The node's counter is already at or above the token.
     Higher,
-    /// `Gone`.
+    /// The nonce does not own the lock.
     Gone,
-    /// No vote.
+    /// The request failed, which counts neither for nor against.
     Failed(Failure),
 }
 
@@ -67,28 +70,28 @@ impl Node {
         cleanups: Cleanups::NONE,
     };
 
-    /// A `Lock` is sent.
+    /// Records that a `Lock` was sent.
     pub(super) const fn lock_sent(&mut self) {
         self.may_own_before = self.may_own;
         self.may_own = true;
     }
 
-    /// That `Lock` did nothing. An earlier one may have.
+    /// Records that the last `Lock` was not executed. An earlier one may have been.
     pub(super) const fn lock_not_executed(&mut self) {
         self.may_own = self.may_own_before || self.unresolved;
     }
 
-    /// The node said that the live nonce is not the owner.
+    /// Records that the nonce is not the owner. An unresolved request could still change that.
     pub(super) const fn not_owner(&mut self) {
         self.may_own = self.unresolved;
     }
 
-    /// What was asked may be executed, answered or not.
+    /// Records that the outcome of a request is unknown.
     pub(super) const fn mark_unresolved(&mut self) {
         self.unresolved = true;
     }
 
-    /// The answer is of no use any more.
+    /// Stops waiting for the reply to the round's request.
     pub(super) const fn abandon_request(&mut self) {
         if let RequestState::InFlight { sequence, .. } = self.request {
             self.mark_unresolved();
@@ -97,12 +100,12 @@ impl Node {
         self.request = RequestState::Idle;
     }
 
-    /// Releases `nonce` here.
+    /// Schedules a release of `nonce` on this node.
     pub(super) fn schedule_cleanup(&mut self, nonce: Nonce) {
         self.cleanups.add(nonce, Action::Release, self.release.is_in_flight());
     }
 
-    /// The live nonce is another one from here on.
+    /// Forgets what was known about the previous nonce.
     pub(super) const fn reset_ownership(&mut self) {
         self.may_own = false;
         self.may_own_before = false;
@@ -127,24 +130,25 @@ impl Node {
 /// What a round asks of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Goal {
-    /// Phase one: the lock, and the counters.
+    /// Phase one of an acquire: take the lock, read the counters, and offer `guess` as the token.
     Lock { guess: Token },
-    /// Phase two: a token above every counter that phase one saw, on nodes that gave the lock. The
-    /// term is the least that they granted.
+    /// Phase two, if no majority accepted the guess: offer a token above all the counters to the
+    /// nodes that granted the lock. `min_ttl` is the shortest TTL that they granted.
     Raise { token: Token, min_ttl: Duration },
-    /// Another term; `token` is the lease's, for nodes that were away for longer than one.
+    /// Extend the lock. `token` is the lease's token, which a rejoining node needs.
     Renew { token: Token },
 }
 
-/// One request of the lease inside, put to the nodes.
+/// One acquire or renewal of the inner lease, sent to the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Round {
+    /// The ID of the inner lease's request.
     pub(super) parent: crate::OpId,
     pub(super) nonce: Nonce,
     pub(super) ttl: Duration,
     /// The parent's `respond_by`.
     pub(super) until: Instant,
     pub(super) goal: Goal,
-    /// Only the first node is asked so far.
+    /// Whether only the probe node has been asked so far.
     pub(super) probing: bool,
 }

@@ -1,3 +1,5 @@
+//! Counts the votes of a round, and decides its outcome.
+
 use core::time::Duration;
 
 use super::{
@@ -7,7 +9,7 @@ use super::{
 use crate::{Failure, Input, Reply, Token, lease::request::RequestState};
 
 impl Round {
-    /// What it asks of a node; `strayed` as in [`Node`].
+    /// Returns the request for one node. See [`Node::rejoining`].
     pub(super) const fn request(&self, rejoining: bool) -> NodeRequest {
         let (nonce, ttl) = (self.nonce, self.ttl);
         match self.goal {
@@ -21,7 +23,7 @@ impl Round {
     }
 }
 
-/// The votes of a round, counted.
+/// The number of votes of each kind.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
     locked: usize,
@@ -53,7 +55,7 @@ impl<const N: usize> Quorum<N> {
             }
             (NodeRequest::Renew { .. }, NodeReply::Renewed { term: ttl }) => Vote::Renewed { ttl },
             (NodeRequest::Raise { .. } | NodeRequest::Renew { .. }, NodeReply::Gone) => Vote::Gone,
-            // Not an answer to what was asked.
+            // The reply does not match the request.
             (
                 _,
                 NodeReply::Locked { .. }
@@ -106,6 +108,7 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
+    /// Sends the round to the other nodes. If the probe `failed`, later rounds probe the next node.
     fn end_probe(&mut self, round: Round, failed: bool) {
         self.round = Some(Round { probing: false, ..round });
         let probe_node = usize::from(self.probe_node);
@@ -120,8 +123,8 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// Most have answered, and it is still open who gets the lock: then each keeps what it has from the others for
-    /// as long as it waits for a node that is silent.
+    /// Cuts the remaining requests' timeouts to an eighth of the round. While a client waits for a
+    /// slow node, the nodes that it has locked block all other clients.
     fn shorten_timeouts(&mut self, round: Round) {
         for node in &mut self.nodes {
             node.request
@@ -133,7 +136,7 @@ impl<const N: usize> Quorum<N> {
         let mut tally = Tally::default();
         for node in &self.nodes {
             let kind = match node.vote {
-                // It did not have the lock before this renewal, whatever it says now.
+                // A rejoining node did not have the lock before this renewal.
                 Vote::Locked { .. } | Vote::Busy { .. } if node.rejoining => &mut tally.gone,
                 Vote::Locked { accepted, .. } => {
                     if accepted {
@@ -160,7 +163,8 @@ impl<const N: usize> Quorum<N> {
             return self.granted(round, guess, min_ttl);
         }
         if tally.locked.saturating_add(tally.pending) < Self::MAJORITY {
-            // One more lock would show that rivals have a part of the nodes each.
+            // No majority is possible. A caller that tries only once still waits briefly for the
+            // other nodes: a grant from one would suggest a split, which is worth a retry.
             let may_be_split = tally.busy > 0 && tally.locked == 0 && tally.pending > 0;
             if may_be_split && self.lease.tries_once() {
                 return self.shorten_timeouts(round);
@@ -173,7 +177,7 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// Phase two, on the nodes that gave the lock.
+    /// Starts phase two on the nodes that granted the lock.
     fn raise(&mut self, round: Round, min_ttl: Duration) {
         let token = self.next_token();
         self.round = Some(Round { goal: Goal::Raise { token, min_ttl }, ..round });
@@ -229,8 +233,11 @@ impl<const N: usize> Quorum<N> {
         self.answer(round, Reply::Granted { nonce: round.nonce, token, promise });
     }
 
-    /// A majority is out of reach. Somebody else's locks make that `Busy`, and ours are given back;
-    /// otherwise it depends on what the nodes failed with.
+    /// Ends an acquire that cannot reach a majority. The result is `Busy` if any node was busy, and
+    /// otherwise a failure.
+    ///
+    /// The nodes that were locked are released, unless the result is `Unknown`. The inner lease
+    /// then retries or releases the nonce.
     fn not_granted(&mut self, round: Round, tally: Tally) {
         let failure = self.worst_failure();
         if tally.busy == 0 && failure == Failure::Unknown {
@@ -270,8 +277,8 @@ impl<const N: usize> Quorum<N> {
         granted.min().unwrap_or_default()
     }
 
-    /// What the lease inside must be told: the least certain of the nodes' failures, unless so many have refused for
-    /// good that the others do not matter.
+    /// Returns the failure to report to the inner lease. It is permanent only if permanent refusals
+    /// alone rule out a majority. Otherwise it is the node failure with the least certain outcome.
     fn worst_failure(&self) -> Failure {
         let failures = self.nodes.iter().filter_map(|node| match node.vote {
             Vote::Failed(failure) => Some(failure),
@@ -298,7 +305,7 @@ impl<const N: usize> Quorum<N> {
         };
         let mut worst = failures.min_by_key(certainty).unwrap_or(Failure::Unknown);
         if let Failure::Refused { permanent, .. } = &mut worst {
-            // Those that did not fail may be enough another time.
+            // The other nodes may form a majority on a retry.
             *permanent = false;
         }
         worst
