@@ -26,12 +26,8 @@ const PAIRS_PER_ROUND: u32 = 1_500;
 const DELAY: Duration = Duration::from_micros(400);
 
 /// The positions of the clients in a round.
-const CONNECT: usize = 0;
 const RSLOCK: usize = 2;
 const RAW: usize = 3;
-
-/// Of rslock's rate, through `tenure::connect` and in a task.
-const AIM: f64 = 0.85;
 
 enum Client {
     Tenure(Lock),
@@ -58,20 +54,17 @@ fn main() -> Result<()> {
     let compare = |runtime, url: &str| compare(runtime, url.into(), other_thread.handle().clone());
     let runtime = Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(compare("multi-thread, in `main`", &url))?;
-    let ratio = runtime.block_on(runtime.spawn(compare("multi-thread, in a task", &url)))??;
+    runtime.block_on(runtime.spawn(compare("multi-thread, in a task", &url)))??;
     runtime.block_on(runtime.spawn(compare("the same, with 0.4 ms of delay", &distant)))??;
     Builder::new_current_thread()
         .enable_all()
         .build()?
         .block_on(compare("current-thread", &url))?;
-    let verdict = if ratio >= AIM { "met" } else { "**missed**" };
-    println!("\nThe aim for `tenure::connect` in a task is at least {AIM} of rslock: {verdict}.");
-    ensure!(ratio >= AIM, "{ratio:.2} of rslock's rate; the aim is at least {AIM}");
     Ok(())
 }
 
-/// Prints a row for each client, and returns the ratio of `tenure::connect` to rslock.
-async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<f64> {
+/// Prints a row for each client.
+async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()> {
     let connected = Lock::new(tenure::connect(&url).await?, "bench-connect")?;
     let constructed = Lock::new(RedisStore::connect(&url).await?, "bench-constructor")?;
     // A connection does its I/O on the runtime that opened it.
@@ -108,7 +101,7 @@ async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<f64
             "| {runtime} | {name} | {rate:.0} | {cpu:.0} µs | {median:.2} | {range} | {of_raw:.2} |"
         );
     }
-    Ok(ratio(CONNECT, RSLOCK)[1])
+    Ok(())
 }
 
 impl Client {

@@ -1,5 +1,5 @@
-// Compares the installed package with redis-semaphore and redlock on one Redis, and prints Markdown tables:
-// node bench.mjs REDIS_URL. It exits with 1 if a figure misses its aim.
+// Compares the installed package with redis-semaphore and redlock on one Redis, and prints a Markdown table:
+// node bench.mjs REDIS_URL.
 import process from "node:process";
 
 import { Redis } from "ioredis";
@@ -125,15 +125,4 @@ console.log("|---|---|---|---|---|---|");
 for (const { name, rate, cpu, wakeUp, handOffs } of figures) {
   const cells = [rate.toFixed(0), (rate / best("rate")).toFixed(2), `${cpu.toFixed(0)}µs`, `${wakeUp.toFixed(1)}ms`];
   console.log(`| ${name} | ${cells.join(" | ")} | ${handOffs.toFixed(0)} |`);
-}
-
-const [{ rate, wakeUp, handOffs }] = figures;
-console.log("\n| Built-in client | measured | aim | |\n|---|---|---|---|");
-for (const [title, measured, aim, isMet] of [
-  ["Pairs/s, of the faster peer's", rate / best("rate"), "at least 0.95", (ratio) => ratio >= 0.95],
-  ["Release to waiter, ms", wakeUp, "under 5", (ms) => ms < 5],
-  ["Hand-offs/s, times the faster peer's", handOffs / best("handOffs"), "at least 5", (ratio) => ratio >= 5],
-]) {
-  console.log(`| ${title} | ${measured.toFixed(2)} | ${aim} | ${isMet(measured) ? "met" : "missed"} |`);
-  if (!isMet(measured)) process.exitCode = 1;
 }

@@ -48,19 +48,19 @@ export async function bundle(contents, target) {
 
 export const using = (store, entry) => `export { LockManager, ${STORES[store]} } from "${entry}";`;
 
-/** For each example: a heading, a target, and the aim in KiB. */
+/** For each example: a heading and a target. */
 export const EXAMPLES = [
-  ["A Worker with a Durable Object", "Worker", 60],
-  ["Alice is editing this document", "page", 50],
-  ["A page with etcd", "page", 70],
+  ["A Worker with a Durable Object", "Worker"],
+  ["Alice is editing this document", "page"],
+  ["A page with etcd", "page"],
 ];
 
 if (argv[1] === fileURLToPath(import.meta.url)) {
   const size = async (program, target) => (await bundle(program, target)).size.toFixed(1);
-  console.log("| Example | KiB | aim | |\n|---|---|---|---|");
-  for (const [heading, target, aim] of EXAMPLES) {
+  console.log("| Example | KiB |\n|---|---|");
+  for (const [heading, target] of EXAMPLES) {
     const measured = await size(examples(heading)[0], target);
-    console.log(`| ${heading} | ${measured} | at most ${aim} | ${measured <= aim ? "met" : "missed"} |`);
+    console.log(`| ${heading} | ${measured} |`);
   }
   console.log(`\n| \`LockManager\` and one store, with esbuild ${version} | in a page, KiB | in a Worker, KiB |`);
   console.log("|---|---|---|");

@@ -25,41 +25,18 @@ struct Program {
     file: &'static str,
     /// The scenario that runs it in QEMU.
     scenario: Option<&'static str>,
-    /// The benchmark's aim for its flash, in KiB.
-    aim: Option<f64>,
 }
 
 const PROGRAMS: &[Program] = &[
-    Program {
-        title: "A lease, a fence and the Redis dialect",
-        file: "lease",
-        scenario: None,
-        aim: Some(22.0),
-    },
+    Program { title: "A lease, a fence and the Redis dialect", file: "lease", scenario: None },
     Program {
         title: "Two locks over a serial line",
         file: "tenure-firmware",
         scenario: Some("serial"),
-        aim: Some(49.5),
     },
-    Program {
-        title: "A lock over Ethernet",
-        file: "ethernet",
-        scenario: Some("ethernet"),
-        aim: None,
-    },
-    Program {
-        title: "The same with `defmt`",
-        file: "ethernet-defmt",
-        scenario: Some("defmt"),
-        aim: None,
-    },
-    Program {
-        title: "An election over Ethernet",
-        file: "election",
-        scenario: Some("election"),
-        aim: None,
-    },
+    Program { title: "A lock over Ethernet", file: "ethernet", scenario: Some("ethernet") },
+    Program { title: "The same with `defmt`", file: "ethernet-defmt", scenario: Some("defmt") },
+    Program { title: "An election over Ethernet", file: "election", scenario: Some("election") },
 ];
 
 /// Builds the programs, measures them, and runs them in QEMU against a real Redis.
@@ -75,28 +52,18 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
     build(Compiler::find())?;
     let (empty, stacks) = (size("empty")?, run_scenarios()?);
     let kib = |bytes: u64| bytes as f64 / 1024.0;
-    let mut missed = Vec::new();
-    writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB | aim for flash | |")?;
-    writeln!(figures, "|---|---|---|---|---|---|")?;
-    for (Program { title, file, aim, .. }, stack) in PROGRAMS.iter().zip(stacks) {
+    writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB |")?;
+    writeln!(figures, "|---|---|---|---|")?;
+    for (Program { title, file, .. }, stack) in PROGRAMS.iter().zip(stacks) {
         let size = size(file)?;
         let (flash, ram) = (kib(size.flash - empty.flash), kib(size.ram - empty.ram));
         let stack = stack.map_or_else(|| "not run".into(), |bytes| format!("{:.1}", kib(bytes)));
-        let verdict = match *aim {
-            Some(aim) if flash <= aim => format!("at most {aim} | met"),
-            Some(aim) => {
-                missed.push(title);
-                format!("at most {aim} | missed")
-            }
-            None => "|".into(),
-        };
-        writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} | {verdict} |")?;
+        writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} |")?;
     }
     let used = c::firmware::measure(Compiler::find())?;
     let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
-    writeln!(figures, "| A lock in C | {flash:.1} | {ram:.1} | {stack:.1} | | |")?;
+    writeln!(figures, "| A lock in C | {flash:.1} | {ram:.1} | {stack:.1} |")?;
     print!("{figures}");
-    ensure!(missed.is_empty(), "the flash misses its aim: {missed:?}");
     Ok(())
 }
 

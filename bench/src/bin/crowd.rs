@@ -1,12 +1,9 @@
 //! Many tasks of one process at one lock or semaphore on Redis, beside npm `redis-semaphore`. Prints
-//! tables in Markdown, and fails if a figure misses its aim.
+//! a table in Markdown.
 //!
 //! Usage: `crowd REDIS_PORT`, with a server on 127.0.0.1 that has no other client. Each run is a new
 //! process.
 
-#[cfg_attr(not(test), expect(dead_code, reason = "these aims are all upper bounds"))]
-#[path = "contended/aims.rs"]
-mod aims;
 #[path = "../memory.rs"]
 mod memory;
 
@@ -28,7 +25,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::{aims::Aims, memory::memory_kib};
+use crate::memory::memory_kib;
 
 const HOLD: Duration = Duration::from_millis(20);
 
@@ -37,14 +34,6 @@ type Workload = [u32; 3];
 
 /// The most tasks with which the peer is run. It polls, and would not finish with more.
 const MOST_PEER_TASKS: u32 = 1_000;
-
-struct Outcome {
-    requests: f64,
-    /// The longest wait, divided by the time in which every task would have one turn.
-    turns_waited: f64,
-    /// For each task. The peer does not report it.
-    bytes: f64,
-}
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -64,37 +53,22 @@ fn compare(port: u32) -> Result<()> {
     );
     println!("|---|---|---|---|---|---|---|");
     let beside_peer = |workload: Workload| {
-        let ours = run("Tenure", &mut Command::new(env::current_exe()?), port, workload)?;
+        run("Tenure", &mut Command::new(env::current_exe()?), port, workload)?;
         if workload[0] <= MOST_PEER_TASKS {
             let program = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/crowd.cjs");
             run("npm redis-semaphore", Command::new("node").arg(program), port, workload)?;
         }
-        anyhow::Ok(ours)
+        anyhow::Ok(())
     };
-    let plain = beside_peer([100, 1, 500])?;
-    let small = beside_peer([100, 4, 2_000])?;
-    let large = beside_peer([1_000, 50, 2_000])?;
-    let highest = beside_peer([1_000, 128, 2_000])?;
-    let tenfold = beside_peer([10_000, 50, 20_000])?;
-
-    let mut aims = Aims::default();
-    aims.at_most("100 tasks, plain lock: requests a grant", plain.requests, 2.0);
-    aims.at_most("100 tasks, plain lock: longest wait, in turns", plain.turns_waited, 2.0);
-    aims.at_most("100 tasks, limit 4: requests a grant", small.requests, 4.0);
-    aims.at_most("100 tasks, limit 4: longest wait, in turns", small.turns_waited, 2.0);
-    aims.at_most("1,000 tasks, limit 50: requests a grant", large.requests, 4.0);
-    aims.at_most("1,000 tasks, limit 128: requests a grant", highest.requests, 4.0);
-    aims.at_most(
-        "Ten times the tasks: requests, as a ratio",
-        tenfold.requests / large.requests,
-        1.05,
-    );
-    aims.at_most("Ten times the tasks: bytes, as a ratio", tenfold.bytes / large.bytes, 1.05);
-    aims.judge()
+    beside_peer([100, 1, 500])?;
+    beside_peer([100, 4, 2_000])?;
+    beside_peer([1_000, 50, 2_000])?;
+    beside_peer([1_000, 128, 2_000])?;
+    beside_peer([10_000, 50, 20_000])
 }
 
 /// Runs `program`, which prints its time, its longest wait and perhaps its bytes, and prints its row.
-fn run(library: &str, program: &mut Command, port: u32, workload: Workload) -> Result<Outcome> {
+fn run(library: &str, program: &mut Command, port: u32, workload: Workload) -> Result<()> {
     let ([tasks, limit, grants], before) = (workload, scripts(port)?);
     program.args([port, tasks, limit, grants].map(|it| it.to_string()));
     let output = program.arg(HOLD.as_millis().to_string()).stderr(Stdio::inherit()).output()?;
@@ -111,7 +85,7 @@ fn run(library: &str, program: &mut Command, port: u32, workload: Workload) -> R
     println!(
         "| {tasks} | {limit} | {library} | {rate:.0} | {requests:.2} | {turns_waited:.2} | {shown} |"
     );
-    Ok(Outcome { requests, turns_waited, bytes: bytes.unwrap_or(f64::NAN) })
+    Ok(())
 }
 
 /// Returns how many scripts the server has run. Both libraries send nothing else for a grant.

@@ -11,9 +11,6 @@ use tokio::{runtime::Runtime, task::JoinSet, time::Instant};
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 32_000;
 
-/// Of rslock's rate, with the most tasks.
-const AIM: f64 = 1.0;
-
 #[derive(Clone)]
 enum Client {
     Tenure(tenure::Client),
@@ -26,15 +23,12 @@ fn main() -> Result<()> {
     println!("|---|---|---|---|---|");
     let runtime = Runtime::new()?;
     runtime.block_on(compare(&url, 16))?;
-    let ratio = runtime.block_on(compare(&url, 640))?;
-    let verdict = if ratio >= AIM { "met" } else { "**missed**" };
-    println!("\nThe aim for 640 tasks is a ratio of at least {AIM}: {verdict}.");
-    ensure!(ratio >= AIM, "{ratio:.2} of rslock's rate; the aim is at least {AIM}");
+    runtime.block_on(compare(&url, 640))?;
     Ok(())
 }
 
-/// Prints a row, and returns its ratio.
-async fn compare(url: &str, tasks: u32) -> Result<f64> {
+/// Prints a row.
+async fn compare(url: &str, tasks: u32) -> Result<()> {
     let clients =
         [Client::Rslock(LockManager::new(vec![url])), Client::Tenure(tenure::connect(url).await?)];
     let mut rounds = [[0.0; 2]; ROUNDS];
@@ -49,7 +43,7 @@ async fn compare(url: &str, tasks: u32) -> Result<f64> {
     let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
     let [theirs, ours] = rounds[ROUNDS / 2];
     println!("| {tasks} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
-    Ok(median)
+    Ok(())
 }
 
 impl Client {

@@ -73,7 +73,7 @@ async fn run(url: &str, term: Duration, terms: u32, callers: u64) -> Result<()> 
     let granted = load.granted.load(Relaxed);
     println!("{lost} of {granted} leases lost; peak memory {} MB", peak_megabytes()?);
     std::mem::forget(guards);
-    ensure!(granted > 0 && lost == 0, "the aim is that leases are granted and none is lost");
+    ensure!(granted > 0 && lost == 0, "a lease was lost, or none was granted");
     Ok(())
 }
 

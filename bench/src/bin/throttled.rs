@@ -19,8 +19,8 @@ const WAITERS: usize = 500;
 const HOLD: Duration = Duration::from_secs(15);
 const TIME_LIMIT: Duration = Duration::from_secs(80);
 
-/// Grants within the time limit.
-const AIM: usize = 50;
+/// With fewer grants within the time limit, the queue has stalled.
+const MIN_GRANTS: usize = 50;
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -38,11 +38,11 @@ fn main() -> Result<()> {
     });
     kill_process(pid, Signal::CONT)?;
     let times = times?;
-    let [some, all] = [AIM, WAITERS].map(|count| {
+    let [some, all] = [MIN_GRANTS, WAITERS].map(|count| {
         times.get(count - 1).map_or_else(|| "–".into(), |it| format!("{:.1} s", it.as_secs_f64()))
     });
     println!("| {title} | {percent}% | {} | {some} | {all} |", times.len());
-    ensure!(times.len() >= AIM, "{title}: {} grants; the aim is at least {AIM}", times.len());
+    ensure!(times.len() >= MIN_GRANTS, "{title}: the queue stalled after {} grants", times.len());
     Ok(())
 }
 

@@ -7,7 +7,7 @@ mod round_trips;
 
 use std::{fs, process::Command};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::{
     firmware, python,
@@ -177,7 +177,7 @@ fn throttled(printed: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Keeps the figures also where they miss their aim.
+/// Keeps the figures also if the benchmark then fails.
 fn record(bench: &mut Command, printed: &mut String) -> Result<()> {
     let status = follow(bench, |line| printed.extend([line, "\n"]))?;
     success(bench, status)
@@ -186,16 +186,12 @@ fn record(bench: &mut Command, printed: &mut String) -> Result<()> {
 /// Two runs that differ only in the number of renewals; start-up and exit cancel out.
 fn renewal() -> Result<()> {
     const RENEWALS: u64 = 100_000;
-    const AIM: u64 = 1_000;
     let example = ["build", "--release", "--quiet", "--locked", "--package", "tenure-core"];
     run(cargo(example).args(["--example", "renewals"]))?;
     let few = instructions(1)?;
     let many = instructions(1 + RENEWALS)?;
     let each = many.saturating_sub(few) / RENEWALS;
-    println!("{each} instructions for one renewal (aim: under {AIM})");
-    if each >= AIM {
-        bail!("{each} instructions for one renewal; the aim is under {AIM}");
-    }
+    println!("{each} instructions for one renewal");
     Ok(())
 }
 

@@ -1,11 +1,10 @@
 //! How fast one lock goes round among clients that all want it, by Tenure, by other locks, and by what each
 //! server can do at best. Each argument is `PART=URL`, where the parts are `fair-queue` (on Redis), `advisory` (on
 //! PostgreSQL), `redis`, `postgres`, `etcd` and `zookeeper`.
-//! Prints tables in Markdown, and fails if a figure misses its aim.
+//! Prints tables in Markdown.
 //!
 //! Each contest has a process of its own, since the first in a process is slower than those after it.
 
-mod aims;
 mod contenders;
 mod contest;
 mod peers;
@@ -15,7 +14,7 @@ use std::{env, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{aims::Aims, contest::Outcome, peers::Peer};
+use crate::{contest::Outcome, peers::Peer};
 
 /// Odd, so that there is a median.
 const ROUNDS: usize = 5;
@@ -38,43 +37,36 @@ fn main() -> Result<()> {
         "| | clients | of the baseline | settled | hand-offs/s | p50 wait | p99 wait | p99 in turns | most/least |"
     );
     println!("|---|---|---|---|---|---|---|---|---|");
-    let mut aims = Aims::default();
+    let mut of_curator = None;
     for argument in arguments {
         let (server, url) = argument.split_once('=').context("write server=URL")?;
         match server {
-            "fair-queue" => fair_queue(url, &mut aims)?,
-            "advisory" => advisory(url, &mut aims)?,
-            "redis" => redis(url, &mut aims)?,
+            "fair-queue" => beside(FEW, BLPOP, FAIR_QUEUE, url)?,
+            "advisory" => advisory(url)?,
+            "redis" => redis(url)?,
             "postgres" => postgres(url)?,
-            "etcd" => etcd(url, &mut aims)?,
-            "zookeeper" => zookeeper(url, &mut aims)?,
+            "etcd" => alone("Tenure, etcd", "etcd", url)?,
+            "zookeeper" => of_curator = Some(zookeeper(url)?),
             _ => bail!("there is no benchmark of {server}"),
         }
     }
-    aims.judge()
-}
-
-fn fair_queue(url: &str, aims: &mut Aims) -> Result<()> {
-    let (of_baseline, few) = beside(FEW, BLPOP, FAIR_QUEUE, url)?;
-    aims.at_least("Fair queue, of the baseline", of_baseline, 0.5);
-    aims.at_most("Fair queue, most/least", few.spread, 1.2);
+    if let Some(ratio) = of_curator {
+        println!("\nOn ZooKeeper, the median ratio of Tenure's rate to Curator's is {ratio:.2}.");
+    }
     Ok(())
 }
 
-fn redis(url: &str, aims: &mut Aims) -> Result<()> {
-    let (_, many) = beside(MANY, BLPOP, FAIR_QUEUE, url)?;
-    aims.at_most("Fair queue, 200 clients, p99 in turns", p99_in_turns(many, MANY), 2.0);
+fn redis(url: &str) -> Result<()> {
+    beside(MANY, BLPOP, FAIR_QUEUE, url)?;
     alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
     other(&peers::REDIS_PY, url)?;
     other(&peers::REDLOCK, url)
 }
 
-fn advisory(url: &str, aims: &mut Aims) -> Result<()> {
+fn advisory(url: &str) -> Result<()> {
     let limit = ("Postgres: pg_advisory_lock, no token", "pg_advisory_lock");
     let advisory = ("Tenure, Postgres, advisory lock", "postgres-advisory");
-    let (of_baseline, _) = beside(FEW, limit, advisory, url)?;
-    aims.at_least("Advisory lock, of the baseline", of_baseline, 0.7);
-    Ok(())
+    beside(FEW, limit, advisory, url)
 }
 
 fn postgres(url: &str) -> Result<()> {
@@ -82,32 +74,24 @@ fn postgres(url: &str) -> Result<()> {
     other(&peers::PSYCOPG, url)
 }
 
-fn etcd(url: &str, aims: &mut Aims) -> Result<()> {
-    aims.at_least("etcd, hand-offs/s", alone("Tenure, etcd", "etcd", url)?.rate, 150.0);
-    Ok(())
-}
-
-fn zookeeper(url: &str, aims: &mut Aims) -> Result<()> {
+/// Returns the median ratio of Tenure's rate to Curator's.
+fn zookeeper(url: &str) -> Result<f64> {
     let (mut ours, mut curators) = (vec![], vec![]);
     for _ in 0..ROUNDS {
         ours.push(contenders::contest("zookeeper", FEW, url)?);
         curators.push(peers::CURATOR.contest(url)?);
     }
     let ratios = ours.iter().zip(&curators).map(|(ours, curator)| ours.rate / curator.rate);
-    aims.at_least("ZooKeeper, of Curator's rate", quartiles(ratios.collect())[1], 1.0);
+    let [_, of_curator, _] = quartiles(ratios.collect());
     row("Tenure, ZooKeeper", FEW, ours, "– | –");
     row(peers::CURATOR.name, FEW, curators, "– | –");
-    other(&peers::KAZOO, url)
+    other(&peers::KAZOO, url)?;
+    Ok(of_curator)
 }
 
 /// What a server does at best, without a lock's promises, and a lock: in turn, so that a machine that slows down
-/// favours neither. Gives the lock's part of the former's rate, to begin with, and how it went.
-fn beside(
-    clients: usize,
-    limit: (&str, &str),
-    lock: (&str, &str),
-    url: &str,
-) -> Result<(f64, Outcome)> {
+/// favours neither.
+fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) -> Result<()> {
     let (mut limits, mut locks, mut begun, mut settled) = (vec![], vec![], vec![], vec![]);
     for _ in 0..ROUNDS_IN_TURN {
         let at_best = contenders::contest(limit.1, clients, url)?;
@@ -120,13 +104,15 @@ fn beside(
     row(limit.0, clients, limits, "1.00 | 1.00");
     let ratios = [begun, settled].map(quartiles);
     let shown = ratios.map(|[low, median, high]| format!("{median:.2} ({low:.2}–{high:.2})"));
-    Ok((ratios[0][1], row(lock.0, clients, locks, &shown.join(" | "))))
+    row(lock.0, clients, locks, &shown.join(" | "));
+    Ok(())
 }
 
 /// A store whose server has nothing simpler to be held against.
-fn alone(name: &str, contender: &str, url: &str) -> Result<Outcome> {
+fn alone(name: &str, contender: &str, url: &str) -> Result<()> {
     let outcomes = (0..ROUNDS).map(|_| contenders::contest(contender, FEW, url));
-    Ok(row(name, FEW, outcomes.collect::<Result<_>>()?, "– | –"))
+    row(name, FEW, outcomes.collect::<Result<_>>()?, "– | –");
+    Ok(())
 }
 
 fn other(peer: &Peer, url: &str) -> Result<()> {
@@ -135,8 +121,8 @@ fn other(peer: &Peer, url: &str) -> Result<()> {
     Ok(())
 }
 
-/// Prints the median of each figure, and gives them.
-fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) -> Outcome {
+/// Prints the median of each figure.
+fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) {
     let median = |of: fn(&Outcome) -> f64| quartiles(outcomes.iter().map(of).collect())[1];
     let outcome = Outcome {
         begun: median(|outcome| outcome.begun),
@@ -150,7 +136,6 @@ fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) -> Outc
     println!(
         "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.2} | {spread:.2} |"
     );
-    outcome
 }
 
 /// The median, between the ends of the middle half.

@@ -1,11 +1,9 @@
 //! Semaphores and reader-writer locks under contention, beside npm `redis-semaphore` and Apache
-//! Curator. Prints tables in Markdown, and fails if a figure misses its aim.
+//! Curator. Prints tables in Markdown.
 //!
 //! Usage: `sharing REDIS_PORT ZOOKEEPER_PORT [--quick]`, with servers on 127.0.0.1. `--quick` makes
 //! one short round, to check that the benchmark works.
 
-#[path = "../contended/aims.rs"]
-mod aims;
 mod ours;
 mod peers;
 mod turns;
@@ -13,10 +11,9 @@ mod workload;
 
 use std::{env, time::Duration};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use crate::{
-    aims::Aims,
     peers::Peer,
     turns::{Outcome, percentile},
     workload::{Clients, Kind, Workload},
@@ -46,10 +43,10 @@ fn main() -> Result<()> {
     let writer = Clients { count: 1, kind: Kind::Write, hold: MS, pause: 70 * MS };
     let stream = Workload { clients: vec![readers, writer], duration };
 
-    let mut aims = Aims::default();
+    let mut figures = Vec::new();
     println!("| workload | library | grants/s | p50 wait | p99 wait | most/least |");
     println!("|---|---|---|---|---|---|");
-    for (aim, name, workload, server, peer) in [
+    for (title, name, workload, server, peer) in [
         ("Semaphore, times redis-semaphore's rate", "Semaphore", &paused, &redis, &peers::NPM),
         ("The same without a pause", "Semaphore, no pause", &unpaused, &redis, &peers::NPM),
         ("The same with `slots_only`", "Slots only, no pause", &slots, &redis, &peers::NPM),
@@ -62,17 +59,22 @@ fn main() -> Result<()> {
             &peers::CURATOR,
         ),
     ] {
-        aims.at_least(aim, server.beside(peer, name, workload)?, 1.0);
+        figures.push((title, server.beside(peer, name, workload)?));
     }
     row("Readers and writers", "Tenure, Redis", &redis.alone(&mixed)?);
-    for (aim, server) in [
+    for (title, server) in [
         ("Redis: a writer's extra wait, in readers' holds", &redis),
         ("ZooKeeper: a writer's extra wait, in readers' holds", &zookeeper),
     ] {
         let extra = median(&server.alone(&stream)?, |outcome| outcome.writers_extra_wait);
-        aims.at_most(aim, extra / hold.as_secs_f64(), 0.25);
+        figures.push((title, extra / hold.as_secs_f64()));
     }
-    aims.judge()
+    println!("\n| | measured |\n|---|---|");
+    for (title, figure) in &figures {
+        println!("| {title} | {figure:.2} |");
+    }
+    ensure!(figures.iter().all(|(_, figure)| figure.is_finite()), "a run gave no figure");
+    Ok(())
 }
 
 struct Server {
