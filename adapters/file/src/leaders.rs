@@ -14,7 +14,8 @@ use crate::{
     file_name::FileName,
     holdings::Key,
     open_mode::OpenMode,
-    store::{FileStore, Inner},
+    operations::Inner,
+    store::FileStore,
 };
 
 /// Keeps the leader's value in a file beside the lock file, fenced by the leader's token.

@@ -4,6 +4,7 @@
 compile_error!("tenure-file needs the file locks of Unix or Windows");
 
 mod admin;
+mod builder;
 mod cause;
 mod counter;
 mod failure;
@@ -17,6 +18,7 @@ mod lock_file;
 mod medium;
 mod monitor;
 mod open_mode;
+mod operations;
 mod platform;
 mod prune;
 mod read_only;
@@ -30,6 +32,7 @@ mod test_folder;
 mod windows_name;
 mod workers;
 
+pub use builder::FileStoreBuilder;
 pub use fence::FileFence;
 pub use medium::Medium;
-pub use store::{FileStore, FileStoreBuilder};
+pub use store::FileStore;
