@@ -1,0 +1,68 @@
+//! Turns the machine's events into the status that callers see.
+
+use tenure_core::{DenyReason, Event, LossReason};
+
+use super::{Engine, Phase, telemetry};
+use crate::status::{Status, TokenWentBack};
+
+impl Engine {
+    /// Updates the state first and logs afterwards, because a subscriber or a recorder may panic.
+    pub(super) fn apply(&mut self, event: Event) {
+        let token = self.token;
+        if matches!(event, Event::Lost { .. } | Event::Denied { .. }) {
+            self.phase = self.phase.max(Phase::Ended);
+        }
+        match event {
+            Event::Acquired { token, basis } => {
+                self.context.remember(token);
+                self.token = Some(token);
+                self.publisher.publish(Status::Held { basis });
+                self.announce_grant(token);
+                self.forget_failures();
+            }
+            Event::AtRisk => self.publisher.publish(Status::AtRisk),
+            Event::Recovered { basis } => {
+                self.forget_failures();
+                self.publisher.publish(Status::Held { basis });
+            }
+            Event::Stopping { until } => self.publisher.publish(Status::Stopping { until }),
+            // The lease was granted and lost between two steps, so the caller never had it.
+            Event::Lost { reason } if token.is_none() => {
+                self.history.get_or_insert_default().denial = Some(denial(reason));
+            }
+            Event::Lost { reason } => self.publisher.publish(Status::Lost { reason }),
+            Event::Released { confirmed } => {
+                self.released = Some(confirmed);
+                self.publisher.publish(Status::Released);
+                // At the time limit, the loss has been recorded already.
+                if self.machine.release_found_gone() && self.publisher.status() == Status::Released
+                {
+                    let loss = Event::Lost { reason: LossReason::Gone };
+                    return telemetry::record(loss, &self.context.name, token, None);
+                }
+            }
+            Event::Denied { reason } => self.history.get_or_insert_default().denial = Some(reason),
+            Event::TokenWentBack { seen, got } => {
+                let history = self.history.get_or_insert_default();
+                history.token_went_back.get_or_insert(TokenWentBack { seen, got });
+            }
+            Event::Closed => self.phase = Phase::Closed,
+            _ => {}
+        }
+        telemetry::record(event, &self.context.name, token, self.last_error());
+    }
+}
+
+/// Translates a loss for a caller who was never told of the grant.
+const fn denial(reason: LossReason) -> DenyReason {
+    match reason {
+        LossReason::SessionLost | LossReason::SessionUnknown => DenyReason::SessionLost,
+        LossReason::ClockWentBack => DenyReason::ClockWentBack,
+        LossReason::Expired
+        | LossReason::Gone
+        | LossReason::TimeLimit
+        | LossReason::Forked
+        | LossReason::Closed
+        | _ => DenyReason::TooLate,
+    }
+}
