@@ -30,7 +30,10 @@ pub(crate) unsafe fn init<O: Opaque>(
     inside: O::Inside,
 ) -> Result<(), tenure_result> {
     const {
-        assert!(size_of::<Marked<O::Inside>>() <= size_of::<O>(), "the header gives too little");
+        assert!(
+            size_of::<Marked<O::Inside>>() <= size_of::<O>(),
+            "the header reserves too little space for this type"
+        );
         assert!(align_of::<Marked<O::Inside>>() <= align_of::<O>());
     }
     check(pointer)?;

@@ -74,12 +74,12 @@ pub extern "C" fn tenure_result_text(result: u32) -> *const c_char {
 fn text(result: u32) -> &'static CStr {
     let all = [
         (TENURE_OK, c"done"),
-        (TENURE_INCOMPLETE, c"the answer has not come whole: receive more, and decode again"),
-        (TENURE_AGAIN, c"ask once more: encode the same request again, and send that"),
+        (TENURE_INCOMPLETE, c"the reply is incomplete: receive more bytes, and decode again"),
+        (TENURE_AGAIN, c"another exchange is needed: encode the same request again, and send it"),
         (TENURE_NOT_HELD, c"the lease is not held"),
-        (TENURE_STALE, c"a newer holder was here: do not apply the write"),
+        (TENURE_STALE, c"the token is stale: do not apply the write"),
         (TENURE_OUT_OF_ORDER, c"this write, or a later one, was applied already"),
-        (TENURE_FULL, c"every place of the map is taken: keep a fence beside each resource instead"),
+        (TENURE_FULL, c"the fence map is full: store a fence with each resource instead"),
         (TENURE_ERROR_NULL, c"a pointer is NULL"),
         (TENURE_ERROR_MISALIGNED, c"a pointer is not aligned as its type must be"),
         (
@@ -90,35 +90,35 @@ fn text(result: u32) -> &'static CStr {
             TENURE_ERROR_NO_SUCH_VALUE,
             c"a kind, a schedule or a time limit has an invalid value, or `entropy` is all zeros instead of random",
         ),
-        (TENURE_ERROR_TOKEN, c"a fencing token is from 1 to INT64_MAX"),
+        (TENURE_ERROR_TOKEN, c"a fencing token must be from 1 to INT64_MAX"),
         (TENURE_ERROR_LENGTH, c"a length or a count is out of range"),
         (TENURE_ERROR_BUFFER_TOO_SMALL, c"the buffer is too small: see the length written"),
-        (TENURE_ERROR_PANIC, c"a defect of tenure: please report it; use the object no more"),
-        (TENURE_ERROR_TERM, c"ask for a term from 1 ms to 365 days"),
-        (TENURE_ERROR_DRIFT, c"a drift bound of 1000000 ppm leaves no term: ask for less"),
-        (TENURE_ERROR_ATTEMPT_TIMEOUT, c"an attempt timeout of 0 leaves no time to answer"),
+        (TENURE_ERROR_PANIC, c"internal error in Tenure: stop using this object, and please report the bug"),
+        (TENURE_ERROR_TERM, c"the TTL (`term`) must be from 1 ms to 365 days"),
+        (TENURE_ERROR_DRIFT, c"the drift bound must be less than 1000000 ppm"),
+        (TENURE_ERROR_ATTEMPT_TIMEOUT, c"the attempt timeout must be greater than zero"),
         (
             TENURE_ERROR_POLL_PAUSE,
-            c"the shortest poll pause is at least 1 ms, and not above the longest",
+            c"the shortest poll pause must be at least 1 ms, and must not exceed the longest",
         ),
         (
             TENURE_ERROR_BLOCKING_NEEDS_SESSION,
-            c"blocking in the store uses up the term that it grants: poll, or use a session",
+            c"a blocking acquire needs a session lock, because the wait would use up a TTL: poll instead",
         ),
         (
             TENURE_ERROR_NO_ROOM_TO_RENEW,
-            c"two renewal attempts and the grace do not fit: ask for a longer term, a shorter grace or a shorter attempt timeout",
+            c"two renewal attempts and the grace period do not fit: use a longer TTL, a shorter grace period or a shorter attempt timeout",
         ),
-        (TENURE_ERROR_NAME, c"the store cannot have a lock of this name: check its length, its reserved words and any prefix"),
-        (TENURE_ERROR_UNSUPPORTED, c"the store, or the machine, does not support this: check waiting and assurance, and that the last acquire has finished"),
-        (TENURE_ERROR_NODES, c"a quorum has 3, 5, 7 or 9 nodes"),
+        (TENURE_ERROR_NAME, c"the lock name is invalid for this store: check its length, its reserved words and any prefix"),
+        (TENURE_ERROR_UNSUPPORTED, c"the store or the state machine does not support this request: check the settings `waiting` and `assurance`, and that the last acquire has finished"),
+        (TENURE_ERROR_NODES, c"a quorum must have 3, 5, 7 or 9 nodes"),
         (
             TENURE_ERROR_MALFORMED,
-            c"what was received is not of the store's protocol: close the connection, and see what listens there",
+            c"the reply is not in the store's protocol: close the connection, and check the server's address",
         ),
     ];
     let known = all.iter().find(|(one, _)| *one as u32 == result);
-    known.map_or(c"no result of tenure", |(_, text)| text)
+    known.map_or(c"unknown result code", |(_, text)| text)
 }
 
 impl From<ConfigError> for tenure_result {

@@ -83,10 +83,6 @@ impl From<FenceError> for Error {
 
 impl From<LockError> for Error {
     fn from(error: LockError) -> Self {
-        if matches!(error, LockError::Config(_)) {
-            // The core's `term` is the option `ttl` here.
-            return Self::new(error.kind(), error.to_string().replace(" term", " ttl"));
-        }
         Self::new(error.kind(), error)
     }
 }

@@ -94,11 +94,7 @@ export class Driver implements Caller {
     this.#protocol = protocol;
     this.#listener = listener;
     const config = configFor(protocol.store, timing);
-    try {
-      this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
-    } catch (error) {
-      throw isInstance(error, RangeError) ? withOptionNames(error) : error;
-    }
+    this.#machine = protocol.createMachine(config, instances++ % 2 ** 32);
     if (!globalThis.document) return;
     if (!listening) listenToPage();
     pageDrivers.add(this);
@@ -371,15 +367,6 @@ export class Driver implements Caller {
     this.#errors.delete(node);
     this.#errors.set(node, error);
   }
-}
-
-/** The core names the settings of a machine, but the caller knows only `ttl` and `grace`. */
-function withOptionNames({ message }: RangeError): RangeError {
-  return new RangeError(
-    message
-      .replaceAll(/\bterm\b/g, "ttl")
-      .replace(", a shorter grace or a shorter attempt timeout", " or a shorter grace"),
-  );
 }
 
 const ABANDONED = new DOMException("the manager or store was closed", "AbortError");

@@ -6,10 +6,10 @@ export type EndReason = LossReason | "released" | "broken";
 
 const endReasons: Record<EndReason, string> = {
   expired: "it could not be renewed in time",
-  gone: "the store does not know it any more",
+  gone: "the store no longer has it",
   sessionLost: "the session with the store ended",
   sessionUnknown: "the session with the store may have ended",
-  clockWentBack: "this host's clock went back",
+  clockWentBack: "this host's clock went backwards",
   released: "it was released",
   broken: "its machine failed",
 };
@@ -23,7 +23,7 @@ export class LeaseLostError extends Error {
     readonly reason: EndReason,
     options?: { cause?: unknown },
   ) {
-    super(`the lease of "${printable(lock)}" is over: ${endReasons[reason]}`, options);
+    super(`the lease of "${printable(lock)}" has ended: ${endReasons[reason]}`, options);
     hideSecretName(this);
   }
 }
@@ -35,18 +35,18 @@ export class TimeLimitError extends LeaseLostError {
     readonly atMost: number,
   ) {
     super(lock, "released");
-    this.message = `the lease of "${printable(lock)}" is over: it may be held for at most ${atMost} ms`;
+    this.message = `the lease of "${printable(lock)}" has ended: it may be held for at most ${atMost} ms`;
   }
 }
 
 const denyReasons: Record<DenyReason["kind"], string> = {
-  inUse: "its machine is in use",
-  busy: "somebody else has it",
-  failed: "the store did not give it",
-  tooLate: "it was granted so late that too little of its ttl was left: ask for a longer ttl",
-  cancelled: "the waiting was given up",
+  inUse: "its state machine is already in use",
+  busy: "another client holds it",
+  failed: "the store did not grant it",
+  tooLate: "it was granted too late to be used: use a longer ttl",
+  cancelled: "the wait was cancelled",
   sessionLost: "the session with the store ended",
-  clockWentBack: "this host's clock went back",
+  clockWentBack: "this host's clock went backwards",
 };
 
 /** The lease was not acquired, and the attempt was cleaned up. `cause` is the store's error, if there was one. */
@@ -59,7 +59,7 @@ export class LeaseDeniedError extends Error {
     options?: { cause?: unknown },
   ) {
     const cause = isInstance(options?.cause, Error) ? `: ${options.cause.message}` : "";
-    super(`no lease of "${printable(lock)}": ${denyReasons[reason]}${cause}`, options);
+    super(`cannot acquire "${printable(lock)}": ${denyReasons[reason]}${cause}`, options);
     hideSecretName(this);
   }
 }
@@ -121,14 +121,14 @@ const CLOSED = "its manager or store was closed";
 /** Returns the error of a request that `close` has ended or that comes after it. @internal */
 export function closedError(lock: string): LeaseDeniedError {
   const error = new LeaseDeniedError(lock, "cancelled");
-  error.message = `no lease of "${printable(lock)}": ${CLOSED}`;
+  error.message = `cannot acquire "${printable(lock)}": ${CLOSED}`;
   return error;
 }
 
 /** Returns the error of a lease that `close` has ended. @internal */
 export function abandonedError(lock: string): LeaseLostError {
   const error = new LeaseLostError(lock, "sessionLost");
-  error.message = `the lease of "${printable(lock)}" is over: ${CLOSED}`;
+  error.message = `the lease of "${printable(lock)}" has ended: ${CLOSED}`;
   return error;
 }
 

@@ -171,7 +171,7 @@ export class FenceMap<Key> {
     let fence = this.#fences.get(key);
     if (!fence) {
       if (this.#fences.size >= this.capacity) {
-        throw new RangeError(`all ${this.capacity} places of the fence map are taken: make it larger`);
+        throw new RangeError(`the fence map is full: increase its capacity of ${this.capacity}`);
       }
       fence = new Fence();
       this.#fences.set(key, fence);

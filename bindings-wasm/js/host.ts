@@ -57,7 +57,7 @@ export function createHost(memory: () => WebAssembly.Memory) {
   function position(value: unknown, list: number): number {
     const found = names(list).indexOf(value as string);
     if (found >= 0) return found;
-    error ??= new TypeError(`${describe(value)} is none of ${names(list).join(", ")}`);
+    error ??= new TypeError(`${describe(value)} is not one of ${names(list).join(", ")}`);
     return 0;
   }
 
@@ -91,12 +91,12 @@ export function createHost(memory: () => WebAssembly.Memory) {
     },
     micros(key: number) {
       const number = toNumber(get(key));
-      return number >= 0 ? number : invalid(key, "is not a time from 0", 0);
+      return number >= 0 ? number : invalid(key, "is not a time of 0 or more", 0);
     },
     token(key: number) {
       const value = get(key);
       if (typeof value === "bigint" && value > 0n && value <= MAX_TOKEN) return value;
-      return invalid(key, "is no fencing token: it must be a bigint from 1 to 2^63 - 1", 1n);
+      return invalid(key, "is not a fencing token: it must be a bigint from 1 to 2^63 - 1", 1n);
     },
     wide(key: number) {
       const value = get(key);

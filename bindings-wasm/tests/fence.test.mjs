@@ -27,7 +27,7 @@ test("a fence refuses a holder's own duplicates", () => {
 
 test("what is no token is refused in words", () => {
   for (const token of [0n, -1n, 1n << 63n, 33, "33"]) {
-    assert.throws(() => new Fence().admit(token), /is no fencing token: it must be a bigint from 1 to 2\^63 - 1/);
+    assert.throws(() => new Fence().admit(token), /is not a fencing token: it must be a bigint from 1 to 2\^63 - 1/);
   }
 });
 
@@ -64,8 +64,8 @@ test("the machines are driven by hand", () => {
 });
 
 test("a setting that makes no sense is refused in words", () => {
-  assert.throws(() => new Lease({ term: 1 }), /a term of 1µs is too short: ask for at least 1ms/);
+  assert.throws(() => new Lease({ term: 1 }), /a TTL of 1µs is too short: use at least 1ms/);
   assert.throws(() => new Lease({ ttl: 1 }), /a machine has no setting "ttl"/);
   assert.throws(() => new Quorum(4), /a quorum has 3 or 5 nodes, not 4/);
-  assert.throws(() => new Lease().handle(0, { kind: "aquire" }), /"aquire" is none of acquire, release/);
+  assert.throws(() => new Lease().handle(0, { kind: "aquire" }), /"aquire" is not one of acquire, release/);
 });

@@ -110,7 +110,7 @@ test("what no store can give is refused, and says why", patience, async () => {
   }
   await assert.rejects(locks.request("nightly"), /a request needs a function/);
   await assert.rejects(locks.acquire("é".repeat(513)), /a name has at most 1024 bytes, not 1026/);
-  await assert.rejects(locks.acquire("nightly", { ttl: 0 }), /a ttl of 0µs is too short/);
+  await assert.rejects(locks.acquire("nightly", { ttl: 0 }), /a TTL of 0µs is too short/);
 });
 
 test("a store that says no is named in the error", patience, async () => {

@@ -229,7 +229,7 @@ test("what a server refuses is said, and not asked again", patience, async () =>
 test("an address that leads nowhere is refused at once, and in words", (t) => {
   for (const [connect, words] of [
     [() => redis("redis://user:100%@host"), /write % as %25/],
-    [() => redis("redis://host/orders"), /the number of a database/],
+    [() => redis("redis://host/orders"), /must be a database number/],
     [() => redis("host:6379"), /begins with https:\/\/, or in Node with redis:\/\//],
     [() => redis("https://user:secret@host"), /give an Authorization header/],
     [() => redis("https://host", { token: "one\ntwo" }), /a line end/],

@@ -488,8 +488,8 @@ impl fmt::Display for WorstCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "if the store falls silent, the holder is warned {:?} after its last renewal and stops \
-             at {:?}; if the holder dies, a waiter has the lease {:?} after that renewal at the latest",
+            "if the store stops replying, the holder is warned {:?} after its last renewal and stops \
+             at {:?}; if the holder crashes, a waiter gets the lease at most {:?} after that renewal",
             self.warning, self.loss, self.takeover,
         )
     }
@@ -541,32 +541,31 @@ impl fmt::Display for ConfigError {
         let shown = Micros::of;
         match *self {
             Self::TermTooShort { term } => {
-                write!(f, "a term of {} is too short: ask for at least 1ms", shown(term))
+                write!(f, "a TTL of {} is too short: use at least 1ms", shown(term))
             }
             Self::TermTooLong { term } => {
-                write!(f, "a term of {} is too long: ask for at most 365 days", shown(term))
+                write!(f, "a TTL of {} is too long: use at most 365 days", shown(term))
             }
             Self::DriftTooLarge { drift } => {
-                write!(f, "a drift bound of {drift} leaves no term: ask for less than 1000000 ppm")
+                write!(f, "a drift bound of {drift} is too large: use less than 1000000 ppm")
             }
-            Self::NoAttemptTimeout => {
-                f.write_str("an attempt timeout of zero leaves no time to answer: ask for more")
-            }
+            Self::NoAttemptTimeout => f.write_str("the attempt timeout must be greater than zero"),
             Self::PollPause { floor, ceiling } => write!(
                 f,
-                "a poll pause between {} and {} is no range from 1ms up: \
-                 the first must be at least 1ms and not above the second",
+                "a poll pause between {} and {} is invalid: \
+                 the first must be at least 1ms, and must not exceed the second",
                 shown(floor),
                 shown(ceiling)
             ),
             Self::BlockingNeedsSession => f.write_str(
-                "blocking in the store uses up the term that it grants: \
-                 poll or queue at this store, or use a session",
+                "a blocking acquire needs a session lock, because the wait would use up a TTL: \
+                 poll or queue instead",
             ),
             Self::NoRoomToRenew { needed, available } => write!(
                 f,
-                "two renewal attempts and the grace need {}, but only {} of the \
-                 term are usable: ask for a longer term, a shorter grace or a shorter attempt timeout",
+                "two renewal attempts and the grace period need {}, but only {} of the TTL is \
+                 usable: use a longer TTL or a shorter grace period, or lower the attempt timeout \
+                 if you set one",
                 shown(needed),
                 shown(available)
             ),

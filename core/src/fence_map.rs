@@ -107,7 +107,7 @@ impl fmt::Display for FenceMapError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stale(stale) => stale.fmt(f),
-            Self::Full => f.write_str("every place of the fence table is taken: make it larger"),
+            Self::Full => f.write_str("the fence map is full: increase its capacity"),
         }
     }
 }

@@ -70,7 +70,7 @@ pub struct TokenOutOfRange {
 
 impl fmt::Display for TokenOutOfRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is no fencing token: it must be between 1 and {}", self.value, Token::MAX)
+        write!(f, "{} is not a fencing token: it must be between 1 and {}", self.value, Token::MAX)
     }
 }
 

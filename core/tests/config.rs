@@ -45,7 +45,7 @@ fn two_renewal_attempts_must_fit_before_the_grace() {
     for (term, grace) in [(4_000, 2_000), (15_000, 14_000), (1, 1), (1_000, u64::MAX)] {
         let error = build(term, grace).unwrap_err();
         assert!(matches!(error, ConfigError::NoRoomToRenew { .. }), "{error}");
-        assert!(error.to_string().contains("longer term"), "{error}");
+        assert!(error.to_string().contains("longer TTL"), "{error}");
     }
     let slow = LeaseConfig::builder().term(ms(12_000)).attempt_timeout(ms(5_000)).build();
     assert!(matches!(slow, Err(ConfigError::NoRoomToRenew { .. })));
@@ -128,8 +128,8 @@ fn the_worst_case_in_a_sentence() {
     assert_eq!(worst.takeover, ms(11_011));
     assert_eq!(
         worst.to_string(),
-        "if the store falls silent, the holder is warned 8.988s after its last renewal and stops at \
-         9.988s; if the holder dies, a waiter has the lease 11.011s after that renewal at the latest"
+        "if the store stops replying, the holder is warned 8.988s after its last renewal and stops at \
+         9.988s; if the holder crashes, a waiter gets the lease at most 11.011s after that renewal"
     );
     let session = LeaseConfig::builder().assurance(Assurance::Session).build().unwrap();
     assert_eq!(session.worst_case(), None, "a session ends when the server says so");

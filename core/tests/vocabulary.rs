@@ -35,7 +35,7 @@ fn names_and_errors_say_what_they_are() {
     assert_eq!(Drift::from_ppm(50).to_string(), "50 ppm");
     let TokenOutOfRange { value, .. } = Token::try_from(u64::MAX).unwrap_err();
     assert_eq!(value, u64::MAX);
-    assert!(Token::try_from(0).unwrap_err().to_string().starts_with("0 is no fencing token"));
+    assert!(Token::try_from(0).unwrap_err().to_string().starts_with("0 is not a fencing token"));
 
     let (older, newer) = (Token::MIN, Token::MAX);
     let mut fence = Fence::restored(newer);
@@ -98,5 +98,5 @@ fn a_fence_map_counts_its_keys() {
     assert!(fences.is_empty());
     fences.install(1, Token::MIN).unwrap();
     assert!(!fences.is_empty() && fences.len() == 1);
-    assert!(FenceMapError::Full.to_string().contains("make it larger"));
+    assert!(FenceMapError::Full.to_string().contains("increase its capacity"));
 }

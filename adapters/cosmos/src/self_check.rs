@@ -22,7 +22,7 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
     };
     if is_emulated(&response.headers) {
         guarantees.fencing = Fencing::LostWithData;
-        let text = "this is an emulator: what it holds may be gone tomorrow";
+        let text = "this is an emulator: its data may not be durable";
         guarantees.findings.push(Finding::new(text));
         // Azure itself is known to enforce conditions.
         guarantees.findings.extend(record::probe(collection).await?);

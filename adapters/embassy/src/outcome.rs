@@ -35,16 +35,18 @@ impl fmt::Display for Denied {
             }
         }
         f.write_str(match self.reason {
-            DenyReason::Busy => "somebody else has the lock: wait, or try again later",
+            DenyReason::Busy => "another client holds the lock: wait, or try again later",
             DenyReason::Failed(Failure::Refused { permanent: true, .. }) => {
-                "the server refuses for good"
+                "the server refused the request permanently"
             }
-            DenyReason::Failed(Failure::Refused { .. }) => "the server refuses for now",
+            DenyReason::Failed(Failure::Refused { .. }) => {
+                "the server refused the request temporarily"
+            }
             DenyReason::Failed(_) => "the server did not answer",
-            DenyReason::TooLate => "the lease was granted too late to be of use: try again",
-            DenyReason::ClockWentBack => "the clock went back, so no lease can be timed by it",
+            DenyReason::TooLate => "the lease was granted too late to be used: try again",
+            DenyReason::ClockWentBack => "the clock went backwards, so it cannot time a lease",
             DenyReason::InUse | DenyReason::Cancelled | DenyReason::SessionLost | _ => {
-                "the lease was not given: try again"
+                "the lease was not granted: try again"
             }
         })?;
         self.cause.map_or(Ok(()), |cause| write!(f, ": {cause}"))
@@ -74,8 +76,8 @@ impl error::Error for Lost {}
 
 pub(crate) const fn loss_text(reason: LossReason) -> &'static str {
     match reason {
-        LossReason::Gone => "the server does not know it any more",
-        LossReason::ClockWentBack => "the clock went back",
+        LossReason::Gone => "the server no longer has it",
+        LossReason::ClockWentBack => "the clock went backwards",
         LossReason::Expired | LossReason::SessionLost | LossReason::SessionUnknown | _ => {
             "the deadline passed without a renewal"
         }

@@ -48,7 +48,7 @@ impl FileFence {
     pub fn beside(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
         let path = path.as_ref();
         let Some(file) = path.file_name().and_then(|name| name.to_str()) else {
-            let text = format!("{} is no path of a file with a name in UTF-8", path.display());
+            let text = format!("{} is not the path of a file with a UTF-8 name", path.display());
             return Err(ConnectError::Invalid(text));
         };
         if let Some(flaw) = windows_name::flaw(file).filter(|_| cfg!(windows)) {

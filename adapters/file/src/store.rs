@@ -123,7 +123,7 @@ impl Store for FileStore {
                 | RequestKind::Unwatch { .. }
                 | _ => Err(StoreError::refused(format!(
                     "a file store has no queue and no watch, so it cannot do {request:?}; \
-                     set the machine up by the store's profile"
+                     configure the machine from the store's profile"
                 ))),
             };
             reply.map(Answer::from)

@@ -479,7 +479,7 @@ impl Shared {
         }
         reply.map_err(|refusal| match refusal {
             Refusal::NotOfferedHere => StoreError::refused(format!(
-                "a store with {:?} does not know {:?}; set the machine up by the store's profile",
+                "a store with {:?} does not support {:?}; configure the machine from the store's profile",
                 self.rules.waiting, ask.request
             )),
             Refusal::SessionEnded => StoreError::unknown("the session has ended"),

@@ -12,7 +12,7 @@ use crate::{Clock as _, SystemClock};
 /// guard then discards the connection, so that no other request waits on it. An earlier drop counts
 /// as a cancellation and has no effect.
 #[derive(Debug)]
-#[must_use = "dropped at once, it says nothing of the connection"]
+#[must_use = "keep it until the request is answered or abandoned"]
 pub struct Unanswered<G: FnOnce()> {
     sent: Instant,
     patience: Duration,

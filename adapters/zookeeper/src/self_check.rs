@@ -158,7 +158,7 @@ pub(crate) fn assess(
         let taken = tick.unwrap_or(DEFAULT_TICK);
         let millis = taken.as_millis();
         format!(
-            "tickTime could not be asked, and is taken for {millis} ms: if it is longer then a lease \
+            "tickTime could not be read, and is assumed to be {millis} ms: if it is longer then a lease \
              may be relied on for too long; put conf into 4lw.commands.whitelist, or write \
              ?tickTime={millis} with the right number into the address"
         )
@@ -167,8 +167,8 @@ pub(crate) fn assess(
     let range = range.filter(|(shortest, longest)| !(shortest..=longest).contains(&&DEFAULT_TERM));
     let range = range.map(|(shortest, longest)| {
         format!(
-            "a term is between {shortest:?} and {longest:?} here, whatever is asked for: set \
-             minSessionTimeout and maxSessionTimeout for other terms"
+            "this server keeps every TTL between {shortest:?} and {longest:?}: set \
+             minSessionTimeout and maxSessionTimeout to allow other TTLs"
         )
     });
     let age = survey.version.filter(|&version| version < (3, 8, 0)).map(|(major, minor, patch)| {

@@ -124,10 +124,6 @@ impl From<Skip> for Error {
 
 impl From<LockError> for Error {
     fn from(error: LockError) -> Self {
-        if matches!(error, LockError::Config(_)) {
-            // Rust's `term` is the option `ttl_ms` here.
-            return Self::new(error.kind().into(), error.to_string().replace(" term", " TTL"));
-        }
         Self::new(error.kind().into(), error)
     }
 }

@@ -60,7 +60,7 @@ impl From<Input> for ElectionInput {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a new output must break drivers at compile time")]
-#[must_use = "an output that is dropped is an event not told, or a request never sent"]
+#[must_use = "a dropped output is a lost event or an unsent request"]
 pub enum ElectionOutput {
     /// An output of the underlying [`Lease`](crate::Lease). `Acquired` means elected and `Lost`
     /// means deposed. Poll until its `Wait`, which applies to the whole election.

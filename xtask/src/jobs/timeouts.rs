@@ -21,7 +21,7 @@ const TIMEOUTS: &[&str] = &[
     "its deadline passed without a renewal|it could not be renewed in time",
     "the session with the store may have ended",
     "the lease was granted too late to be used: try again, or use a longer TTL",
-    "it was granted so late that too little of its ttl was left: ask for a longer ttl",
+    "it was granted too late to be used: use a longer ttl",
     // A test server did not start. Its log may follow.
     "timed out waiting until the servers have found each other",
     r"[\w -]+ does not serve:(?s:.*)|\S+ did not start(:(?s:.*))?",
@@ -45,8 +45,8 @@ const WRAPPERS: &[&str] = &[
     "cannot reach the store: ",
     "the store did not grant the lock: ",
     "(the lease was )?lost: ",
-    r#"the lease of "[^"]*" is over: "#,
-    r#"no lease of "[^"]*": (the store did not give it: )?"#,
+    r#"the lease of "[^"]*" has ended: "#,
+    r#"cannot acquire "[^"]*": (the store did not grant it: )?"#,
 ];
 
 /// Returns whether `message` is one of the [`TIMEOUTS`], and says nothing else.
@@ -71,7 +71,7 @@ mod tests {
             "lost: Lost { reason: SessionUnknown }",
             "127.0.0.1:1, 127.0.0.1:2: no reply within 5s",
             "127.0.0.1:1: the request timed out; 127.0.0.1:2: the connection timed out",
-            "LeaseLostError: the lease of \"a\" is over: it could not be renewed in time",
+            "LeaseLostError: the lease of \"a\" has ended: it could not be renewed in time",
             "etcd does not serve:\nits log",
         ] {
             assert!(is_timeout(message), "{message}");

@@ -68,8 +68,8 @@ const RULES: &[Rule] = &[
     rule("1665", Meaning::Never, "the binary log takes no changes of InnoDB: set binlog_format to ROW or MIXED"),
     rule("1690", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
     rule("1264", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("3819", Meaning::Never, "a token is no number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
-    rule("4025", Meaning::Never, "a token is no number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("3819", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("4025", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
 ];
 
 #[cfg(test)]

@@ -156,9 +156,7 @@ pub struct Malformed;
 
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(
-            "what was received is no RESP: close the connection, and see what listens there",
-        )
+        f.write_str("the reply is not RESP: close the connection, and check the server's address")
     }
 }
 

@@ -46,7 +46,7 @@ impl fmt::Display for Trouble {
             Self::NameTooLong => {
                 write!(f, "a lock's name has at most {NAME_MAX} bytes: use a shorter one")
             }
-            Self::TermOutOfRange => f.write_str("ask for a term from 1µs to a year"),
+            Self::TermOutOfRange => f.write_str("the TTL must be from 1µs to a year"),
             Self::Unsupported => f.write_str(
                 "the store does not support this request: configure the state machine from its profile",
             ),

@@ -12,7 +12,7 @@ pub(super) const NOT_TAKEN: ErrorReply = ErrorReply::of(&APPLOCK[2]);
 
 #[rustfmt::skip]
 static APPLOCK: [Rule; 3] = [
-    rule("sp_getapplock: -2", Meaning::Later, "somebody cancelled the request for the lock"),
+    rule("sp_getapplock: -2", Meaning::Later, "the request for the lock was cancelled"),
     rule("sp_getapplock: -3", Meaning::Later, "waiting for this lock would be a deadlock"),
     rule("sp_getapplock: -999", Meaning::Never, "the server takes no such lock: is there a transaction, where it is to end with one?"),
 ];
@@ -76,7 +76,7 @@ const RULES: &[Rule] = &[
     rule("156", Meaning::Never, "the server does not understand a statement: SQL Server 2016 SP1 or later is needed"),
     rule("195", Meaning::Never, "the server lacks a function: SQL Server 2016 SP1 or later is needed"),
     rule("8115", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("547", Meaning::Never, "a token is no number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("547", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
     rule("50018", Meaning::Later, "another client is creating Tenure's tables: try again"),
 ];
 

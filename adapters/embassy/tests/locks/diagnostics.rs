@@ -127,7 +127,7 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
             Timer::after(TERM).await;
             redis.free("valve");
             let lost = guard.run(Timer::after(TERM)).await.unwrap_err();
-            assert!(lost.to_string().ends_with("stopped: the server does not know it any more"));
+            assert!(lost.to_string().ends_with("stopped: the server no longer has it"));
             drop(guard);
             Timer::after(TERM).await;
             redis.fail("READONLY secret \x1b[2J");

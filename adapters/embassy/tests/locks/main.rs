@@ -267,13 +267,19 @@ fn who_is_refused_is_told_at_once() {
             redis.fail(refusal);
             let asked = Instant::now();
             let denied = valve.acquire(entropy).await.unwrap_err();
-            assert!(denied.to_string().starts_with("the server refuses for good"), "{denied}");
+            assert!(
+                denied.to_string().starts_with("the server refused the request permanently"),
+                "{denied}"
+            );
             assert_eq!(Instant::now(), asked);
         }
 
         redis.fail("LOADING Redis is loading the dataset in memory");
         let denied = valve.try_acquire([3; 16]).await.unwrap_err();
-        assert!(denied.to_string().starts_with("the server refuses for now"), "{denied}");
+        assert!(
+            denied.to_string().starts_with("the server refused the request temporarily"),
+            "{denied}"
+        );
         let loaded = async {
             Timer::after(TERM).await;
             redis.fail("");
@@ -295,7 +301,10 @@ fn the_longest_refusal_is_understood() {
              the RDB error.",
         );
         let denied = valve.try_acquire([2; 16]).await.unwrap_err();
-        assert!(denied.to_string().starts_with("the server refuses for now"), "{denied}");
+        assert!(
+            denied.to_string().starts_with("the server refused the request temporarily"),
+            "{denied}"
+        );
         assert_eq!(redis.connections(), 1);
     });
 }

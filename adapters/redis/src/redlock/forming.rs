@@ -58,8 +58,7 @@ pub(super) async fn gather(
         }
     }
     Err(ConnectError::Unsafe(
-        "others are changing this quorum at the same time: connect again when they have ended"
-            .into(),
+        "other clients are changing this quorum: connect again when they have finished".into(),
     ))
 }
 
@@ -78,7 +77,7 @@ pub(super) fn named_twice() -> ConnectError {
 pub(super) fn fresh() -> Result<Nonce, ConnectError> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| {
-        let text = format!("this host gives no random numbers: {error}");
+        let text = format!("cannot get random bytes from the system: {error}");
         ConnectError::Unreachable(StoreError::not_sent(text))
     })?;
     Ok(Nonce::from_bytes(bytes))

@@ -135,7 +135,7 @@ impl Redlock {
         let Some(node) = nodes.get(index) else { return Ok(()) };
         self.highest_beside(node).await?;
         let change = |done: bool| {
-            let text = format!("{address}: somebody else changed it meanwhile: begin again");
+            let text = format!("{address}: another client changed it concurrently: try again");
             if done { Ok(()) } else { Err(ConnectError::Unsafe(text)) }
         };
 
@@ -326,7 +326,7 @@ impl Store for Redlock {
     }
 
     fn execute<'a>(&'a self, _: Call<'a>) -> Executing<'a> {
-        let text = "a quorum is asked node by node: drive it by a Quorum and its nodes";
+        let text = "a RedLock takes requests for single nodes: drive it with a Quorum";
         Box::pin(std::future::ready(Err(StoreError::refused(text))))
     }
 

@@ -36,7 +36,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
   const [encrypted, unix] = [url.protocol === "rediss:", url.protocol === "unix:"];
   if (unix && url.host !== "localhost") throw new TypeError("write a socket's absolute path: unix:///path/to/socket");
   if (!unix && !/^(\/\d*)?\/?$/.test(url.pathname)) {
-    throw new TypeError("what follows the host of redis:// is the number of a database");
+    throw new TypeError("the path of a redis:// URL must be a database number");
   }
   if (tls && !encrypted) throw new TypeError("the option `tls` needs a rediss:// URL");
   let database = unix ? 0 : Number(url.pathname.replaceAll("/", ""));

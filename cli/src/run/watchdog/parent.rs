@@ -36,7 +36,7 @@ impl Parent {
         match Order::decode(bytes) {
             Some(Order::Stop(limits)) => Ok(limits),
             Some(Order::Signal(_)) | None => {
-                Err(Failure::usage("the watchdog was told nonsense by its parent"))
+                Err(Failure::usage("the watchdog received an invalid message from its parent"))
             }
         }
     }

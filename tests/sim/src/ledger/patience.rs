@@ -95,7 +95,7 @@ impl Patience {
         let on = |ended: bool, number: &'static str, why: &str| {
             require(!ended, number, || format!("waits on at {now}, though {why}"))
         };
-        on(self.clock_went_back, "S23", "the clock went back")?;
+        on(self.clock_went_back, "S23", "the clock went backwards")?;
         on(self.cancelled, "C5", "it was told to stop")?;
         on(self.limit.is_some_and(|limit| limit <= now), "C5", "its time is over")?;
         on(self.once && self.answered, "C5", "one answer was enough")?;
