@@ -10,7 +10,7 @@ use crate::{Drift, Failure, micros::Micros};
 /// use core::time::Duration;
 /// use tenure_core::LeaseConfig;
 ///
-/// let config = LeaseConfig::builder().term(Duration::from_secs(12)).build()?;
+/// let config = LeaseConfig::builder().ttl(Duration::from_secs(12)).build()?;
 /// assert_eq!(config.grace(), Duration::from_millis(1_200));
 /// # Ok::<(), tenure_core::ConfigError>(())
 /// ```
@@ -288,7 +288,12 @@ impl LeaseConfigBuilder {
     ///
     /// A session lock has no TTL. For it, a third of this value is the interval between checks of
     /// the session.
-    #[doc(alias("ttl", "lease_duration"))]
+    #[doc(alias("lease_duration"))]
+    pub const fn ttl(self, ttl: Duration) -> Self {
+        self.term(ttl)
+    }
+
+    /// Another name for [`ttl`](Self::ttl).
     pub const fn term(mut self, term: Duration) -> Self {
         self.term = term;
         self

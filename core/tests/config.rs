@@ -18,6 +18,12 @@ fn defaults() {
 }
 
 #[test]
+fn ttl_and_term_are_one_setting() {
+    let builder = LeaseConfig::builder();
+    assert_eq!(builder.term(ms(1_000)).ttl(ms(7_000)), builder.term(ms(7_000)));
+}
+
+#[test]
 fn the_grace_is_a_tenth_of_the_term_within_bounds() {
     for (term, grace) in [(600, 100), (4_000, 400), (30_000, 3_000), (300_000, 5_000)] {
         let config = LeaseConfig::builder().term(ms(term)).build().unwrap();
