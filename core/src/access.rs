@@ -153,8 +153,7 @@ impl SlotPlan {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Arrival {
-    /// It asks for one slot after another, and waits a moment at those that are taken. That spares
-    /// a short wait the requests of the queue.
+    /// It waits briefly at each slot in turn, so that a short wait does not need the queue.
     WaitBriefly,
     /// It tries each slot once. A release wakes the first waiter, which can therefore compete.
     TryEach,

@@ -193,7 +193,7 @@ impl LeaseConfig {
     }
 
     /// Returns what is subtracted from every TTL in addition to the drift.
-    pub(crate) const fn fixed_allowance(&self) -> Micros {
+    pub(crate) const fn total_margin(&self) -> Micros {
         self.quantum.plus(self.margin)
     }
 
@@ -330,9 +330,9 @@ impl LeaseConfigBuilder {
         self
     }
 
-    /// Sets how long to wait for a reply to one request. The default is a sixth of the TTL, up to
-    /// 5 s. A quorum waits half as long for each node, so there the timeout must be more than twice
-    /// the slowest reply time.
+    /// Sets how long to wait for a reply to one request. The default is a sixth of the TTL, up to 5
+    /// s. A quorum fits two phases into it, so there it must be more than three times the slowest
+    /// reply time.
     #[doc(alias("request_timeout"))]
     pub const fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = Some(timeout);

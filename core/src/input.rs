@@ -65,7 +65,8 @@ pub enum Wait {
     /// Waits until this instant, then reports `Denied`. An instant that has already passed is
     /// equivalent to [`Once`](Self::Once).
     Until(Instant),
-    /// Waits until the lease is granted or the application cancels.
+    /// Waits without a deadline. A permanent refusal, an unusably short TTL or a clock that goes
+    /// backwards still ends the wait.
     Forever,
 }
 

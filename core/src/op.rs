@@ -1,6 +1,6 @@
 use core::fmt;
 
-/// The ID that matches a reply to its request. A machine never reuses one.
+/// The ID that matches a reply to its request.
 ///
 /// A reply whose `OpId` matches no outstanding request is ignored, except that the machine releases
 /// any grant in it (S6, S7).
@@ -13,9 +13,10 @@ pub struct OpId {
     /// The number that the host passed to the machine's `new`. A machine ignores replies for other
     /// instances.
     pub instance: u32,
-    /// The machine's generation number, starting at 1.
+    /// The machine's generation number. The first `Acquire` starts generation 1.
     pub generation: u32,
-    /// The request number, starting at 1 and continuing across generations.
+    /// The request number. It continues across generations, and repeats only after 2^28 requests or
+    /// more.
     pub sequence: u32,
 }
 

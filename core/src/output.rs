@@ -86,7 +86,7 @@ pub enum Event {
         /// The token granted.
         got: Token,
     },
-    /// All cleanup in the store has finished. This is the last event of a generation.
+    /// Cleanup in the store has finished or timed out. The generation is over.
     Closed,
 }
 

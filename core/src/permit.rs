@@ -42,7 +42,7 @@ pub struct PermitLease {
 ///
 /// | Request | What the store does, atomically |
 /// |---|---|
-/// | `Acquire` | Uses the slot that the lease already has, or else the first free one. It is `Busy` if the shared grant is, while the [`Role::Turnstile`](crate::Role::Turnstile) is held, or if it would take the last free slot while another client holds the [`Role::Queue`](crate::Role::Queue) (L13) |
+/// | `Acquire` | Uses the slot that the lease already has, or else the first free one. The reply is `Busy` if the shared grant is unavailable, if the [`Role::Turnstile`](crate::Role::Turnstile) is held, or if the last free slot is reserved for the holder of the [`Role::Queue`](crate::Role::Queue) (L13) |
 /// | `Renew`, `Release` | Applies it to each part that the lease has. It is `Gone` unless the lease has both |
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -116,8 +116,8 @@ impl PermitLease {
 
     /// Returns what to pass to the lease for a reply of the store.
     ///
-    /// If a repeated acquire was granted anything other than the first one, it counts as busy, so that
-    /// [`slot`](Self::slot) is right whichever reply the lease accepts.
+    /// If a retry was granted a different slot or token, this returns `Busy`. [`slot`](Self::slot)
+    /// then matches any grant that the lease accepts.
     pub fn reply(&mut self, PermitReply { reply, slot }: PermitReply) -> Reply {
         let Reply::Granted { nonce, token, .. } = reply else { return reply };
         if self.attempt != Some(nonce) {

@@ -29,8 +29,8 @@ pub enum Role {
     Turnstile,
     /// The slot of a semaphore with this number, counted from 0.
     Slot(u32),
-    /// The lock that orders the waiters of a semaphore with this limit. With one for all limits, a
-    /// waiter with a low limit would keep others from the higher slots.
+    /// The lock that orders a semaphore's waiters. Each limit has its own, so that a waiter with a
+    /// low limit cannot block the higher slots.
     Queue(u32),
     /// The fence that records until when a scheduled job is done.
     Done,

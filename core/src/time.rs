@@ -15,7 +15,7 @@ use crate::micros::Micros;
 /// The clock does not need to be synchronised with other hosts. Only its *rate* matters; see
 /// [`Drift`].
 ///
-/// All arithmetic saturates towards an earlier instant (S24).
+/// Arithmetic on deadlines saturates towards an earlier instant (S24).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

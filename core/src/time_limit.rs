@@ -145,7 +145,7 @@ impl TimeLimit {
                 self.state = State::Warned;
                 Some(Event::Stopping { until: until.min(self.end) })
             }
-            // The lease ends even before the limit that the holder was warned of.
+            // Warn again only if the lease's deadline is earlier than the limit.
             Event::Stopping { until } => {
                 (self.state == State::Warned && until < self.end).then_some(event)
             }

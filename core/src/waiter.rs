@@ -1,5 +1,5 @@
-//! The timing of a wait: which failures its deadline causes, the TTL of its entries in the store, and its
-//! pauses behind other callers of its process.
+//! Timing rules for waiters: timeouts near the wait's deadline, the TTL of queue entries, and
+//! pauses that give other processes a turn.
 
 use core::time::Duration;
 
@@ -15,8 +15,9 @@ const SECOND: Micros = Micros(1_000_000);
 
 /// These are for Tenure's own drivers. `shortest` is the shortest TTL that the store grants.
 impl LeaseConfig {
-    /// Returns whether a request that failed at `now` only ran out of time because its wait ends at
-    /// `until` (C5). A store or a quorum gives up before `respond_by`, but not before half the time.
+    /// Returns whether a request failed only because the wait's deadline, `until`, shortened its
+    /// timeout (C5). Stores and quorums time out early, so any failure after half of the timeout
+    /// counts.
     #[doc(hidden)]
     #[must_use]
     pub fn is_cut_short(
@@ -65,12 +66,15 @@ impl LeaseConfig {
             .unwrap_or_else(|| self.for_waiter(shortest))
     }
 
-    /// Returns the settings with which to wait for a semaphore's slots, if they are not the permit's.
+    /// Returns settings with a short TTL for queueing at a semaphore's slots, or `None` to use
+    /// these ones.
     ///
-    /// A store's queue grants each slot to a dead waiter's entry, whose TTL cannot be changed. So the
-    /// waiter uses short entries, releases the first that is granted, and then acquires that slot with
-    /// the full TTL. Newcomers must [inspect the queue](crate::Arrival::InspectQueue), or they would get
-    /// in between. The extra requests are made only if they at least halve the TTL.
+    /// A dead waiter's queue entry blocks its slot for a whole TTL, and that TTL cannot be changed
+    /// later. A waiter therefore queues with a short TTL. When it gets a slot, it releases it and
+    /// acquires it again with the full TTL. New callers must [inspect the
+    /// queue](crate::Arrival::InspectQueue), so that they do not take the slot in between.
+    ///
+    /// This costs extra requests, so it is used only if it at least halves the TTL.
     #[doc(hidden)]
     #[must_use]
     pub fn for_slot_wait(&self, shortest: Duration) -> Option<Self> {
@@ -79,9 +83,12 @@ impl LeaseConfig {
             .filter(|short| short.timing().ttl <= self.timing().ttl.divided_by(2))
     }
 
-    /// Returns how long a process leaves a lock free after passing it among its own waiters for `elapsed`,
-    /// if it is time for that (L13). A waiter elsewhere that is woken needs a round trip. One that polls
-    /// must happen to ask during a pause, so those are longer.
+    /// Returns how long to leave a lock free so that other processes get a turn, or `None` if no
+    /// pause is due (L13). `elapsed` is how long this process has passed the lock between its own
+    /// waiters.
+    ///
+    /// The pause is longer on a store without wake-ups, because another process must poll during
+    /// it.
     #[doc(hidden)]
     #[must_use]
     pub fn pause_for_others(&self, elapsed: Duration) -> Option<Duration> {

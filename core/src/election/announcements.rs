@@ -104,7 +104,7 @@ impl Announcements {
         self.proclaim = RequestState::Due;
     }
 
-    /// Returns the next output, after `lock` has returned `Wait(lock_alarm)`.
+    /// Returns the next output, after `lock` has returned `Wait(lock_timer)`.
     pub(super) fn poll(&mut self, lock: &mut impl Lock, lock_timer: Option<Instant>) -> Next {
         let leader = self.observation.map(|seen| seen.leader);
         if leader != self.reported {

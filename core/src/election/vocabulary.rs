@@ -11,7 +11,7 @@ pub struct Leader {
     /// The attempt that holds the lease. It differs for each period of leadership.
     pub nonce: Nonce,
     /// The fencing token, which identifies and orders periods of leadership. Include it in every
-    /// message to the leader: a leader that was deposed in the meantime has a different token.
+    /// message to the leader, so that a successor can tell that the message is not for it.
     pub token: Token,
     /// The version of the leader's value. It increases with each [`ElectionInput::Proclaim`]. The
     /// host keeps the value itself, and the machine never sees it.

@@ -23,8 +23,8 @@ pub(super) struct Acquiring {
     pub(super) nonce: Nonce,
     /// Whether the caller tries only once, instead of waiting for the holder.
     pub(super) once: bool,
-    /// Whether competing clients have split a quorum's nodes. Possibly none of them has the lock,
-    /// so the next `Busy` is retried despite `once`.
+    /// Whether a quorum's vote was split between clients. The next `Busy` is then retried even with
+    /// `once`, because the lock may be free.
     split: bool,
     /// The deadline of the wait.
     until: Instant,
@@ -268,7 +268,7 @@ impl Lease {
         self.now.timer_after(pause.max(Micros(1_000)))
     }
 
-    /// Passes a request's failure to `handle`.
+    /// Calls `on_failure` for a request that has failed.
     ///
     /// A request that is sent just before the wait's deadline gets a short timeout. If it fails
     /// only for that reason, a lock that was busy is still reported as busy (C5).
@@ -276,14 +276,14 @@ impl Lease {
         &mut self,
         pending: SentRequest,
         failure: Failure,
-        handle: fn(&mut Self, Failure),
+        on_failure: fn(&mut Self, Failure),
     ) {
         let times = (pending.sent, pending.respond_by);
         let stays_busy = matches!(&self.phase, Phase::Acquiring(acquiring)
             if acquiring.found_busy
                 && matches!(acquiring.deny_reason, DenyReason::Busy)
                 && self.config.is_cut_short(failure, times, acquiring.until, self.now));
-        handle(self, failure);
+        on_failure(self, failure);
         if stays_busy && let Phase::Acquiring(acquiring) = &mut self.phase {
             (acquiring.found_busy, acquiring.deny_reason) = (true, DenyReason::Busy);
         }
@@ -426,8 +426,8 @@ impl Lease {
 
     /// Asks the store for the lock now, or as soon as the request in flight is answered.
     ///
-    /// The backoff after a failure is not shortened. Without a queue entry, the retry asks for the
-    /// lock anyway. With one, `hinted` causes a claim after the next successful request.
+    /// During the backoff after a failure, it sends nothing early. A waiter in a queue remembers
+    /// the hint, and claims after its next successful request.
     fn check_now(&mut self) {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         let queued = acquiring.entry.is_some();

@@ -4,8 +4,8 @@ use crate::{Failure, Instant, Nonce, micros::Micros};
 
 /// The nonces that are no longer used, but may still have a grant or a queue entry in the store.
 ///
-/// If the list is full, a new cleanup replaces an old one. That is safe: nothing renews the old
-/// nonce, so its grant expires.
+/// If the list is full, a new cleanup replaces an old one. This cannot cause two holders, because
+/// the old nonce is never used again. Its grant stays until its TTL or its session ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Cleanups {
     /// If a cleanup's request is in flight, that cleanup is at index 0.

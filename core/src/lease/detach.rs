@@ -1,4 +1,5 @@
-//! Hand-over: the machine lets go of a lease without releasing it.
+//! Hand-over: the machine stops holding a lease without releasing it. A driver passes the grant to
+//! another process as text, which is called a *ticket*.
 
 use core::{error, fmt, task::Poll, time::Duration};
 
@@ -22,7 +23,7 @@ pub struct Detached {
     pub margin: Duration,
 }
 
-/// Why [`Lease::detach`] failed. The lease is unchanged: if it was held, it is still held and renewed.
+/// Why [`Lease::detach`] failed. The lease continues as if it had not been called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -68,8 +69,8 @@ impl Lease {
     /// TTL first, such as one from a queue. Call [`poll`](Self::poll) after every call. While it is
     /// pending, call it again after each [`handle`](Self::handle), before `poll`.
     ///
-    /// From then on, the machine leaves a grant that arrives too late to expire, because it may be
-    /// the detached one.
+    /// After a detach, this machine never releases a late grant, even in later generations, because
+    /// it could be the detached one. Such a grant expires instead.
     ///
     /// # Errors
     ///
@@ -88,8 +89,9 @@ impl Lease {
         if holding.is_at_risk() {
             return Poll::Ready(Err(DetachError::AtRisk));
         }
-        let (ttl, margin) = (self.config.timing().ttl, self.config.fixed_allowance());
-        if holding.needs_top_up(ttl.minus(margin), self.ttl_request == RequestState::Due) {
+        let (ttl, margin) = (self.config.timing().ttl, self.config.total_margin());
+        if holding.needs_renewal_to_detach(ttl.minus(margin), self.ttl_request == RequestState::Due)
+        {
             self.ttl_request.expedite();
             return Poll::Pending;
         }

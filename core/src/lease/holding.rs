@@ -25,7 +25,7 @@ pub(super) struct Holding {
     /// Whether the grace period has begun.
     stopping: bool,
     /// Whether a renewal was requested for a detach.
-    topped_up: bool,
+    renewed_for_detach: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -77,9 +77,9 @@ impl Holding {
 
     /// Returns whether a detach must wait for a renewal, because the store granted less than `ttl`.
     /// It asks for only one extra renewal, since the store may never grant more.
-    pub(super) fn needs_top_up(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
+    pub(super) fn needs_renewal_to_detach(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
         matches!(self.validity, Validity::Term(granted) if granted < ttl)
-            && (!core::mem::replace(&mut self.topped_up, true) || renewal_is_due)
+            && (!core::mem::replace(&mut self.renewed_for_detach, true) || renewal_is_due)
     }
 
     /// A lease with a TTL always has a deadline. A session lock has one only while its renewals
@@ -169,7 +169,7 @@ impl Lease {
             deadline: Instant::ZERO,
             failures: 0,
             stopping: false,
-            topped_up: false,
+            renewed_for_detach: false,
         };
         holding.set_deadline(self.deadline(sent, ttl), self.config.timing().grace);
         if holding.has_deadline() && holding.grace_start <= self.now {
@@ -251,8 +251,8 @@ impl Lease {
         if holding.failures == 0 {
             self.events.at_risk();
             if let Validity::Session { last_ok } = holding.validity {
-                // The session gets a deadline for its retries. It counts from at most one renewal
-                // interval ago, so that there is time to retry even after the process was paused.
+                // Give the retries a deadline. Count it from `last_ok`, or from one renewal
+                // interval ago if that is later, so that a paused process can still retry.
                 let Timing { ttl, grace, .. } = config.timing();
                 let start = last_ok.max(self.now.before(LeaseConfig::renewal_interval(ttl)));
                 holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);

@@ -9,8 +9,8 @@ use crate::{Assurance, DenyReason, Failure, Instant, LeaseConfig, Promise, Reply
 /// The attempt's entry in the store's queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct QueueEntry {
-    /// When the last acknowledged `Enqueue` or `Renew` was sent. A `Claim` does not restart the
-    /// TTL.
+    /// The send time of the `Enqueue` or `Renew` from which `ttl` counts. A `Claim` does not change
+    /// it.
     pub(super) renewed_at: Instant,
     pub(super) ttl: Micros,
 }

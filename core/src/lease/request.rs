@@ -22,7 +22,7 @@ pub(crate) enum RequestState {
 /// A request that `poll` has returned, and that has no reply yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SentRequest {
-    /// Identifies the request, because a machine never reuses a sequence number.
+    /// Identifies the request among this machine's.
     pub(crate) sequence: u32,
     /// The time of the last `handle` before the request was polled. The actual send is no earlier,
     /// so a deadline can safely count from this time (D1).

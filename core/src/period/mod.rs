@@ -5,21 +5,21 @@ mod schedule;
 
 use core::time::Duration;
 
-use self::schedule::{Rule, Selected, round_up};
+use self::schedule::{Rule, SelectedPeriod, round_up};
 pub use self::{
     job::{JobInput, JobProgress},
     schedule::{Schedule, ScheduleError},
 };
 use crate::Token;
 
-/// The lowest token. Admitting it returns the record and never raises it.
+/// The lowest token. Admitting it reads an existing record without changing it.
 const PROBE: u64 = 1;
 
 /// The shortest time for which a request for the record is retried, and the pause between attempts.
 const RETRY_FOR: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// How far another machine's clock can be ahead before its minimum interval looks like a longer one.
+/// The clock skew between hosts that a minimum interval tolerates without a warning.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 
 /// How far from the clock a period is plausible, in seconds. A backfill can reach far into the past.
@@ -54,7 +54,7 @@ const PLAUSIBLE_FUTURE: u64 = 10 * 365 * 86_400;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeriodCheck {
-    period: Selected,
+    period: SelectedPeriod,
     state: State,
 }
 
@@ -165,7 +165,7 @@ impl PeriodCheck {
     /// Takes the result of [`PeriodStep::Raise`]: `None` if the fence admitted the token, and its
     /// higher token if not. At any other step it does nothing.
     pub fn handle(&mut self, unix_now: Duration, higher: Option<u64>) {
-        let Selected { time, end, rule, .. } = self.period;
+        let SelectedPeriod { time, end, rule, .. } = self.period;
         let now = unix_now.max(time);
         self.state = match (self.state, higher) {
             (State::Probing, Some(record)) if time.as_secs() < record => self.skip(now, record),
@@ -186,7 +186,7 @@ impl PeriodCheck {
     /// Reports that the job ran to its own end, with success. Do not call it for a job that
     /// [was told to stop](JobProgress), whatever that job returned.
     ///
-    /// This asks for the record at any step, even after a skip, so call it only if the job has run.
+    /// This records a success even if the run was skipped, so call it only if the job has run.
     pub fn succeeded(&mut self) {
         self.state = match self.period.rule {
             Rule::UntilSuccess => State::Recording,
@@ -197,8 +197,9 @@ impl PeriodCheck {
     /// Returns the pause before a failed [`PeriodStep::Raise`] is sent again, or `None` to give up.
     /// `elapsed` is the time since its first attempt, and `ttl` is that of the job's lock.
     ///
-    /// A request is retried for the longer of 30 s and one TTL. After the job that includes a refused
-    /// login or permission: giving up would repeat the job, and these are often repaired quickly.
+    /// A request is retried for the longer of 30 s and one TTL. Once the job has run, login and
+    /// permission errors are retried too: they are often repaired quickly, and giving up would
+    /// repeat the job.
     #[must_use]
     pub fn retry(
         &self,
@@ -206,12 +207,12 @@ impl PeriodCheck {
         elapsed: Duration,
         ttl: Duration,
     ) -> Option<Duration> {
-        let may_pass = match failure {
+        let is_retryable = match failure {
             RecordFailure::Temporary => true,
             RecordFailure::Denied => self.state == State::Recording,
             RecordFailure::Permanent => false,
         };
-        (may_pass && elapsed < RETRY_FOR.max(ttl)).then_some(RETRY_PAUSE)
+        (is_retryable && elapsed < RETRY_FOR.max(ttl)).then_some(RETRY_PAUSE)
     }
 
     fn skip(&self, now: Duration, until: u64) -> State {

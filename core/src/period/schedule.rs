@@ -2,7 +2,7 @@ use core::{error, fmt, time::Duration};
 
 /// How often a job may run, for a [`PeriodCheck`](crate::PeriodCheck).
 ///
-/// Its times are times of day, given as durations since the Unix epoch.
+/// Its times are wall-clock timestamps, given as durations since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -66,7 +66,7 @@ impl Schedule {
     }
 
     /// Returns the period of a run that starts at `unix_now`.
-    pub(super) fn select(self, unix_now: Duration) -> Result<Selected, ScheduleError> {
+    pub(super) fn select(self, unix_now: Duration) -> Result<SelectedPeriod, ScheduleError> {
         let mut time = self.due.unwrap_or(unix_now);
         let mut rule = if self.no_retry { Rule::OneAttempt } else { Rule::UntilSuccess };
         let (start, end, horizon) = match self.kind {
@@ -97,13 +97,13 @@ impl Schedule {
                 (start, end, length.saturating_mul(2).max(LEAP_YEAR))
             }
         };
-        Ok(Selected { time, start, end, horizon, rule })
+        Ok(SelectedPeriod { time, start, end, horizon, rule })
     }
 }
 
 /// The period of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Selected {
+pub(super) struct SelectedPeriod {
     /// The time for which the run was scheduled.
     pub(super) time: Duration,
     /// In Unix seconds, like `end`.

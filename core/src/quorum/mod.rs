@@ -23,7 +23,7 @@ use crate::{
 /// The lease is held while a majority of the nodes keeps it (S25).
 ///
 /// Drive it like a [`Lease`], but deliver each node's reply separately. The machine wraps a
-/// `Lease`, sends each of its requests to all nodes at once, and decides as soon as no outstanding
+/// `Lease`, sends each of its requests to the nodes in parallel, and decides as soon as no outstanding
 /// reply can change the outcome. A tie is a failure, and an error does not count as a vote. Any
 /// grant that the machine does not keep is released on its node.
 ///
@@ -32,11 +32,11 @@ use crate::{
 ///
 /// # Unavailable nodes
 ///
-/// A node that was unavailable for longer than the TTL is locked again at the next renewal, and is
-/// renewed normally after that. A lease therefore survives a rolling restart of the nodes.
+/// If a renewal finds that a node has lost the lock, the next renewal locks that node again. A
+/// lease therefore survives a rolling restart of the nodes.
 ///
-/// An unresponsive node causes only a short delay. Once a majority has replied, the node gets an
-/// eighth of the time, and later attempts do not wait for it until it responds.
+/// An unresponsive node causes only a short delay. Once a majority has replied, that node's timeout
+/// is cut to an eighth of the attempt timeout. Later attempts do not wait for it until it responds.
 ///
 /// # Contention
 ///
@@ -148,8 +148,8 @@ impl<const N: usize> Quorum<N> {
         self.lease.held(now)
     }
 
-    /// Returns whether the release showed that the lease had been lost: so many nodes did not have
-    /// it that no majority can have. Only the replies before [`Event::Released`] count. See
+    /// Returns whether the release found the lock on too few nodes for a majority, so the lease had
+    /// been lost. Only the replies before [`Event::Released`] count. See
     /// [`Lease::release_found_gone`].
     #[must_use]
     pub const fn release_found_gone(&self) -> bool {
@@ -435,7 +435,7 @@ impl<const N: usize> Quorum<N> {
         if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == cleanup.nonce)
             && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
         {
-            // A node that acknowledges again, after a late grant, has been counted.
+            // Count each node once, even if a late grant caused a second release.
             releasing.gone = releasing.gone.saturating_add(u8::from(gone && !*acknowledged));
             *acknowledged = true;
             self.release_acknowledged();
