@@ -114,3 +114,39 @@ fn the_time_left_counts_from_the_send_and_allows_for_drift() {
     assert_eq!(detached.time_left(span(100_000), span(300)), span(100_000 - 1_000 - 5 - 300));
     assert_eq!(detached.time_left(span(100), span(300)), span(0));
 }
+
+#[test]
+fn the_clock_decides_even_if_no_timer_has_fired() {
+    for (after_grace_starts, error) in [(0, DetachError::AtRisk), (TERM, DetachError::NotHeld)] {
+        let mut machine = Machine::new(config());
+        machine.hold(0, 7);
+        let warning = machine.lease.config().worst_case().unwrap().warning;
+        let grace_starts = u64::try_from(warning.as_millis()).unwrap();
+        assert!(matches!(machine.lease.clone().detach(ms(grace_starts - 1)), Poll::Ready(Ok(_))));
+        assert_eq!(
+            detach(&mut machine, grace_starts + after_grace_starts),
+            Poll::Ready(Err(error))
+        );
+    }
+}
+
+#[test]
+fn a_grant_that_is_short_only_by_the_margin_is_not_renewed_first() {
+    for (ttl, is_pending) in [(TERM - 5, false), (TERM - 6, true)] {
+        let mut machine = Machine::new(config().quantum(span(1)).margin(span(4)));
+        let asked = machine.acquire(0, Wait::Forever).request();
+        machine.reply(0, asked.op, granted(asked.nonce(), 7, ttl));
+        assert_eq!(detach(&mut machine, 0).is_pending(), is_pending, "{ttl}");
+    }
+}
+
+#[test]
+fn a_request_is_retried_until_the_limit_and_at_least_once() {
+    let pause = |attempts, elapsed, limit: Option<u64>| {
+        Detached::retry_pause(attempts, span(elapsed), limit.map(span))
+    };
+    assert_eq!(pause(1, 0, Some(0)), Some(span(100)));
+    assert_eq!(pause(1, 60_000, None), Some(span(1_000)));
+    assert_eq!([pause(2, 4_990, None), pause(2, 5_000, None)], [Some(span(499)), None]);
+    assert_eq!([pause(2, 7_000, Some(8_000)), pause(2, 0, Some(0))], [Some(span(700)), None]);
+}

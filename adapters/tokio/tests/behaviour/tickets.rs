@@ -3,14 +3,15 @@
 use std::{pin::pin, time::Duration};
 
 use futures_lite::future::poll_once;
-use tenure::{ErrorKind, Guard, MultiGuard, Ticket, admin, blocking, ticket};
-use tenure_core::Waiting;
+use tenure::{ErrorKind, Guard, Lock, MultiGuard, Ticket, admin, blocking, ticket};
+use tenure_core::{Instant, Waiting};
 use tenure_memory::{Fault, Gate, Kind, MemoryStore};
+use tenure_store::{Clock, SystemClock};
 use tokio::time::sleep;
 
 use crate::{
     time::soon,
-    world::{SECOND, TERM, World, name},
+    world::{MS, SECOND, TERM, World, name},
 };
 
 /// Returns a guard whose renewal has been sent, and is answered when the gate opens.
@@ -133,4 +134,51 @@ fn a_thread_hands_a_lease_to_another() {
         blocking::ticket::release(&store, &ticket).unwrap()
     });
     assert!(other.join().unwrap() && lock.try_acquire().is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_extension_has_the_ttl_of_the_lease_by_default_and_never_revives_it() {
+    let world = World::new(Waiting::Poll);
+    let lock = world.builder("a").ttl(7 * TERM).build().unwrap();
+    let ticket = lock.acquire().await.unwrap().detach().await.unwrap();
+    sleep(TERM).await;
+    ticket::extend(&world.store, &ticket, None).await.unwrap();
+    sleep(7 * TERM - SECOND).await;
+    assert!(world.is_held("a"));
+    sleep(2 * SECOND).await;
+    let ended = ticket::extend(&world.store, &ticket, None).await.unwrap_err();
+    assert_eq!((ended.kind(), world.is_held("a")), (ErrorKind::LeaseLost, false));
+    assert!(!ticket::release(&world.store, &ticket).await.unwrap());
+}
+
+async fn detached(store: &MemoryStore, ttl: Duration) -> Ticket {
+    let lock = Lock::builder(store.clone(), "a").ttl(ttl).build().unwrap();
+    lock.acquire().await.unwrap().detach().await.unwrap()
+}
+
+#[tokio::test]
+async fn an_extension_reports_what_the_store_keeps_and_not_what_was_requested() {
+    let store = MemoryStore::builder().max_term(100 * TERM).build();
+    let ticket = detached(&store, 100 * TERM).await;
+    for requested in [MS, 1_000 * TERM] {
+        let left = ticket::extend(&store, &ticket, Some(requested)).await.unwrap();
+        assert!((50 * TERM..100 * TERM).contains(&left), "{left:?} for {requested:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_time_left_excludes_the_wait_for_the_reply() {
+    /// Delays each of the store's replies.
+    struct Slow;
+    impl Clock for Slow {
+        fn now(&self) -> Instant {
+            std::thread::sleep(50 * MS);
+            SystemClock::default().now()
+        }
+    }
+    let store = MemoryStore::builder().clock(Slow).build();
+    let ticket = detached(&store, 1_000 * SECOND).await;
+    let left = ticket::extend(&store, &ticket, None).await.unwrap();
+    // The default drift bound takes a thousandth.
+    assert!(left <= 999 * SECOND - 50 * MS, "{left:?}");
 }
