@@ -16,7 +16,7 @@ use crate::{
     shell::{command, root, run, success, target},
 };
 
-const TARGETS: [&str; 20] = [
+const TARGETS: [&str; 22] = [
     "lease",
     "quorum",
     "election",
@@ -37,6 +37,8 @@ const TARGETS: [&str; 20] = [
     "period",
     "time_limit",
     "role",
+    "detach",
+    "ticket",
 ];
 
 /// Five minutes for each target.

@@ -16,6 +16,7 @@ mod address;
 mod azure_blob;
 mod config;
 mod conversation;
+mod detach;
 // The dialects keep it private, and it depends on nothing.
 #[path = "../../../adapters/dialects/src/json.rs"]
 mod dialect_json;
@@ -36,6 +37,7 @@ mod script;
 mod snapshot;
 mod source;
 mod sql;
+mod ticket;
 pub mod time_limit;
 mod zookeeper;
 
@@ -50,7 +52,7 @@ pub struct Target {
 }
 
 /// All of them.
-pub const TARGETS: [Target; 20] = [
+pub const TARGETS: [Target; 22] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
@@ -71,6 +73,8 @@ pub const TARGETS: [Target; 20] = [
     Target { name: "period", run: period::target },
     Target { name: "time_limit", run: time_limit::target },
     Target { name: "role", run: role::target },
+    Target { name: "detach", run: detach::target },
+    Target { name: "ticket", run: ticket::target },
 ];
 
 /// Runs the target of this name.

@@ -1,0 +1,137 @@
+//! `Lease::detach` between any inputs at any times (S45).
+
+use std::task::Poll;
+
+use tenure_core::{
+    Basis, Detached, Event, Input, Instant, Lease, Nonce, OpId, Output, Promise, Reply, RequestKind,
+};
+
+use crate::source::Source;
+
+pub(crate) fn target(bytes: &[u8]) {
+    let mut source = Source::new(bytes);
+    let (config, deductions) = source.config();
+    let mut host = Host {
+        lease: Lease::new(config, 1),
+        now: source.origin(),
+        timer: None,
+        sent: Vec::new(),
+        renewal: None,
+        detached: Vec::new(),
+    };
+    for step in 0.. {
+        if source.is_empty() {
+            break;
+        }
+        host.now = source.instant(host.now, host.timer);
+        // A detach comes alone, or between an input and its polls.
+        let choice = source.below(4);
+        if choice != 0 {
+            host.handle(&mut source, step);
+        }
+        if choice < 2
+            && let Some(grant) = host.detach()
+        {
+            let (remaining, elapsed) = (source.span().min(config.term() * 1_000), source.span());
+            let most = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
+            assert!(grant.time_left(remaining, elapsed).as_nanos() <= most, "D1");
+        }
+        host.poll();
+    }
+}
+
+struct Host {
+    lease: Lease,
+    now: Instant,
+    timer: Option<Instant>,
+    sent: Vec<(OpId, Nonce)>,
+    /// The last renewal of the held lease and its timeout, unless it succeeded.
+    renewal: Option<(OpId, Instant)>,
+    /// The generation and nonce of each detached lease.
+    detached: Vec<(u32, Nonce)>,
+}
+
+impl Host {
+    fn handle(&mut self, source: &mut Source<'_>, step: u64) {
+        let age = if source.one_in(3) { source.any::<u8>() } else { 0 };
+        let input = match (source.below(12), self.sent.iter().rev().nth(age.into())) {
+            (0, _) | (_, None) => {
+                Input::Acquire { entropy: source.fresh_entropy(step), wait: source.wait(self.now) }
+            }
+            (1, Some(&(_, nonce))) => source.pick(&[
+                Input::Tick,
+                Input::Hint,
+                Input::Release,
+                Input::SessionLost { nonce },
+            ]),
+            (2, Some(&(op, _))) => Input::Failed { op, failure: source.failure() },
+            (_, Some(&(op, nonce))) => {
+                Input::Reply { op, reply: self.reply(source, nonce), as_of: None }
+            }
+        };
+        self.lease.handle(self.now, input);
+        if let Input::Reply { op, reply: Reply::Renewed { .. }, .. } = input {
+            self.renewal.take_if(|it| it.0 == op && self.now < it.1);
+        }
+    }
+
+    fn reply(&self, source: &mut Source<'_>, nonce: Nonce) -> Reply {
+        let term = source.maybe_span().unwrap_or_else(|| self.lease.config().term());
+        let promise = source.pick(&[Promise::Term(term), Promise::Place, Promise::Session]);
+        let token = source.token();
+        source.pick(&[
+            Reply::Granted { nonce, token, promise },
+            Reply::Renewed { term },
+            Reply::Enqueued { nonce, term, retry_after: None },
+            Reply::Busy { retry_after: None, holder: None },
+            Reply::NotYet { retry_after: None },
+            Reply::Gone,
+            Reply::Released,
+        ])
+    }
+
+    fn detach(&mut self) -> Option<Detached> {
+        let before = self.lease.held(self.now);
+        let Poll::Ready(Ok(grant)) = self.lease.detach(self.now) else {
+            assert_eq!(self.lease.held(self.now), before, "S45: a failed detach changed the lease");
+            return None;
+        };
+        let Some(held) = before else { panic!("S45: the lease was not held") };
+        let Basis::Term { until } = held.basis else { panic!("S45: a session was detached") };
+        assert!(until.saturating_since(self.now) > self.lease.config().grace(), "S45: too late");
+        assert_eq!(
+            (grant.token, self.renewal, self.lease.held(self.now)),
+            (held.token, None, None),
+            "S45"
+        );
+        let Some((op, _)) = self.sent.iter().find(|it| it.1 == grant.nonce) else {
+            panic!("S45: unknown nonce")
+        };
+        self.detached.push((op.generation, grant.nonce));
+        Some(grant)
+    }
+
+    fn poll(&mut self) {
+        self.timer = loop {
+            match self.lease.poll() {
+                Output::Request { kind: RequestKind::Unwatch { .. }, .. } => {}
+                Output::Request { op, kind, respond_by } => {
+                    assert!(self.detached.iter().all(|it| it.1 != kind.nonce()), "S45: {kind:?}");
+                    self.sent.push((op, kind.nonce()));
+                    if let RequestKind::Renew { .. } = kind {
+                        self.renewal = Some((op, respond_by));
+                    }
+                }
+                Output::Event {
+                    event: Event::Closed | Event::Denied { .. } | Event::TokenWentBack { .. },
+                    ..
+                } => {}
+                Output::Event { generation, event } => {
+                    assert!(self.detached.iter().all(|it| it.0 != generation), "S45: {event:?}");
+                }
+                Output::Wait(timer) => break timer,
+            }
+        };
+        self.renewal.take_if(|_| self.lease.held(self.now).is_none());
+    }
+}
