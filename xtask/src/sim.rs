@@ -19,9 +19,9 @@ pub(crate) fn step(report: &mut Report, seeds: u32) {
         .step(&format!("simulation: {seeds} seeds"), || run_with(&["--seeds", &seeds.to_string()]));
 }
 
-/// Runs that many seeds of the simulations of periods and of time limits.
+/// Runs that many seeds of the simulations of periods, time limits and hand-overs.
 pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
-    for flag in ["--periods", "--time-limits"] {
+    for flag in ["--periods", "--time-limits", "--hand-over"] {
         let name = format!("simulation: {flag}, {seeds} seeds");
         report.step(&name, || run_with(&[flag, "--seeds", &seeds.to_string()]));
     }

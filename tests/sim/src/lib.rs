@@ -27,6 +27,7 @@ mod coverage;
 mod dues;
 mod election;
 mod faults;
+mod hand_over;
 mod html;
 mod ledger;
 mod machine;
@@ -53,6 +54,7 @@ mod violation;
 mod world;
 
 pub use coverage::Coverage;
+pub use hand_over::run_hand_over;
 pub use periods::run_periods;
 pub use record::replay_trace;
 pub use records::{RecordCoverage, run_records};

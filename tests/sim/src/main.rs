@@ -9,8 +9,8 @@ use std::{
 };
 
 use tenure_sim::{
-    Failure, Settings, Summary, Tally, Weather, Without, replay, run, run_all, run_periods,
-    run_records, run_time_limits, shrink, survey,
+    Failure, Settings, Summary, Tally, Weather, Without, replay, run, run_all, run_hand_over,
+    run_periods, run_records, run_time_limits, shrink, survey,
 };
 
 const USAGE: &str = "\
@@ -28,6 +28,7 @@ usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [WORLD]
   --records          run the record dialect, on a store whose versions are hashes of the content
   --periods          run a scheduled job on several machines, old clients among them
   --time-limits      run a time limit around a lease
+  --hand-over        run leases that are detached, and their tickets
 
 the world:
   --drift-at-bound   clocks as slow as the bound allows, and nothing to hide it
@@ -68,6 +69,7 @@ struct Options {
     records: bool,
     periods: bool,
     time_limits: bool,
+    hand_over: bool,
     shrink: bool,
     trace: Option<PathBuf>,
     html: Option<PathBuf>,
@@ -86,6 +88,7 @@ impl Options {
             records: false,
             periods: false,
             time_limits: false,
+            hand_over: false,
             shrink: false,
             trace: None,
             html: None,
@@ -107,6 +110,7 @@ impl Options {
                 "--records" => options.records = true,
                 "--periods" => options.periods = true,
                 "--time-limits" => options.time_limits = true,
+                "--hand-over" => options.hand_over = true,
                 "--survey" => options.survey = true,
                 "--expect-failure" => options.expect_failure = true,
                 "--shrink" => options.shrink = true,
@@ -135,6 +139,7 @@ impl Options {
                 self.tallied(run_periods(self.range(), self.settings.by_harm_alone))
             }
             _ if self.time_limits => self.tallied(run_time_limits(self.range())),
+            _ if self.hand_over => self.tallied(run_hand_over(self.range())),
             Some(seed) if self.shrink => shrunk(seed, self.settings),
             Some(seed) => self.one(seed),
             None if self.survey => self.survey(),

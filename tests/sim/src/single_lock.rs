@@ -13,6 +13,11 @@ pub(crate) struct SingleLock {
 }
 
 impl SingleLock {
+    /// Returns when the grant with this token expires, unless it was released or replaced.
+    pub(crate) fn expiry(&self, token: Token) -> Option<Micros> {
+        self.holder.filter(|_| self.grants == token.get()).map(|(_, expiry)| expiry)
+    }
+
     pub(crate) fn execute(&mut self, now: Micros, request: RequestKind) -> Reply {
         self.holder.take_if(|(_, expiry)| *expiry <= now);
         let is_holder = self.holder.is_some_and(|(nonce, _)| nonce == request.nonce());
@@ -26,7 +31,7 @@ impl SingleLock {
             }
             RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
             RequestKind::Renew { nonce, term } if is_holder => {
-                self.holder = Some((nonce, expiry(term)));
+                self.holder = self.holder.max(Some((nonce, expiry(term))));
                 Reply::Renewed { term }
             }
             RequestKind::Release { .. } if is_holder => {

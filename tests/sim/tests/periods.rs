@@ -1,6 +1,6 @@
-//! Scheduled jobs on several machines, and time limits around a lease.
+//! Scheduled jobs on several machines, time limits around a lease, and hand-overs.
 
-use tenure_sim::{Tally, run_periods, run_time_limits};
+use tenure_sim::{Tally, run_hand_over, run_periods, run_time_limits};
 
 fn assert_complete(outcome: Result<Tally, String>) {
     let tally = outcome.unwrap_or_else(|failure| panic!("{failure}"));
@@ -15,4 +15,9 @@ fn no_period_is_repeated_or_silently_skipped_except_as_documented() {
 #[test]
 fn a_time_limit_only_shortens_a_lease() {
     assert_complete(run_time_limits(0..2_000));
+}
+
+#[test]
+fn a_detached_lease_lasts_as_long_as_its_ticket_relies_on_it() {
+    assert_complete(run_hand_over(0..2_000));
 }

@@ -24,10 +24,11 @@ const SHARING_SEEDS: u64 = 200;
 const ASTRAY: usize = 100;
 
 /// Code that the main simulation does not run, and the flag of the one that does.
-const OWN_SIMULATIONS: [(&str, &str); 3] = [
+const OWN_SIMULATIONS: [(&str, &str); 4] = [
     ("adapters/dialects/src/record", "--records"),
     ("core/src/period", "--periods"),
     ("core/src/time_limit.rs", "--time-limits"),
+    ("core/src/lease/detach.rs", "--hand-over"),
 ];
 
 /// How a mutant came to its end.

@@ -34,7 +34,7 @@ const LIBRARY: &[&str] = &[
 const TRANSCRIPTS: [(&str, &str, &[&str]); 8] = [
     ("Simulation", "simulation", DIALECTS),
     ("Shared locks", "sharing", LIBRARY),
-    ("Periods and time limits", "periods", CORE),
+    ("Periods, time limits and hand-overs", "periods", CORE),
     ("Assumptions", "assumptions", DIALECTS),
     ("Targeted mutants", "sabotage", LIBRARY),
     ("Model checking", "model", CORE),

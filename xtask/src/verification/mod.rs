@@ -31,6 +31,7 @@ const PARTS: &[Part] = &[
         commands: &[
             "cargo xtask sim --periods --seeds 50000",
             "cargo xtask sim --time-limits --seeds 50000",
+            "cargo xtask sim --hand-over --seeds 50000",
         ],
         keep: |_| true,
     },

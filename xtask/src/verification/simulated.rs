@@ -64,9 +64,12 @@ fn sharing(values: &mut Values) -> Result<()> {
 
 fn periods(values: &mut Values) -> Result<()> {
     let transcript = transcript("periods")?;
-    let [periods, limits] = &transcript.runs[..] else { bail!("two runs were expected") };
+    let [periods, limits, hand_over] = &transcript.runs[..] else {
+        bail!("three runs were expected")
+    };
     tally(periods, ["periods.command", "periods.seeds", "periods.table"], values)?;
     tally(limits, ["limits.command", "limits.seeds", "limits.table"], values)?;
+    tally(hand_over, ["detach.command", "detach.seeds", "detach.table"], values)?;
     values.insert("periods.origin", transcript.origin);
     Ok(())
 }

@@ -1,0 +1,116 @@
+//! One machine, and the checks of what it does around a detach (S45).
+
+use std::task::Poll;
+
+use tenure_core::{
+    Basis, DetachError, Detached, Event, Input, Instant, Lease, Nonce, OpId, Output, Promise,
+    Reply, RequestKind, Token,
+};
+
+use super::seen;
+use crate::{
+    tally::Tally,
+    violation::{Violation, require},
+};
+
+pub(super) struct Holder {
+    lease: Lease,
+    /// Whether the application has asked for a detach, and has no result yet.
+    pub(super) detaching: bool,
+    /// The last renewal and its timeout, unless it succeeded.
+    renewal: Option<(OpId, Instant)>,
+    has_short_grant: bool,
+    has_renewed: bool,
+    pub(super) detached: Vec<Nonce>,
+}
+
+impl Holder {
+    pub(super) const fn new(lease: Lease) -> Self {
+        Self {
+            lease,
+            detaching: false,
+            renewal: None,
+            has_short_grant: false,
+            has_renewed: false,
+            detached: Vec::new(),
+        }
+    }
+
+    /// Returns the token and the deadline, if the lease is held.
+    pub(super) fn held(&self, now: Instant) -> Option<(Token, Instant)> {
+        let held = self.lease.held(now)?;
+        let Basis::Term { until } = held.basis else { return None };
+        Some((held.token, until))
+    }
+
+    pub(super) fn handle(&mut self, now: Instant, input: Input, tally: &mut Tally) {
+        match input {
+            Input::Acquire { .. } => (self.renewal, self.has_renewed) = (None, false),
+            Input::Reply { op, reply: Reply::Renewed { .. }, .. } => {
+                self.has_renewed |= self.renewal.take_if(|it| it.0 == op && now < it.1).is_some();
+            }
+            Input::Reply { reply: Reply::Granted { nonce, promise, .. }, .. } => {
+                self.has_short_grant = promise != Promise::Term(self.lease.config().term());
+                tally.count_if(self.detached.contains(&nonce), seen::LATE_GRANT);
+            }
+            _ => {}
+        }
+        self.lease.handle(now, input);
+    }
+
+    /// Returns the grant and its deadline, if the lease was detached.
+    pub(super) fn detach(
+        &mut self,
+        now: Instant,
+        tally: &mut Tally,
+    ) -> Result<Option<(Detached, Instant)>, Violation> {
+        let before = self.held(now);
+        let result = self.lease.detach(now);
+        self.detaching = result.is_pending();
+        let Poll::Ready(Ok(grant)) = result else {
+            tally.count(match result {
+                Poll::Pending => seen::PENDING,
+                Poll::Ready(Err(DetachError::AtRisk)) => seen::AT_RISK,
+                Poll::Ready(_) => seen::NOT_HELD,
+            });
+            return check(self.held(now) == before, "a failed detach changed the lease")
+                .map(|()| None);
+        };
+        let grace = self.lease.config().grace();
+        let usable = before.filter(|it| it.0 == grant.token && it.1.saturating_since(now) > grace);
+        check(usable.is_some(), "detached in or after the grace period")?;
+        check(self.renewal.is_none(), "detached although the last renewal has not succeeded")?;
+        check(self.has_renewed || !self.has_short_grant, "a short grant was detached")?;
+        check(self.held(now).is_none(), "the lease is held after its detach")?;
+        tally.count(seen::DETACHED);
+        tally.count_if(self.has_short_grant, seen::TOPPED_UP);
+        self.detached.push(grant.nonce);
+        Ok(usable.map(|(_, until)| (grant, until)))
+    }
+
+    pub(super) fn poll(&mut self, now: Instant, tally: &mut Tally) -> Result<Output, Violation> {
+        let output = self.lease.poll();
+        match output {
+            Output::Request { op, kind, respond_by } => {
+                check(!self.detached.contains(&kind.nonce()), "a request for a detached lease")?;
+                if let RequestKind::Renew { .. } = kind {
+                    self.renewal = Some((op, respond_by));
+                }
+            }
+            Output::Event { event: Event::Acquired { .. }, .. } => {
+                check(self.held(now).is_some(), "`Acquired` after the lease has ended")?;
+                tally.count_if(!self.detached.is_empty(), seen::REUSED);
+            }
+            Output::Event { .. } => {}
+            Output::Wait(_) => {
+                let is_renewing = self.renewal.is_some_and(|(_, timeout)| now < timeout);
+                check(is_renewing || !self.detaching, "a detach is pending without a renewal")?;
+            }
+        }
+        Ok(output)
+    }
+}
+
+fn check(holds: bool, why: &str) -> Result<(), Violation> {
+    require(holds, "S45", || why.to_owned())
+}
