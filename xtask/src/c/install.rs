@@ -63,10 +63,12 @@ pub(super) fn with_options(prefix: &Path, options: &[&str]) -> Result<()> {
 }
 
 /// Like [`with_options`], for the client alone.
-pub(crate) fn client(prefix: &Path, options: &[&str]) -> Result<()> {
+/// Returns the cargo options for its features.
+pub(crate) fn client<'a>(prefix: &Path, options: &[&'a str]) -> Result<Vec<&'a str>> {
     let (profile, client, features) = parse(options)?;
     ensure!(client, "this needs the client: leave out --no-client");
-    CLIENT.install(prefix, profile, &features)
+    CLIENT.install(prefix, profile, &features)?;
+    Ok(features)
 }
 
 /// Returns the profile, whether the client is wanted, and the cargo options for its features.

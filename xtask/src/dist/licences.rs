@@ -41,14 +41,17 @@ pub(super) fn add(
     for name in ["LICENSE-APACHE", "LICENSE-MIT"] {
         archive.file(&format!("{folder}/{name}"), &root().join(name))?;
     }
-    archive.text(&format!("{folder}/THIRD-PARTY-LICENSES"), &third_party(package, platform)?)
+    archive.text(&format!("{folder}/THIRD-PARTY-LICENSES"), &third_party(package, platform, &[])?)
 }
 
-/// Lists the dependencies with their licences, and then each distinct text once.
-pub(super) fn third_party(package: &str, platform: Platform) -> Result<String> {
+/// Lists the dependencies with their licences, and then each distinct text once. `features` has
+/// the cargo options of a build with other features than the default.
+pub(super) fn third_party(package: &str, platform: Platform, features: &[&str]) -> Result<String> {
     let mut page = "This software includes the following libraries.\n\n".to_owned();
     let mut texts = BTreeMap::<String, BTreeSet<String>>::new();
-    for Package { name, version, license, manifest_path, .. } in dependencies(package, platform)? {
+    for Package { name, version, license, manifest_path, .. } in
+        dependencies(package, platform, features)?
+    {
         page += &format!("{name} {version}: {}\n", license.as_deref().unwrap_or("see below"));
         for text in licence_texts(&manifest_path.with_file_name(""))? {
             texts.entry(text).or_default().insert(name.clone());
@@ -66,15 +69,17 @@ pub(super) fn third_party(package: &str, platform: Platform) -> Result<String> {
     Ok(page)
 }
 
-fn dependencies(package: &str, platform: Platform) -> Result<Vec<Package>> {
+fn dependencies(package: &str, platform: Platform, features: &[&str]) -> Result<Vec<Package>> {
     #[derive(Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
     }
     // Unlike `cargo metadata`, this resolves the features of one package.
     let mut tree = cargo(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
-    let tree = output(tree.args(["--package", package, "--target", &platform.triple()]))?;
-    let metadata = output(&mut cargo(["metadata", "--locked", "--format-version=1"]))?;
+    let tree =
+        output(tree.args(features).args(["--package", package, "--target", &platform.triple()]))?;
+    let metadata =
+        output(&mut cargo(["metadata", "--locked", "--format-version=1", "--all-features"]))?;
     let Metadata { mut packages } = serde_json::from_str(&metadata)?;
     packages.retain(|it| {
         let line = format!("{} v{}", it.name, it.version);

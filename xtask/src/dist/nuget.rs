@@ -27,7 +27,7 @@ pub(super) fn build() -> Result<()> {
         tar::Archive::new(GzDecoder::new(File::open(name.path())?))
             .unpack(&unpacked)
             .with_context(|| format!("cannot unpack {}", name.path().display()))?;
-        add_runtime(runtimes.path(), platform, &unpacked.path().join(name.0))?;
+        add_runtime(runtimes.path(), platform, &unpacked.path().join(name.0), &[])?;
     }
     dotnet::pack(runtimes.path(), &folders::release())
 }
@@ -52,13 +52,18 @@ fn pack_for_this_machine(folder: &Path, options: &[&str]) -> Result<()> {
         .filter(|platform| platform.runs_here())
         .context("this needs 64-bit Linux; see TenureRuntimes in bindings-dotnet/README.md")?;
     let (prefix, runtimes) = (tempdir()?, tempdir()?);
-    install::client(prefix.path(), options)?;
-    add_runtime(runtimes.path(), platform, prefix.path())?;
+    let features = install::client(prefix.path(), options)?;
+    add_runtime(runtimes.path(), platform, prefix.path(), &features)?;
     dotnet::pack(runtimes.path(), folder)
 }
 
 /// Copies the client below `prefix` to where NuGet expects it, and adds its licences.
-fn add_runtime(runtimes: &Path, platform: Platform, prefix: &Path) -> Result<()> {
+fn add_runtime(
+    runtimes: &Path,
+    platform: Platform,
+    prefix: &Path,
+    features: &[&str],
+) -> Result<()> {
     let (system, folder, library) = match platform.system {
         System::Glibc => ("linux", "lib", "libtenure_client.so"),
         System::Musl => ("linux-musl", "lib", "libtenure_client.so"),
@@ -70,6 +75,6 @@ fn add_runtime(runtimes: &Path, platform: Platform, prefix: &Path) -> Result<()>
     fs::create_dir_all(&native)?;
     fs::copy(prefix.join(folder).join(library), native.join(library))
         .with_context(|| format!("cannot copy {library} for {}", platform.triple()))?;
-    let licences = licences::third_party(install::CLIENT.package, platform)?;
+    let licences = licences::third_party(install::CLIENT.package, platform, features)?;
     Ok(fs::write(runtimes.join(format!("LICENSE-THIRD-PARTY-{system}-{arch}")), licences)?)
 }

@@ -27,7 +27,7 @@ pub(super) fn wheel(platform: Platform) -> Result<()> {
     maturin.args(compiler.system_unwinder()?.iter().flat_map(|argument| ["--", argument]));
     // `pyproject.toml` includes this file if it is there.
     let licences = root().join("bindings-python/LICENSE-THIRD-PARTY");
-    fs::write(&licences, licences::third_party("tenure-python", platform)?)?;
+    fs::write(&licences, licences::third_party("tenure-python", platform, &[])?)?;
     let built = run_maturin(&mut maturin);
     fs::remove_file(licences)?;
     built

@@ -32,7 +32,7 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
         platform.ensure_buildable()?;
         Compiler::find(platform)?;
     }
-    setup::require(if targets.is_empty() { "dist-build" } else { "dist-tools" })?;
+    setup::require(if products.contains(&Product::NuGet) { "dist-build" } else { "dist-tools" })?;
     [folders::build(), folders::release()].iter().try_for_each(fs::create_dir_all)?;
     let built = products.into_iter().try_for_each(Product::build);
     // Also after a failure, because the files before it have changed.
