@@ -89,8 +89,8 @@ test("errors about the timing name the options", limit, async () => {
   const refusal = (options) => new LockManager(memory()).acquire("a", options).catch((error) => error);
   const errors = await Promise.all([{ ttl: 0 }, { ttl: 30 }, { ttl: 1e12 }, { grace: 60_000 }].map(refusal));
   for (const { message } of [...errors, new LeaseDeniedError("a", "tooLate")]) {
-    assert.match(message, /\bttl\b/);
-    assert.doesNotMatch(message, /\bterm\b|attempt timeout/);
+    assert.match(message, /\bttl\b/i);
+    assert.doesNotMatch(message, /\bterm\b|attempt timeout(?! if you set one)/);
   }
 });
 

@@ -35,7 +35,7 @@ test("a full fence map refuses a new key, and forgets none", () => {
   const fences = new FenceMap(2);
   fences.install("a", 2n);
   fences.admit("b", 1n);
-  assert.throws(() => fences.admit("c", 1n), /all 2 places/);
+  assert.throws(() => fences.admit("c", 1n), /its capacity of 2/);
   assert.throws(() => fences.admit("a", 1n), StaleTokenError);
   fences.delete("b");
   fences.admit("c", 1n);

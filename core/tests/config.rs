@@ -120,7 +120,7 @@ fn a_refusal_says_times_as_people_do() {
         (ms(30_000), "30s"),
         (ms(1_050), "1.050s"),
     ] {
-        let start = format!("a poll pause between {expected} and 0µs is no range");
+        let start = format!("a poll pause between {expected} and 0µs is invalid");
         assert!(said(floor).starts_with(&start), "{}", said(floor));
     }
 }

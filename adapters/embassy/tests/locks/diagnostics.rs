@@ -112,7 +112,7 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
     let redis = Redis::default();
     redis.server().password = "secret";
     redis.server().info = "maxmemory_policy:volatile-lru".into();
-    let lost = "WARN lock valve: lost: the server does not know it";
+    let lost = "WARN lock valve: lost: the server no longer has it";
     let lines = [
         "INFO connected to Redis",
         "WARN Redis: maxmemory-policy is volatile-lru",

@@ -66,7 +66,7 @@ async fn a_follower_s_word_counts_from_an_earlier_beat() {
     let store = ZooKeeperStore::connect(&url(follower.port())).await.unwrap();
     let findings = &store.guarantees().findings;
     assert!(
-        findings.iter().any(|finding| finding.text.contains("taken for 500 ms")),
+        findings.iter().any(|finding| finding.text.contains("assumed to be 500 ms")),
         "{findings:?}"
     );
 
