@@ -11,8 +11,8 @@ const FEW_SLOTS: u32 = 8;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Access {
-    /// An exclusive hold on a name that may never have readers. Once the waiter has seen a reader
-    /// hold the lock, it holds off new ones. Until then it writes only what a plain lock would.
+    /// An exclusive hold where readers are possible, but not expected. The waiter blocks new
+    /// readers only after it has seen one, so a name without readers costs no extra writes.
     Exclusive,
     /// An exclusive hold that holds off new readers as soon as it has to wait.
     Writer,
@@ -127,8 +127,9 @@ pub struct SlotPlan {
 }
 
 impl SlotPlan {
-    /// Returns the arrival of a caller that has waited behind others of its own process. It comes just
-    /// after their release, so it would otherwise overtake the waiters of other processes (L13).
+    /// Returns the first step for a caller that has waited behind others in its own process. It
+    /// runs right after their release, so it must check the queue, or it would overtake other
+    /// processes (L13).
     #[must_use]
     pub const fn arrival_after_local_wait(&self) -> Arrival {
         Arrival::InspectQueue

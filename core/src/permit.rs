@@ -6,9 +6,9 @@ use crate::{Nonce, Reply, RequestKind, Token};
 
 /// Translates between a [`Lease`](crate::Lease) and a store that executes [`PermitRequest`]s.
 ///
-/// The lease is one [`Role::Slot`](crate::Role::Slot) and a shared grant of the name, whose nonce and
-/// token are the lease's. The store keeps both as it keeps separate leases, so
-/// clients that acquire them one after the other share the same limit (S38).
+/// One lease covers a [`Role::Slot`](crate::Role::Slot) and a shared grant of the name. It has the
+/// shared grant's nonce and token. The store records two ordinary leases, so clients that acquire
+/// them separately count against the same limit (S38).
 ///
 /// # Examples
 ///
@@ -87,16 +87,18 @@ impl PermitLease {
     /// reserves a slot, and protects no work, so a dead waiter should not keep it for long.
     pub const QUEUE_TTL: Duration = Duration::from_secs(3);
 
-    /// Creates the state for one acquire, which looks at the slot `first` before the others. Pass
-    /// `holds_queue` also for a caller that cannot wait: a try takes any free slot.
+    /// Creates the state for one acquire, which tries the slot `first` before the others.
+    ///
+    /// Set `holds_queue` if the caller holds the queue's lock, or tries only once. Either may take
+    /// the last free slot, which is otherwise reserved for the first waiter.
     #[must_use]
     pub fn new(limit: u32, first: u32, holds_queue: bool) -> Self {
         let first = first.checked_rem(limit).unwrap_or(0);
         Self { limit, first, holds_queue, attempt: None, grant: None }
     }
 
-    /// Returns the nonce that holds the slot of the lease `nonce`. It differs from that of the shared
-    /// grant, because a store may keep what it knows about a holder under the nonce alone.
+    /// Derives the slot's nonce from the lease's. They must differ, because a store may key its
+    /// holders by nonce alone.
     #[must_use]
     pub fn slot_nonce(nonce: Nonce) -> Nonce {
         Nonce::from_bytes(nonce.to_bytes().map(|byte| !byte))
@@ -116,8 +118,8 @@ impl PermitLease {
 
     /// Returns what to pass to the lease for a reply of the store.
     ///
-    /// If a retry was granted a different slot or token, this returns `Busy`. [`slot`](Self::slot)
-    /// then matches any grant that the lease accepts.
+    /// A grant becomes `Busy` if its slot or token differs from the first grant for this nonce.
+    /// Otherwise the lease could accept one grant while [`slot`](Self::slot) describes another.
     pub fn reply(&mut self, PermitReply { reply, slot }: PermitReply) -> Reply {
         let Reply::Granted { nonce, token, .. } = reply else { return reply };
         if self.attempt != Some(nonce) {

@@ -48,8 +48,8 @@ impl fmt::Display for ReadToken {
 
 /// What a [`SharedFence`] remembers about readers, beside its highest token.
 ///
-/// The note applies only while `at` is the highest token. A writer therefore invalidates it without
-/// changing it, and so does fence code that knows nothing of readers.
+/// The note is valid only while `at` is the highest token. A newer writer raises that token, so it
+/// need not clear the note. A plain [`Fence`](crate::Fence) can therefore share the stored token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -15,9 +15,11 @@ const SECOND: Micros = Micros(1_000_000);
 
 /// These are for Tenure's own drivers. `shortest` is the shortest TTL that the store grants.
 impl LeaseConfig {
-    /// Returns whether a request failed only because the wait's deadline, `until`, shortened its
-    /// timeout (C5). Stores and quorums time out early, so any failure after half of the timeout
-    /// counts.
+    /// Returns whether a request timed out only because the wait's deadline, `until`, shortened its
+    /// timeout (C5).
+    ///
+    /// A store or a quorum may give up before `respond_by`. So `NotSent` or `Unknown` counts as a
+    /// timeout once half of the time has passed.
     #[doc(hidden)]
     #[must_use]
     pub fn is_cut_short(
@@ -53,9 +55,11 @@ impl LeaseConfig {
         best
     }
 
-    /// Returns the settings with which a waiter first asks for the queue of a [`PermitLease`]: a TTL of
-    /// [`PermitLease::QUEUE_TTL`], unless the caller allows for a slow store. After a failed request it
-    /// uses [`for_waiter`](Self::for_waiter), because the store may be too slow for that TTL.
+    /// Returns the settings for the first attempt at the queue of a [`PermitLease`].
+    ///
+    /// The TTL is [`PermitLease::QUEUE_TTL`], unless the attempt timeout is above the default,
+    /// which indicates a slow store. After a failed request, switch to
+    /// [`for_waiter`](Self::for_waiter), because the store may be too slow for that TTL.
     #[doc(hidden)]
     #[must_use]
     pub fn for_permit_queue(&self, shortest: Duration) -> Self {

@@ -120,8 +120,8 @@ impl Lease {
                 let nonce = acquiring.nonce;
                 let block = self.config.waiting() == Waiting::Block && !acquiring.once;
                 if let Some(entry) = &mut acquiring.entry {
-                    // If the store had granted a longer TTL, this renewal shortens the entry even
-                    // if its reply is lost (D4).
+                    // A renewal resets the TTL to the configured one, which may be less than what
+                    // remains. Shorten the deadline now, because the reply could be lost (D4).
                     let renewed = QueueEntry { renewed_at: self.now, ttl: Micros::of(ttl) };
                     if renewed.end(&self.config) < entry.end(&self.config) {
                         *entry = renewed;
@@ -315,8 +315,8 @@ impl Lease {
         if failure == Failure::Unknown {
             acquiring.unresolved = true;
         } else if !acquiring.unresolved {
-            // The request was not executed. A duplicate of it still could be, so the nonce is not
-            // reused (S12).
+            // This copy was not executed, but one that was duplicated in transit could be. Use a
+            // new nonce (S12).
             acquiring.next_attempt();
         }
         let (once, unresolved) = (acquiring.once, acquiring.unresolved);

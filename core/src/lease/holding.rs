@@ -187,8 +187,8 @@ impl Lease {
     }
 
     pub(super) fn send_renewal(&mut self) -> Option<(Output, SentRequest)> {
-        // If the store had granted a longer TTL, this renewal shortens the lease even if its reply
-        // is lost (D4).
+        // A renewal resets the TTL to the configured one, which may be less than what remains.
+        // Shorten the deadline now, because the reply could be lost (D4).
         let Timing { ttl, grace, .. } = self.config.timing();
         let end = self.now.deadline_after(self.config.usable_micros(ttl));
         let Phase::Held(holding) = &mut self.phase else { return None };

@@ -74,8 +74,9 @@ enum State {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum PeriodStep {
-    /// Admit this token at the record's fence, and pass the result to [`PeriodCheck::handle`]. Use
-    /// the write path even for token 1, because a replica could answer a read.
+    /// Admit this token at the record's fence, and pass the result to [`PeriodCheck::handle`].
+    /// Token 1 only looks up the record, but send it as a write too: a read could reach a stale
+    /// replica.
     Raise {
         /// The token.
         seconds: u64,

@@ -24,7 +24,8 @@ enum Kind {
     Between(u64, u64),
 }
 
-/// The next period of a calendar can be much longer than the current one, but rarely exceeds this.
+/// With an explicit period, a record that is this far ahead is not yet an error. The next period
+/// can be much longer than the current one, but rarely exceeds a year.
 const LEAP_YEAR: Duration = Duration::from_secs(366 * 86_400);
 
 impl Schedule {
@@ -120,7 +121,8 @@ pub(super) enum Rule {
     UntilSuccess,
     /// The period's end is recorded before the run.
     OneAttempt,
-    /// The start of the run, or its scheduled time, plus the interval is recorded before the run.
+    /// `t + interval` is recorded before the run. `t` is the scheduled time if `from_due`, and
+    /// otherwise the actual start.
     Interval { interval: Duration, from_due: bool },
 }
 
