@@ -2,7 +2,8 @@ use super::Quorum;
 use crate::{Instant, OpId};
 
 impl<const N: usize> Quorum<N> {
-    /// Returns a copy normalised relative to `now`, for model checkers. See [`Lease::canonical`].
+    /// Returns a copy normalised relative to `now`, for model checkers. See
+    /// [`Lease::canonical`](crate::Lease::canonical).
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let mut relative = self.clone();
