@@ -309,7 +309,7 @@ mod tests {
         assert_eq!(grant(&store, &lock), 3, "2 may be on the disk, or not: it is skipped");
     }
 
-    /// Whoever opened the old file must not use the counter of whoever opens the new one.
+    /// A process that opened the old file must not share the counter with one that opens the new file.
     #[test]
     fn a_lock_file_that_is_replaced_before_it_is_locked_is_not_granted() {
         let store_folder = crate::test_folder::new();
