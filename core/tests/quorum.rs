@@ -606,6 +606,25 @@ fn states_are_equal_however_many_requests_came_before() {
 }
 
 #[test]
+fn closing_states_are_equal_in_every_generation() {
+    let closing = |earlier: u32| {
+        let mut machine = Machine::<3>::new();
+        for _ in 0..earlier {
+            for asked in machine.acquire(1, Wait::Once) {
+                machine.reply(1, asked.op, NodeReply::Busy { retry_after: None, counter: None });
+            }
+        }
+        machine.hold(1);
+        let releases = machine.at(2, QuorumInput::Release).requests;
+        machine.reply(3, releases[0].op, NodeReply::Released);
+        let said = machine.reply(3, releases[1].op, NodeReply::Released);
+        assert!(matches!(said.events[..], [Event::Released { .. }]), "{said:?}");
+        machine.quorum.canonical(ms(3))
+    };
+    assert_eq!(closing(0), closing(2));
+}
+
+#[test]
 fn one_node_is_a_quorum_of_one() {
     let mut machine = Machine::<1>::new();
     machine.hold(0);

@@ -10,6 +10,7 @@ impl<const N: usize> Quorum<N> {
         relative.lease = self.lease.canonical(now);
         relative.now = crate::lease::relative(self.now, now);
         relative.sequence = 0;
+        relative.closing = self.closing.map(|_| 0);
         if let Some(round) = &mut relative.round {
             round.until = crate::lease::relative(round.until, now);
             round.parent = OpId { generation: 0, sequence: 0, ..round.parent };
