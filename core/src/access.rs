@@ -2,7 +2,8 @@
 
 use crate::Waiting;
 
-/// With more slots than this, waiting for all of them at once is too costly to do without need.
+/// With more slots than this, waiting for all of them at once is expensive, so the queue's holder
+/// first tries them one by one.
 const FEW_SLOTS: u32 = 8;
 
 /// The mode in which a name is acquired.
@@ -156,9 +157,10 @@ impl SlotPlan {
 pub enum Arrival {
     /// It waits briefly at each slot in turn, so that a short wait does not need the queue.
     WaitBriefly,
-    /// It tries each slot once. A release wakes the first waiter, which can therefore compete.
+    /// It tries each slot once, even if others are queued. A release wakes the first waiter at
+    /// once, so that waiter has a fair chance at the slot.
     TryEach,
-    /// It tries each slot once only if the queue is free. Otherwise it would overtake a waiter that
-    /// has no chance to compete.
+    /// It tries each slot once, but only if nobody holds the queue's lock. Otherwise it could take
+    /// a free slot before the first waiter does.
     InspectQueue,
 }

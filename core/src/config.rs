@@ -330,9 +330,11 @@ impl LeaseConfigBuilder {
         self
     }
 
-    /// Sets how long to wait for a reply to one request. The default is a sixth of the TTL, up to 5
-    /// s. A quorum fits two phases into it, so there it must be more than three times the slowest
-    /// reply time.
+    /// Sets how long to wait for a reply to one request. The default is a sixth of the TTL, up to
+    /// 5 s.
+    ///
+    /// For a quorum, allow four times the slowest reply time. An acquire can have two phases, and
+    /// each may use only half of the time that remains.
     #[doc(alias("request_timeout"))]
     pub const fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = Some(timeout);

@@ -65,8 +65,9 @@ pub enum Wait {
     /// Waits until this instant, then reports `Denied`. An instant that has already passed is
     /// equivalent to [`Once`](Self::Once).
     Until(Instant),
-    /// Waits without a deadline. A permanent refusal, an unusably short TTL or a clock that goes
-    /// backwards still ends the wait.
+    /// Waits without a deadline. A permanent refusal or a clock that goes backwards still ends the
+    /// wait. So does a grant whose TTL is too short to use, unless it answers a `Claim` with
+    /// [`Promise::Term`].
     Forever,
 }
 
@@ -77,7 +78,8 @@ pub enum Wait {
 #[non_exhaustive]
 pub enum Reply {
     /// The store granted the lease to `nonce`. Answers `Acquire`, `Enqueue` and `Claim`. Repeating
-    /// the request with the same nonce returns the same reply and does not extend the TTL.
+    /// an `Acquire` or `Enqueue` with the same nonce returns the same grant and does not extend the
+    /// TTL. A repeated `Claim` may return a longer TTL; see [`Promise::Term`].
     Granted {
         /// The attempt that holds the lease.
         nonce: Nonce,
@@ -137,7 +139,8 @@ pub enum Promise {
     /// In reply to `Claim`, it counts from the last acknowledged renewal of the queue entry, or
     /// from `as_of` if that is earlier. A store that hands the lease to the next waiter may promise
     /// only a short time, and uses `as_of` to say when that time began. If little of it remains,
-    /// the machine claims again to get the full TTL.
+    /// the machine claims again to get the full TTL. The store must then grant it: the machine
+    /// keeps claiming until it does, even with [`Wait::Once`].
     Term(Duration),
     /// The grant lasts as long as the session and has no TTL. The store may grant the lease to
     /// another client as soon as the session ends.
@@ -162,8 +165,9 @@ pub enum Failure {
     /// The store reported that it did not execute the request.
     Refused {
         /// Whether retrying is pointless, for example because the password is wrong or the key
-        /// holds a value of another type. Renewals and releases are retried regardless with
-        /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals).
+        /// holds a value of another type. If
+        /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals) is set, renewals are
+        /// retried even then. So are releases, except for a session lock.
         permanent: bool,
         /// How long to wait before retrying, if the store reports it.
         retry_after: Option<Duration>,

@@ -69,7 +69,8 @@ pub enum Event {
     /// [`Lease::release_found_gone`](crate::Lease::release_found_gone) tells whether it showed that
     /// the lease had been lost.
     Released {
-        /// Whether the store acknowledged the release. If not, the lease expires on its own.
+        /// Whether the store acknowledged the release. If not, a lease with a TTL expires on its
+        /// own, and a session lock ends with its session.
         confirmed: bool,
     },
     /// The lease was not acquired.

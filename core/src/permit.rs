@@ -110,7 +110,8 @@ impl PermitLease {
         if is_acquire && self.attempt != Some(kind.nonce()) {
             (self.attempt, self.grant) = (Some(kind.nonce()), None);
         }
-        // A renewal of any other slot would not cover the one that the holder relies on.
+        // Once a slot is granted, renew and release only that slot. Otherwise the store could renew
+        // a different slot while the holder's expires.
         let known = self.slot().filter(|_| !is_acquire && self.attempt == Some(kind.nonce()));
         let (first, count) = known.map_or((self.first, self.limit), |slot| (slot.number, 1));
         PermitRequest { kind, limit: self.limit, first, count, holds_queue: self.holds_queue }

@@ -34,8 +34,12 @@ impl LeaseConfig {
             && now.since(sent) >= respond_by.since(sent).divided_by(2)
     }
 
-    /// Returns the settings for a lock that only orders waiters. Its TTL is the shortest, in whole
-    /// seconds, that fits the attempt timeout, so that a dead waiter does not keep it for long.
+    /// Returns the settings for a lock that only orders waiters. Its TTL is short, so that a dead
+    /// waiter does not keep it for long.
+    ///
+    /// The TTL is the fewest whole seconds that fit the attempt timeout and are at least `shortest`
+    /// and [`PermitLease::QUEUE_TTL`]. The settings are unchanged for a session lock, or if no
+    /// shorter TTL qualifies.
     #[doc(hidden)]
     #[must_use]
     pub fn for_waiter(&self, shortest: Duration) -> Self {
@@ -57,9 +61,13 @@ impl LeaseConfig {
 
     /// Returns the settings for the first attempt at the queue of a [`PermitLease`].
     ///
-    /// The TTL is [`PermitLease::QUEUE_TTL`], unless the attempt timeout is above the default,
-    /// which indicates a slow store. After a failed request, switch to
-    /// [`for_waiter`](Self::for_waiter), because the store may be too slow for that TTL.
+    /// The TTL is the longer of [`PermitLease::QUEUE_TTL`] and `shortest`. It falls back to
+    /// [`for_waiter`](Self::for_waiter) if that TTL is invalid or no shorter than the configured
+    /// one. It also falls back if the attempt timeout is above the default, which indicates a slow
+    /// store.
+    ///
+    /// After a failed request, switch to `for_waiter`, because the store may be too slow for this
+    /// TTL.
     #[doc(hidden)]
     #[must_use]
     pub fn for_permit_queue(&self, shortest: Duration) -> Self {
@@ -91,8 +99,9 @@ impl LeaseConfig {
     /// pause is due (L13). `elapsed` is how long this process has passed the lock between its own
     /// waiters.
     ///
-    /// The pause is longer on a store without wake-ups, because another process must poll during
-    /// it.
+    /// The pause is short with [`Waiting::PollAndWatch`], where a release wakes the other
+    /// processes. Every other mode gets a longer pause, so that a process that polls can find the
+    /// lock free.
     #[doc(hidden)]
     #[must_use]
     pub fn pause_for_others(&self, elapsed: Duration) -> Option<Duration> {

@@ -106,8 +106,8 @@ impl Election {
 
     /// Returns the leader as known to the observer at the host's time `now`.
     ///
-    /// If the store reports the leader's remaining TTL, no other candidate is elected before this
-    /// returns `None`, unless the leader resigns (S31).
+    /// If the store reports the leader's remaining TTL, the leader returned here still holds the
+    /// lease, unless it has resigned (S31).
     #[must_use]
     pub fn leader(&self, now: Instant) -> Option<Leader> {
         self.announcements.leader(now)

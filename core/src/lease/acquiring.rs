@@ -315,8 +315,8 @@ impl Lease {
         if failure == Failure::Unknown {
             acquiring.unresolved = true;
         } else if !acquiring.unresolved {
-            // This copy was not executed, but one that was duplicated in transit could be. Use a
-            // new nonce (S12).
+            // The store did not execute the request, but it could still execute a duplicate made by
+            // the network. Use a new nonce (S12).
             acquiring.next_attempt();
         }
         let (once, unresolved) = (acquiring.once, acquiring.unresolved);

@@ -32,7 +32,8 @@ pub enum DetachError {
     NotHeld,
     /// The lock ends with its session, so it cannot outlive its holder.
     Session,
-    /// The last renewal failed or was not answered, so the store may still execute it.
+    /// The last renewal failed or was not answered, so the store may still execute it. This is also
+    /// returned once the grace period has begun, when trying again cannot succeed.
     AtRisk,
 }
 
@@ -65,9 +66,10 @@ impl Lease {
     /// Ends local validity and renewal, and leaves the grant in the store. The generation then ends
     /// with [`Event::Closed`](crate::Event::Closed), without `Released` or `Lost`.
     ///
-    /// It is pending while a renewal is in flight. It also renews a grant that is shorter than the
-    /// TTL first, such as one from a queue. Call [`poll`](Self::poll) after every call. While it is
-    /// pending, call it again after each [`handle`](Self::handle), before `poll`.
+    /// It is pending while a renewal is in flight. If the store granted less than the configured
+    /// TTL, as a queue may, it first renews the lease and is pending until the reply. Call
+    /// [`poll`](Self::poll) after every call. While it is pending, call it again after each
+    /// [`handle`](Self::handle), before `poll`.
     ///
     /// After a detach, this machine never releases a late grant, even in later generations, because
     /// it could be the detached one. Such a grant expires instead.

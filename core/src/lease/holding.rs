@@ -70,7 +70,7 @@ impl Holding {
         }
     }
 
-    /// Returns whether the last renewal failed, or was abandoned for the grace period.
+    /// Returns whether the last renewal failed, or the grace period has begun.
     pub(super) const fn is_at_risk(&self) -> bool {
         self.failures > 0 || self.stopping
     }
@@ -239,8 +239,9 @@ impl Lease {
         }
     }
 
-    /// Reports `AtRisk`, and schedules a retry. A failed renewal never releases the lease, and
-    /// never extends a TTL (S11). A permanent refusal is retried only with `retry_refusals`.
+    /// Reports `AtRisk`, and schedules a retry. A lease with a TTL is neither released nor extended
+    /// (S11). A session lock is lost at once if the outcome is unknown. A permanent refusal is
+    /// retried only with `retry_refusals`.
     pub(super) fn renewal_failed(&mut self, failure: Failure) {
         let (config, jitter) = (&self.config, &mut self.jitter);
         let Phase::Held(holding) = &mut self.phase else { return };

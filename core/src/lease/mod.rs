@@ -68,6 +68,9 @@ use crate::{
 /// `Denied`, or `Acquired` followed by exactly one of `Lost` and `Released`. If the lease ends
 /// before `Acquired` is polled, the application receives `Lost` or `Released` without it. A lease
 /// that is [detached](Self::detach) ends with neither.
+///
+/// An `Acquire` during a generation is rejected with [`DenyReason::InUse`]. That event does not end
+/// the generation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[doc(alias("lock", "mutex"))]
 pub struct Lease {
@@ -403,7 +406,8 @@ impl Lease {
     fn release_failed(&mut self, failure: Failure) {
         let session = self.is_session_store();
         let (config, jitter) = (&self.config, &mut self.jitter);
-        // Closing a session frees its lock sooner than a retry would.
+        // Ignore `retry_refusals` for a session. A permanent refusal then closes the session, which
+        // frees the lock sooner than a retry would.
         let failure = if session { failure } else { config.effective_failure(failure) };
         self.cleanups
             .failed(failure, session, self.now, |failures| retry_pause(config, jitter, failures));

@@ -41,7 +41,8 @@ pub enum JobInput {
     Stop,
     /// A part of the job has started. A job of one part does not need this input.
     Started,
-    /// The job, or a part of it, has returned. First report any warning that is due by the clock.
+    /// The job, or a part of it, has returned. Before reporting this, poll the job's leases and
+    /// time limits at the current time, and report any `Stopping` or `Lost`.
     Ended,
     /// The job continues after the part that has ended, so another `Ended` follows.
     Continued,

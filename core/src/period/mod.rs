@@ -94,8 +94,9 @@ pub enum PeriodStep {
         /// The record.
         until: u64,
     },
-    /// Fail. The record is more than two periods ahead of the clock, and for an explicit period
-    /// also more than a year, so a clock is wrong or the period was shortened.
+    /// Fail. The record is too far ahead of the clock, so a clock is wrong or the period was
+    /// shortened. The limit is two periods. For [`Schedule::between`], it is the longer of two
+    /// periods and 366 days.
     RecordAhead {
         /// The record.
         until: u64,

@@ -27,8 +27,8 @@ use crate::{
 /// reply can change the outcome. A tie is a failure, and an error does not count as a vote. Any
 /// grant that the machine does not keep is released on its node.
 ///
-/// The deadline counts from when the round's first request was sent and uses the shortest TTL
-/// granted, so it is never later than D5 allows. It is checked again after the last phase.
+/// The deadline counts from the first request to any node, and uses the shortest TTL granted (D5).
+/// A grant is used only if a majority has accepted its token before its grace period begins.
 ///
 /// # Unavailable nodes
 ///
@@ -50,8 +50,10 @@ use crate::{
 /// Tokens need no consensus, only a counter on each node that a majority retains. The machine reads
 /// the highest counter, then performs a set-if-greater on a majority. Tokens increase because any
 /// two majorities share a node, which is read after it was written. They are unique because a node
-/// accepts each token only once. The first round carries a guess, and the second round is skipped
-/// if a majority accepts it.
+/// accepts each token only once.
+///
+/// An acquire therefore has two phases. The first takes the lock, reads the counters and proposes a
+/// token. The second raises the counters, and is skipped if a majority accepted the proposal.
 ///
 /// A node that lost its data breaks this guarantee, however long it stays offline. It must refuse
 /// to vote until it is seeded again.
