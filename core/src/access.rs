@@ -29,8 +29,8 @@ pub enum Access {
 }
 
 impl Access {
-    /// The highest limit of a semaphore. Each permit is a reader, and a stored list of readers has
-    /// this many entries.
+    /// The highest limit of a semaphore. Each permit also holds a read lock, and a store's list of
+    /// readers has room for at most this many.
     pub const MAX_LIMIT: u32 = 128;
 
     /// Returns the plan for a store that has this way of `waiting`, or `None` if a permit's limit is
@@ -109,8 +109,9 @@ pub enum Turnstile {
 
 /// How a caller finds a free slot.
 ///
-/// One that finds none on arrival waits for the [`Role::Queue`](crate::Role::Queue). Only the holder
-/// of that lock waits for all slots, so the load on the store does not grow with the waiters.
+/// A caller that finds no free slot waits for the [`Role::Queue`](crate::Role::Queue) lock. Only
+/// that lock's holder waits for all slots, so the load on the store does not grow with the number
+/// of waiters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -9,9 +9,9 @@ use crate::Token;
 /// same transaction (S17). A fence that loses its highest token provides no protection.
 ///
 /// A new holder calls [`install`](Self::install) before its first *read*, and
-/// [`admit`](Self::admit) with every write. Without `install`, the fence accepts token 33 until it
-/// first sees token 34 (S18). Any caller of `install` can lock out all other clients, so allow only
-/// holders of the lease to call it.
+/// [`admit`](Self::admit) with every write. Without `install`, the fence keeps accepting the
+/// previous holder's writes until the new holder's first write (S18). Either call can lock out all
+/// other clients, so allow only holders of the lease to make them.
 ///
 /// # Examples
 ///
@@ -112,7 +112,7 @@ impl Fence {
     }
 }
 
-/// The error for a token that is lower than the highest that the fence has seen.
+/// The error for a token that is lower than one that the fence has already accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -120,7 +120,8 @@ impl Fence {
 pub struct StaleToken {
     /// The rejected token.
     pub offered: Token,
-    /// The highest token seen.
+    /// The token that made `offered` stale: the highest token seen or, for a rejected read, the
+    /// last writer's.
     pub highest: Token,
 }
 

@@ -136,11 +136,13 @@ pub enum Promise {
     /// The grant lasts at least this long on the store's clock, counted from when the request was
     /// sent.
     ///
-    /// In reply to `Claim`, it counts from the last acknowledged renewal of the queue entry, or
-    /// from `as_of` if that is earlier. A store that hands the lease to the next waiter may promise
-    /// only a short time, and uses `as_of` to say when that time began. If little of it remains,
-    /// the machine claims again to get the full TTL. The store must then grant it: the machine
-    /// keeps claiming until it does, even with [`Wait::Once`].
+    /// In reply to `Claim`, this duration is capped at the queue entry's TTL. It counts from the
+    /// entry's last acknowledged renewal, or from `as_of` if that is earlier.
+    ///
+    /// A store that hands the lease to the next waiter may promise only a short time, and uses
+    /// `as_of` to say when that time began. If the grant is already due for renewal, the machine
+    /// claims again. The store must then grant the full TTL, because the machine keeps claiming,
+    /// even with [`Wait::Once`].
     Term(Duration),
     /// The grant lasts as long as the session and has no TTL. The store may grant the lease to
     /// another client as soon as the session ends.

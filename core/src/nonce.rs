@@ -24,8 +24,8 @@ impl Nonce {
         self.0
     }
 
-    /// Parses the 32 hexadecimal digits that [`Display`](fmt::Display) writes. Returns `None` for
-    /// any other input.
+    /// Parses 32 hexadecimal digits in either case, such as those that [`Display`](fmt::Display)
+    /// writes. Returns `None` for any other input.
     #[must_use]
     pub fn from_hex(hex: &[u8]) -> Option<Self> {
         let (pairs, []) = hex.as_chunks::<2>() else { return None };

@@ -2,8 +2,9 @@ use core::fmt;
 
 /// The ID that matches a reply to its request.
 ///
-/// A reply whose `OpId` matches no outstanding request is never used. The machine releases a grant
-/// in it, unless it is still trying or holding that nonce, or has ever detached a lease (S6, S7).
+/// A reply that matches no outstanding request never grants or extends a lease. If the reply
+/// carries a grant, the machine releases that grant, unless the nonce is the one being tried or
+/// held, or the machine has ever detached a lease (S6, S7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

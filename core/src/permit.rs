@@ -43,7 +43,7 @@ pub struct PermitLease {
 /// | Request | What the store does, atomically |
 /// |---|---|
 /// | `Acquire` | Uses the slot that the lease already has, or else the first free one. The reply is `Busy` if the shared grant is unavailable, if the [`Role::Turnstile`](crate::Role::Turnstile) is held, or if the last free slot is reserved for the holder of the [`Role::Queue`](crate::Role::Queue) (L13) |
-/// | `Renew`, `Release` | Applies it to each part that the lease has. It is `Gone` unless the lease has both |
+/// | `Renew`, `Release` | Renews or releases the slot and the shared grant, whichever the lease still has. The reply is `Gone` unless it had both |
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

@@ -7,8 +7,8 @@ const DONE: &str = "~done";
 
 /// A lock or fence that belongs to a name. `Display` writes the suffix that is added to the name.
 ///
-/// The suffixes are part of the storage format. None contains `/`, because on etcd and ZooKeeper the
-/// result would lie inside the queue of the name.
+/// The suffixes are part of the storage format. No suffix contains `/`: etcd and ZooKeeper keep a
+/// lock's waiters under `<name>/`, so such a key would be mistaken for a waiter.
 ///
 /// # Examples
 ///

@@ -28,7 +28,7 @@ use crate::{Basis, Event, Instant, LeaseConfig, LossReason, micros::Micros};
 pub struct TimeLimit {
     limit: Micros,
     grace: Micros,
-    /// `NEVER` unless the limit is counting, or has been reached.
+    /// `NEVER` before the limit starts, and while it is paused.
     end: Instant,
     state: State,
 }
@@ -76,8 +76,8 @@ impl TimeLimit {
         }
     }
 
-    /// Stops counting until the next [`start`](Self::start), while the holder waits for another
-    /// lease. Like `start`, it does nothing once a warning is due.
+    /// Stops counting while the holder waits for another lease. The next [`start`](Self::start)
+    /// counts the full limit again. Like `start`, this does nothing once a warning is due.
     pub fn pause(&mut self, now: Instant) {
         if self.is_working(now) {
             self.end = Instant::NEVER;
@@ -89,7 +89,8 @@ impl TimeLimit {
         self.state = State::Ended;
     }
 
-    /// Returns when the limit is reached, or [`Instant::NEVER`] if it is not counting.
+    /// Returns when the limit is reached, or [`Instant::NEVER`] before it starts and while it is
+    /// paused. Cancelling the limit does not change this value.
     #[must_use]
     pub const fn end(&self) -> Instant {
         self.end

@@ -37,9 +37,10 @@ impl LeaseConfig {
     /// Returns the settings for a lock that only orders waiters. Its TTL is short, so that a dead
     /// waiter does not keep it for long.
     ///
-    /// The TTL is the fewest whole seconds that fit the attempt timeout and are at least `shortest`
-    /// and [`PermitLease::QUEUE_TTL`]. The settings are unchanged for a session lock, or if no
-    /// shorter TTL qualifies.
+    /// The TTL is the smallest whole number of seconds that leaves room for two renewal attempts
+    /// with the current attempt timeout. It is never less than `shortest` or
+    /// [`PermitLease::QUEUE_TTL`]. The settings are unchanged for a session lock, or if no shorter
+    /// TTL qualifies.
     #[doc(hidden)]
     #[must_use]
     pub fn for_waiter(&self, shortest: Duration) -> Self {

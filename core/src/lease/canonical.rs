@@ -16,9 +16,9 @@ pub(crate) const fn relative(at: Instant, now: Instant) -> Instant {
 impl Lease {
     /// Returns a copy of the machine normalised relative to `now`, for model checkers.
     ///
-    /// Two machines with the same future behaviour have equal copies with equal hashes, regardless
-    /// of the clock reading and the number of earlier requests. The times and sequence numbers in
-    /// the copy have no other meaning.
+    /// Two machines that differ only in their clock's origin, their generation and their request
+    /// numbers have equal copies with equal hashes. The times and sequence numbers in the copy have
+    /// no other meaning.
     #[must_use]
     pub fn canonical(&self, now: Instant) -> Self {
         let shift = |at| relative(at, now);

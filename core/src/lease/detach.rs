@@ -66,13 +66,17 @@ impl Lease {
     /// Ends local validity and renewal, and leaves the grant in the store. The generation then ends
     /// with [`Event::Closed`](crate::Event::Closed), without `Released` or `Lost`.
     ///
-    /// It is pending while a renewal is in flight. If the store granted less than the configured
-    /// TTL, as a queue may, it first renews the lease and is pending until the reply. Call
-    /// [`poll`](Self::poll) after every call. While it is pending, call it again after each
-    /// [`handle`](Self::handle), before `poll`.
+    /// Returns `Pending` while a renewal is in flight. If the store granted less than the
+    /// configured TTL, as a queue may, `detach` first requests a renewal and returns `Pending`
+    /// until the reply.
     ///
-    /// After a detach, this machine never releases a late grant, even in later generations, because
-    /// it could be the detached one. Such a grant expires instead.
+    /// Call [`poll`](Self::poll) after every call to `detach`. After `Pending`, call
+    /// [`handle`](Self::handle), `detach` and `poll` in that order on each input, until `detach`
+    /// returns `Ready`.
+    ///
+    /// After a detach, a grant that arrives after its request has timed out no longer triggers a
+    /// release, even in later generations, because it could be the detached one. The machine still
+    /// releases the nonces of attempts that it gives up.
     ///
     /// # Errors
     ///

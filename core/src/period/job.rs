@@ -35,7 +35,8 @@ pub struct JobProgress {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum JobInput {
-    /// An event of one of the job's leases or time limits. A warning and a loss are stop signals.
+    /// An event of one of the job's leases or time limits. `Stopping` and `Lost` are stop signals,
+    /// and other events are ignored.
     Lease(Event),
     /// The host has given the job a stop signal, such as a cancellation or `SIGTERM`.
     Stop,

@@ -23,9 +23,10 @@ use crate::{
 /// The lease is held while a majority of the nodes keeps it (S25).
 ///
 /// Drive it like a [`Lease`], but deliver each node's reply separately. The machine wraps a
-/// `Lease`, sends each of its requests to the nodes in parallel, and decides as soon as no outstanding
-/// reply can change the outcome. A tie is a failure, and an error does not count as a vote. Any
-/// grant that the machine does not keep is released on its node.
+/// `Lease`, sends each of its requests to the nodes in parallel, and decides as soon as no
+/// outstanding reply can change the outcome. Exactly half of the nodes is not a majority, and an
+/// error does not count as a vote. Any grant that the machine does not keep is released on its
+/// node.
 ///
 /// The deadline counts from the first request to any node, and uses the shortest TTL granted (D5).
 /// A grant is used only if a majority has accepted its token before its grace period begins.
@@ -40,23 +41,24 @@ use crate::{
 ///
 /// # Contention
 ///
-/// A waiter asks one node first, and asks the others only if that node does not report another
-/// holder. Otherwise, every poll would briefly lock the free nodes, and under heavy contention no
-/// client would ever reach a majority. A caller that tries only once does the same if competing
-/// clients have split the nodes between them.
+/// A waiter's first attempt, and every fourth after it, goes to all nodes. The other attempts ask
+/// one node first, and stop there if it reports another holder. If every poll went to all nodes, it
+/// would briefly lock the free ones, and under heavy contention no client would reach a majority. A
+/// caller that tries only once also retries with one node first if competing clients have split the
+/// nodes between them.
 ///
 /// # Fencing tokens
 ///
 /// Tokens need no consensus, only a counter on each node that a majority retains. The machine reads
 /// the highest counter, then performs a set-if-greater on a majority. Tokens increase because any
-/// two majorities share a node, which is read after it was written. They are unique because a node
-/// accepts each token only once.
+/// two majorities share a node, so each holder reads at least one counter that the previous holder
+/// raised. They are unique because a node accepts each token only once.
 ///
 /// An acquire therefore has two phases. The first takes the lock, reads the counters and proposes a
 /// token. The second raises the counters, and is skipped if a majority accepted the proposal.
 ///
 /// A node that lost its data breaks this guarantee, however long it stays offline. It must refuse
-/// to vote until it is seeded again.
+/// to vote until its counter has been restored to at least the highest token issued.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[doc(alias("redlock"))]
 pub struct Quorum<const N: usize> {

@@ -117,8 +117,8 @@ pub enum NodeRequest {
 
 /// A reply from one node of a quorum.
 ///
-/// A node that has lost its data must not vote until it is seeded again. It refuses requests with
-/// [`Failure::Refused`] instead of replying.
+/// A node that has lost its data must not vote until its token counter has been restored. It
+/// refuses requests with [`Failure::Refused`] instead of replying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
