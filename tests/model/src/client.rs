@@ -25,6 +25,8 @@ pub(crate) struct Client<M: Machine> {
     pub(crate) gave_up: bool,
     /// How often the process was restarted.
     life: u8,
+    /// What makes the entropy of this life differ from that of the others.
+    seed: u8,
     /// Generations of this life.
     generation: u8,
     /// Requests of this life.
@@ -50,6 +52,7 @@ pub(crate) struct Packet<K, A> {
     pub(crate) op: OpId,
     /// The request's place among all of its process's life.
     pub(crate) number: u32,
+    pub(crate) respond_by: Instant,
     pub(crate) load: Load<K, A>,
 }
 
@@ -72,6 +75,7 @@ impl<M: Machine> Client<M> {
             floor: None,
             gave_up: false,
             life: 0,
+            seed: 1,
             generation: 0,
             asked: 0,
             packets: Vec::new(),
@@ -90,6 +94,11 @@ impl<M: Machine> Client<M> {
     /// It has asked for nothing yet.
     pub(crate) const fn fresh(&self) -> bool {
         self.generation == 0
+    }
+
+    /// Whether nothing but a new acquisition can reach the machine.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.told == Told::Closed && self.alarm.is_none() && self.packets.is_empty()
     }
 
     pub(crate) fn due(&self) -> bool {
@@ -111,8 +120,9 @@ impl<M: Machine> Client<M> {
     }
 
     /// The process ends, and another takes its place. What was sent to the stores is still under way.
-    pub(crate) fn restart(&mut self, config: LeaseConfig) {
+    pub(crate) fn restart(&mut self, config: LeaseConfig, reuses_entropy: bool) {
         self.life += 1;
+        self.seed += u8::from(!reuses_entropy);
         self.machine = M::build(config, self.life.into());
         self.alarm = None;
         self.told = Told::Closed;
@@ -137,7 +147,7 @@ impl<M: Machine> Client<M> {
         self.floor = tokens.highest();
         let mut entropy = [0; 16];
         for (byte, part) in
-            entropy.iter_mut().zip([self.number as u8 + 1, self.life + 1, self.generation])
+            entropy.iter_mut().zip([self.number as u8 + 1, self.seed, self.generation])
         {
             *byte = part;
         }
@@ -177,12 +187,13 @@ impl<M: Machine> Client<M> {
                     })?;
                     self.told(event, tokens)?;
                 }
-                Said::Ask { store, op, ask } => {
+                Said::Ask { store, op, ask, respond_by } => {
                     self.asked += 1;
                     self.packets.push(Packet {
                         store,
                         op,
                         number: self.asked,
+                        respond_by,
                         load: Load::Ask(ask),
                     });
                 }
@@ -231,7 +242,10 @@ impl<M: Machine> Client<M> {
     fn under_way(&self) -> u64 {
         // The order of packets means nothing: any may arrive next.
         self.packets.iter().fold(0_u64, |sum, packet| {
-            let age = self.mine(packet.op).then(|| self.asked - packet.number);
+            let is_forgotten = M::FORGETS_TIMED_OUT_REQUESTS && packet.respond_by <= self.now;
+            let age = self
+                .mine(packet.op)
+                .then(|| (!is_forgotten).then(|| self.asked.wrapping_sub(packet.number)));
             sum.wrapping_add(fingerprint((packet.store, age, packet.load)))
         })
     }

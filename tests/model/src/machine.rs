@@ -12,6 +12,9 @@ use crate::store::{Rule, Store};
 pub(crate) trait Machine: Clone + Debug + Hash {
     /// How many stores it talks to.
     const STORES: usize;
+    /// Whether the machine treats all replies alike that arrive after their request's timeout,
+    /// whichever request they belong to. States that differ only in that are then merged.
+    const FORGETS_TIMED_OUT_REQUESTS: bool = false;
     type Ask: Copy + Debug + Hash + PartialEq;
     type Answer: Copy + Debug + Hash + PartialEq;
 
@@ -28,6 +31,11 @@ pub(crate) trait Machine: Clone + Debug + Hash {
 
     /// What a store makes of the request. `None`: no answer, or a refusal.
     fn serve(store: &mut Store, client: usize, ask: Self::Ask, rule: Rule) -> Option<Self::Answer>;
+
+    /// The successful reply to the request, if it is a renewal. Only flawed hosts use it.
+    fn renewed(_ask: &Self::Ask) -> Option<Self::Answer> {
+        None
+    }
 
     /// The nonce that the answer gives the lease to.
     fn granted(answer: &Self::Answer) -> Option<Nonce>;
@@ -49,13 +57,14 @@ pub(crate) enum News<A> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Said<K> {
     Event { generation: u32, event: Event },
-    Ask { store: usize, op: OpId, ask: K },
+    Ask { store: usize, op: OpId, ask: K, respond_by: Instant },
     Wait(Option<Instant>),
     LeaderChanged(Option<Leader>),
 }
 
 impl Machine for Lease {
     const STORES: usize = 1;
+    const FORGETS_TIMED_OUT_REQUESTS: bool = true;
     type Ask = RequestKind;
     type Answer = Reply;
 
@@ -70,7 +79,9 @@ impl Machine for Lease {
     fn say(&mut self) -> Said<RequestKind> {
         match self.poll() {
             Output::Event { generation, event } => Said::Event { generation, event },
-            Output::Request { op, kind, .. } => Said::Ask { store: 0, op, ask: kind },
+            Output::Request { op, kind, respond_by } => {
+                Said::Ask { store: 0, op, ask: kind, respond_by }
+            }
             Output::Wait(alarm) => Said::Wait(alarm),
         }
     }
@@ -85,6 +96,14 @@ impl Machine for Lease {
 
     fn serve(store: &mut Store, client: usize, ask: RequestKind, _: Rule) -> Option<Reply> {
         store.serve(client, ask)
+    }
+
+    fn renewed(ask: &RequestKind) -> Option<Reply> {
+        if let RequestKind::Renew { term, .. } = *ask {
+            Some(Reply::Renewed { term })
+        } else {
+            None
+        }
     }
 
     fn granted(answer: &Reply) -> Option<Nonce> {
@@ -156,17 +175,19 @@ impl Machine for Election {
     }
 
     fn say(&mut self) -> Said<ElectionAsk> {
-        let ask = |op, ask| Said::Ask { store: 0, op, ask };
+        let ask = |op, ask, respond_by| Said::Ask { store: 0, op, ask, respond_by };
         match self.poll() {
             ElectionOutput::Lease(Output::Event { generation, event }) => {
                 Said::Event { generation, event }
             }
-            ElectionOutput::Lease(Output::Request { op, kind, .. }) => {
-                ask(op, ElectionAsk::Lease(kind))
+            ElectionOutput::Lease(Output::Request { op, kind, respond_by }) => {
+                ask(op, ElectionAsk::Lease(kind), respond_by)
             }
             ElectionOutput::Lease(Output::Wait(alarm)) => Said::Wait(alarm),
-            ElectionOutput::Proclaim { op, leader, .. } => ask(op, ElectionAsk::Proclaim(leader)),
-            ElectionOutput::Look { op, .. } => ask(op, ElectionAsk::Look),
+            ElectionOutput::Proclaim { op, leader, respond_by, .. } => {
+                ask(op, ElectionAsk::Proclaim(leader), respond_by)
+            }
+            ElectionOutput::Look { op, respond_by, .. } => ask(op, ElectionAsk::Look, respond_by),
             ElectionOutput::LeaderChanged(leader) => Said::LeaderChanged(leader),
         }
     }
@@ -230,8 +251,8 @@ impl<const N: usize> Machine for Quorum<N> {
     fn say(&mut self) -> Said<NodeRequest> {
         match self.poll() {
             QuorumOutput::Event { generation, event } => Said::Event { generation, event },
-            QuorumOutput::Request { node, op, kind, .. } => {
-                Said::Ask { store: node.into(), op, ask: kind }
+            QuorumOutput::Request { node, op, kind, respond_by } => {
+                Said::Ask { store: node.into(), op, ask: kind, respond_by }
             }
             QuorumOutput::Wait(alarm) => Said::Wait(alarm),
         }

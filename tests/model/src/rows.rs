@@ -94,6 +94,55 @@ pub const ROWS: &[Row] = &[
         name: "lease: a new holder that reads without `install`",
         ..broken("S18", World::Lease(&NO_INSTALL))
     },
+    Row { name: "takeover: TTL 3, one slow network", ..well(World::Lease(&TAKEOVER)) },
+    Row {
+        name: "takeover: TTL 3, one slow network, a clock 1 ppm beyond the bound",
+        ..broken("S1", World::Lease(&beyond_the_bound(TAKEOVER, &[-250_001])))
+    },
+    Row { name: "takeover: TTL 3, two slow networks", ..large(World::Lease(&TWO_SLOW_NETWORKS)) },
+    Row {
+        name: "takeover: TTL 3, two slow networks, a clock 1 ppm beyond the bound",
+        ..broken("S1", World::Lease(&beyond_the_bound(TWO_SLOW_NETWORKS, &[-250_001])))
+    },
+    Row {
+        name: "takeover: TTL 5, one slow network, waiting, a fenced resource",
+        ..large(World::Lease(&LONG_TAKEOVER))
+    },
+    Row {
+        name: "takeover: TTL 5, one slow network, waiting, a fenced resource, a clock 1 ppm beyond the bound",
+        ..broken("S1", World::Lease(&beyond_the_bound(LONG_TAKEOVER, &[-200_001])))
+    },
+    Row {
+        name: "takeover with a lost message",
+        ..large(World::Lease(&with_fault(&[Fault::Loss])))
+    },
+    Row {
+        name: "takeover with a lost message, reported as a renewal",
+        ..broken("S1", World::Lease(&mishandled(&[Fault::Loss])))
+    },
+    Row {
+        name: "takeover with a duplicated message",
+        ..large(World::Lease(&with_fault(&[Fault::Double])))
+    },
+    Row {
+        name: "takeover with a duplicated message, taken for the next reply",
+        ..broken("S1", World::Lease(&mishandled(&[Fault::Double])))
+    },
+    Row { name: "takeover with a refusal", ..large(World::Lease(&with_fault(&[Fault::Refusal]))) },
+    Row {
+        name: "takeover with a refusal, reported as a renewal",
+        ..broken("S1", World::Lease(&mishandled(&[Fault::Refusal])))
+    },
+    Row { name: "takeover with a crash", ..large(World::Lease(&with_fault(&[Fault::Crash]))) },
+    Row {
+        name: "takeover with a crash, after which the entropy is reused",
+        ..broken("S13", World::Lease(&mishandled(&[Fault::Crash])))
+    },
+    Row { name: "takeover with a pause", ..large(World::Lease(&with_fault(&[Fault::Late]))) },
+    Row {
+        name: "takeover with a pause, during which the clock stops",
+        ..broken("S1", World::Lease(&mishandled(&[Fault::Late])))
+    },
     Row {
         name: "election: 2 candidates who observe, clocks at the bound, any one fault, 8 ticks",
         short: 300_000,
@@ -157,6 +206,11 @@ const fn well(world: World) -> Row {
     Row { name: "", breaks: None, short: 20_000_000, deep: 0, world }
 }
 
+/// A model that the deep run explores to its end.
+const fn large(world: World) -> Row {
+    Row { short: 200_000, deep: 200_000_000, ..well(world) }
+}
+
 const fn broken(breaks: &'static str, world: World) -> Row {
     // What is searched breadth first is kept in memory: about 3 kB a state.
     Row { breaks: Some(breaks), short: 2_000_000, ..well(world) }
@@ -173,8 +227,10 @@ const LEASE: Rules = Rules {
     ticks: 0,
     kinds: &[Fault::Loss, Fault::Double, Fault::Refusal, Fault::Crash, Fault::Late],
     packets: 3,
+    fast_clients: 0,
     uses: true,
     installs: true,
+    flawed: false,
     unjudged: &[],
 };
 
@@ -197,6 +253,41 @@ const BEYOND_THE_BOUND: Rules =
     Rules { rates: &[-200_001, 0], faults: 0, waits: &[0], unjudged: &["S2"], ..LEASE };
 
 const NO_INSTALL: Rules = Rules { rates: &[0], faults: 0, waits: &[0], installs: false, ..LEASE };
+
+// Two clients, reduced until the search can end. The first has a slow network, on which a message
+// can overtake another or outlast the lease. Its lease can be renewed, or expire and be taken over
+// by the second. The slow clock comes last, because it has the most states and inherits what the
+// others leave of the limit.
+const TAKEOVER: Rules = Rules {
+    term: 3,
+    rates: &[250_000, -250_000],
+    waits: &[0],
+    patience: 4,
+    faults: 0,
+    packets: 2,
+    fast_clients: 1,
+    uses: false,
+    ..LEASE
+};
+
+// The states of two slow networks multiply, so each holds only one message.
+const TWO_SLOW_NETWORKS: Rules = Rules { packets: 1, fast_clients: 0, ..TAKEOVER };
+
+const LONG_TAKEOVER: Rules =
+    Rules { rates: &[200_000, -200_000], faults: 0, packets: 2, fast_clients: 1, ..LEASE };
+
+const fn with_fault(kinds: &'static [Fault]) -> Rules {
+    Rules { faults: 1, kinds, ..TAKEOVER }
+}
+
+// With S2 unjudged, the search goes on past the store's expiry, to the other client's takeover.
+const fn mishandled(kinds: &'static [Fault]) -> Rules {
+    Rules { rates: &[-250_000], flawed: true, unjudged: &["S2"], ..with_fault(kinds) }
+}
+
+const fn beyond_the_bound(rules: Rules, rates: &'static [i64]) -> Rules {
+    Rules { rates, unjudged: &["S2"], ..rules }
+}
 
 const ELECTION: Rules = Rules { ticks: 8, uses: false, waits: &[0], packets: 4, ..LEASE };
 

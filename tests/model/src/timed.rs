@@ -58,10 +58,15 @@ pub(crate) struct Rules {
     pub(crate) kinds: &'static [Fault],
     /// Messages under way for one client; more are lost.
     pub(crate) packets: usize,
+    /// How many of the last clients have a fast network: their messages arrive in any order, but
+    /// before the next tick.
+    pub(crate) fast_clients: usize,
     /// Holders use the resource.
     pub(crate) uses: bool,
     /// New holders raise the fence before they read.
     pub(crate) installs: bool,
+    /// The host mishandles each fault, as [`Fault`] describes.
+    pub(crate) flawed: bool,
     /// What is broken on purpose, so that what follows from it is found.
     pub(crate) unjudged: &'static [&'static str],
 }
@@ -69,15 +74,17 @@ pub(crate) struct Rules {
 /// What costs a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// A message is lost.
+    /// A message is lost. A flawed host reports a lost renewal as successful.
     Loss,
-    /// A message arrives, and will arrive again.
+    /// A message arrives, and will arrive again. A flawed host takes the second copy of a reply for
+    /// the reply to its next request.
     Double,
-    /// A store says no.
+    /// A store refuses a request. A flawed host reports a refused renewal as successful.
     Refusal,
-    /// A process dies and starts anew.
+    /// A process dies, and its successor asks for the lease again. A flawed host gives both the same
+    /// entropy.
     Crash,
-    /// A process sleeps past its alarm.
+    /// A process sleeps past its alarm. A flawed host's clock stops meanwhile.
     Late,
     /// A store loses its data, and its sentinel says so.
     Amnesia,
@@ -204,7 +211,9 @@ impl<M: Machine> Timed<M> {
     fn may_pass(&self) -> bool {
         let due = self.due();
         let slept = if self.may(Fault::Late) { self.faults.into() } else { 0 };
-        !self.timeless() && due <= slept && !self.is_over()
+        let mut fast_clients = self.clients.iter().rev().take(self.rules.fast_clients);
+        let is_delivered = fast_clients.all(|client| client.packets.is_empty());
+        !self.timeless() && due <= slept && is_delivered && !self.is_over()
     }
 
     fn is_over(&self) -> bool {
@@ -218,7 +227,9 @@ impl<M: Machine> Timed<M> {
             store.tick();
         }
         for (client, rate) in self.clients.iter_mut().zip(&self.rates) {
-            client.pass(*rate);
+            if !(self.rules.flawed && client.due()) {
+                client.pass(*rate);
+            }
         }
         for app in &mut self.apps {
             app.patience = app.patience.saturating_sub(1);
@@ -295,6 +306,37 @@ impl<M: Machine> Timed<M> {
     ) -> Result<(), Violation> {
         let packet = self.clients[client].packets.remove(packet);
         self.arrived(client, packet, story)
+    }
+
+    /// Replaces a message with `reply`, or removes it.
+    fn fail(&mut self, client: usize, packet: usize, reply: Option<Load<M::Ask, M::Answer>>) {
+        self.faults -= 1;
+        let packets = &mut self.clients[client].packets;
+        let invented = match &packets[packet].load {
+            Load::Ask(ask) if self.rules.flawed => M::renewed(ask).map(Load::Answer),
+            _ => None,
+        };
+        match invented.or(reply) {
+            Some(load) => packets[packet].load = load,
+            None => drop(packets.remove(packet)),
+        }
+    }
+
+    fn duplicate(
+        &mut self,
+        client: usize,
+        packet: usize,
+        story: &mut Story,
+    ) -> Result<(), Violation> {
+        self.faults -= 1;
+        let copy = &mut self.clients[client].packets[packet];
+        let original = *copy;
+        if self.rules.flawed && matches!(copy.load, Load::Answer(_)) {
+            copy.op.sequence += 1;
+            copy.number += 1;
+            copy.respond_by = Instant::NEVER;
+        }
+        self.arrived(client, original, story)
     }
 
     fn arrived(
@@ -443,23 +485,14 @@ impl<M: Machine> World for Timed<M> {
             }
             Action::Arrive { token } => self.arrive(token, story)?,
             Action::Deliver { client, packet } => self.deliver(client, packet, story)?,
-            Action::Lose { client, packet } => {
-                self.faults -= 1;
-                self.clients[client].packets.remove(packet);
-            }
-            Action::Double { client, packet } => {
-                self.faults -= 1;
-                let packet = self.clients[client].packets[packet];
-                self.arrived(client, packet, story)?;
-            }
-            Action::Refuse { client, packet } => {
-                self.faults -= 1;
-                self.clients[client].packets[packet].load = Load::Refusal;
-            }
+            Action::Lose { client, packet } => self.fail(client, packet, None),
+            Action::Double { client, packet } => self.duplicate(client, packet, story)?,
+            Action::Refuse { client, packet } => self.fail(client, packet, Some(Load::Refusal)),
             Action::Wake { client } => self.hear(client, News::Tick, story)?,
             Action::Crash { client } => {
                 self.faults -= 1;
-                self.clients[client].restart(config(self.rules.term));
+                self.clients[client].restart(config(self.rules.term), self.rules.flawed);
+                self.apps[client].attempts += 1;
                 self.settle(client);
             }
             Action::Forget { store } => {
@@ -473,8 +506,11 @@ impl<M: Machine> World for Timed<M> {
 
     fn fingerprint(&self) -> u64 {
         let mut clients = [0; 4];
-        for (place, client) in clients.iter_mut().zip(&self.clients) {
-            *place = client.fingerprint();
+        for ((place, client), app) in clients.iter_mut().zip(&self.clients).zip(&self.apps) {
+            // A client that has finished has no future, so its past makes no difference.
+            if app.attempts > 0 || !client.is_idle() {
+                *place = client.fingerprint();
+            }
         }
         let resource = (self.fence, self.read, self.written, self.writes);
         let left = (self.faults, self.ticks, self.given_back);
