@@ -129,9 +129,10 @@ pub struct SlotPlan {
 }
 
 impl SlotPlan {
-    /// Returns the first step for a caller that has waited behind others in its own process. It
-    /// runs right after their release, so it must check the queue, or it would overtake other
-    /// processes (L13).
+    /// Returns the first step for a caller that has waited behind others in its own process. Such a
+    /// caller starts right after one of them releases a slot. It must check the
+    /// [`Role::Queue`](crate::Role::Queue) lock first, or it would take that slot ahead of waiters
+    /// in other processes (L13).
     #[must_use]
     pub const fn arrival_after_local_wait(&self) -> Arrival {
         Arrival::InspectQueue

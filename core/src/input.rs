@@ -66,8 +66,8 @@ pub enum Wait {
     /// equivalent to [`Once`](Self::Once).
     Until(Instant),
     /// Waits without a deadline. A permanent refusal or a clock that goes backwards still ends the
-    /// wait. So does a grant whose TTL is too short to use, unless it answers a `Claim` with
-    /// [`Promise::Term`].
+    /// wait. So does a grant whose TTL is too short to use. In a queue, the machine may ask for a
+    /// longer TTL instead; see [`Promise::Term`].
     Forever,
 }
 
@@ -136,13 +136,14 @@ pub enum Promise {
     /// The grant lasts at least this long on the store's clock, counted from when the request was
     /// sent.
     ///
-    /// In reply to `Claim`, this duration is capped at the queue entry's TTL. It counts from the
-    /// entry's last acknowledged renewal, or from `as_of` if that is earlier.
+    /// In reply to `Claim`, the machine caps this duration at the queue entry's TTL. It counts from
+    /// the earliest of three times: the send time of the entry's last acknowledged `Enqueue` or
+    /// `Renew`, the send time of the `Claim`, and `as_of` in [`Input::Reply`].
     ///
-    /// A store that hands the lease to the next waiter may promise only a short time, and uses
-    /// `as_of` to say when that time began. If the grant is already due for renewal, the machine
-    /// claims again. The store must then grant the full TTL, because the machine keeps claiming,
-    /// even with [`Wait::Once`].
+    /// A store may hand the lease to the next waiter with a short TTL. The driver then sets `as_of`
+    /// to a time no later than the start of that TTL. If the grant is already due for renewal when
+    /// it arrives, the machine repeats the `Claim`, even with [`Wait::Once`]. The store must answer
+    /// the repeat with the full TTL.
     Term(Duration),
     /// The grant lasts as long as the session and has no TTL. The store may grant the lease to
     /// another client as soon as the session ends.

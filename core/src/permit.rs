@@ -83,8 +83,9 @@ pub struct SlotGrant {
 }
 
 impl PermitLease {
-    /// The TTL with which a waiter holds the [`Role::Queue`](crate::Role::Queue) in a fast store. It
-    /// reserves a slot, and protects no work, so a dead waiter should not keep it for long.
+    /// The TTL of the [`Role::Queue`](crate::Role::Queue) lock, unless the store is too slow for it
+    /// or requires a longer one. That lock only reserves a slot and protects no work. Its TTL is
+    /// short so that a dead waiter does not block the others for long.
     pub const QUEUE_TTL: Duration = Duration::from_secs(3);
 
     /// Creates the state for one acquire, which tries the slot `first` before the others.

@@ -4,8 +4,9 @@ use crate::{StaleToken, Token};
 
 /// The fencing token of a shared (read) grant.
 ///
-/// Each reader draws its own token from the counter that writers use (S36). It has a type of its
-/// own because a fence would accept the same number for a write.
+/// Each reader gets its own token from the counter that writers use (S36), so a fence cannot tell
+/// the two kinds apart by number. The separate type stops a reader's token from being used for a
+/// write by mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -48,8 +49,9 @@ impl fmt::Display for ReadToken {
 
 /// What a [`SharedFence`] remembers about readers, beside its highest token.
 ///
-/// The note is valid only while `at` is the highest token. A newer writer raises that token, so it
-/// need not clear the note. A plain [`Fence`](crate::Fence) can therefore share the stored token.
+/// The note applies only while `at` equals the fence's highest token. A newer writer raises the
+/// highest token, which invalidates the note without clearing it. Writers can therefore use a plain
+/// [`Fence`](crate::Fence) on the same stored token, and ignore the note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

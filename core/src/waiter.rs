@@ -18,8 +18,8 @@ impl LeaseConfig {
     /// Returns whether a request timed out only because the wait's deadline, `until`, shortened its
     /// timeout (C5).
     ///
-    /// A store or a quorum may give up before `respond_by`. So `NotSent` or `Unknown` counts as a
-    /// timeout once half of the time has passed.
+    /// A store or a quorum may give up before `respond_by`, so `NotSent` or `Unknown` counts as a
+    /// timeout once half of the time from `sent` to `respond_by` has passed.
     #[doc(hidden)]
     #[must_use]
     pub fn is_cut_short(

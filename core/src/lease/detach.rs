@@ -47,9 +47,9 @@ impl Detached {
         usable.minus(Micros::rounded_up(self.margin)).minus(Micros::rounded_up(elapsed)).get()
     }
 
-    /// Returns the pause before a ticket's request is repeated after a temporary failure, or `None` to
-    /// give up. It is retried for `limit`, by default 5 s. There is always a second attempt, because
-    /// the first can spend all that time on a dead connection.
+    /// Returns how long to wait before retrying the extension or release of a detached grant, or
+    /// `None` to give up. Retries stop once `elapsed` reaches `limit` (default 5 s). A second
+    /// attempt is always allowed, because the first can spend all of `limit` on a dead connection.
     #[doc(hidden)]
     #[must_use]
     pub fn retry_pause(

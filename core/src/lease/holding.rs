@@ -76,7 +76,9 @@ impl Holding {
     }
 
     /// Returns whether a detach must wait for a renewal, because the store granted less than `ttl`.
-    /// It asks for only one extra renewal, since the store may never grant more.
+    /// Only one extra renewal is forced per lease, because the store might keep granting a short
+    /// TTL. After that, this returns `true` only if a renewal is waiting to be sent
+    /// (`renewal_is_due`).
     pub(super) fn needs_renewal_to_detach(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
         matches!(self.validity, Validity::Term(granted) if granted < ttl)
             && (!core::mem::replace(&mut self.renewed_for_detach, true) || renewal_is_due)
@@ -252,8 +254,9 @@ impl Lease {
         if holding.failures == 0 {
             self.events.at_risk();
             if let Validity::Session { last_ok } = holding.validity {
-                // Give the retries a deadline. Count it from `last_ok`, or from one renewal
-                // interval ago if that is later, so that a paused process can still retry.
+                // Give the retries a deadline, counted from `last_ok`. After a process pause,
+                // `last_ok` may be so old that no time would be left to retry, so count from at
+                // most one renewal interval ago.
                 let Timing { ttl, grace, .. } = config.timing();
                 let start = last_ok.max(self.now.before(LeaseConfig::renewal_interval(ttl)));
                 holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);

@@ -2,9 +2,10 @@ use crate::Event;
 
 /// Decides whether a job was told to stop (S42).
 ///
-/// A job that obeys a stop signal often returns as if it had succeeded, so its result does not show
-/// whether to call [`PeriodCheck::succeeded`](crate::PeriodCheck::succeeded). The order of the
-/// signal and the job's end does. Report both here, in the order in which they happened.
+/// A job that obeys a stop signal often returns as if it had succeeded. Call
+/// [`PeriodCheck::succeeded`](crate::PeriodCheck::succeeded) only if the job succeeded and ended
+/// before any stop signal. To find out, report the signals and the job's end here, in the order in
+/// which they happened.
 ///
 /// # Examples
 ///

@@ -12,11 +12,14 @@ pub use self::{
 };
 use crate::Token;
 
-/// The lowest token. Admitting it reads an existing record without changing it.
+/// The lowest token, used to look up the time stored in the job's fence. A fence that holds a
+/// higher token rejects this one, stays unchanged, and reports its own token.
 const PROBE: u64 = 1;
 
-/// The shortest time for which a request for the record is retried, and the pause between attempts.
+/// A failed [`PeriodStep::Raise`] is retried for this long, or for the lock's TTL if that is
+/// longer.
 const RETRY_FOR: Duration = Duration::from_secs(30);
+/// The pause between those retries.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// The clock skew between hosts that a minimum interval tolerates without a warning.

@@ -279,9 +279,9 @@ impl<const N: usize> Quorum<N> {
         self.round = Some(round);
     }
 
-    /// Returns whether the next attempt starts with a probe. The first attempt does not, nor does
-    /// every fourth after it. Otherwise a dead client's lock on the probed node alone would block
-    /// all waiters.
+    /// Returns whether the next attempt starts with a probe. The first attempt, and every fourth
+    /// after it, asks all nodes instead. If every attempt probed, a dead client that had locked
+    /// only the probed node would block all waiters.
     const fn should_probe(&self) -> bool {
         const FULL_ROUND_INTERVAL: u8 = 4;
         N > 1 && !self.busy_rounds.is_multiple_of(FULL_ROUND_INTERVAL)

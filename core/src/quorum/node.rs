@@ -22,8 +22,9 @@ pub(super) struct Node {
     may_own_before: bool,
     /// Whether a request with the current nonce got no reply, so the node may still execute it.
     unresolved: bool,
-    /// Whether this renewal sends `Lock`, because the node answered the previous round with `Gone`.
-    /// The node did not keep the lease throughout, so its reply counts as `Gone` in this round too.
+    /// Whether this renewal sends `Lock` instead of `Renew`, because the node answered the previous
+    /// round with `Gone`. The node has not held the lock continuously, so even a `Locked` reply
+    /// counts as `Gone` in this round.
     pub(super) rejoining: bool,
     /// Whether a request timed out, and the node has not replied since. An acquire does not wait
     /// for such a node, provided that a majority is responsive.

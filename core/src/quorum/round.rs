@@ -236,8 +236,8 @@ impl<const N: usize> Quorum<N> {
     /// Ends an acquire that cannot reach a majority. The result is `Busy` if any node was busy, and
     /// otherwise a failure.
     ///
-    /// The nodes that were locked are released, unless the result is `Unknown`. The inner lease
-    /// then retries or releases the nonce.
+    /// If the result is `Unknown`, nothing is released here: the inner lease retries the nonce or
+    /// releases it. For any other result, this releases the nonce on every node that may hold it.
     fn not_granted(&mut self, round: Round, tally: Tally) {
         let failure = self.worst_failure();
         if tally.busy == 0 && failure == Failure::Unknown {
