@@ -25,12 +25,14 @@ pub(crate) struct Client<M: Machine> {
     pub(crate) gave_up: bool,
     /// How often the process was restarted.
     life: u8,
-    /// What makes the entropy of this life differ from that of the others.
+    /// Part of the entropy. It changes at each restart, unless the host is flawed.
     seed: u8,
     /// Generations of this life.
     generation: u8,
     /// Requests of this life.
     asked: u32,
+    /// A request is lost if this many messages are in flight.
+    pub(crate) capacity: usize,
     /// What is under way between this process and the stores.
     pub(crate) packets: Vec<Packet<M::Ask, M::Answer>>,
 }
@@ -78,6 +80,7 @@ impl<M: Machine> Client<M> {
             seed: 1,
             generation: 0,
             asked: 0,
+            capacity: usize::MAX,
             packets: Vec::new(),
         }
     }
@@ -99,6 +102,11 @@ impl<M: Machine> Client<M> {
     /// Whether nothing but a new acquisition can reach the machine.
     pub(crate) fn is_idle(&self) -> bool {
         self.told == Told::Closed && self.alarm.is_none() && self.packets.is_empty()
+    }
+
+    /// Whether the application has acquired the lease, and has neither released nor lost it.
+    pub(crate) const fn is_working(&self) -> bool {
+        matches!(self.told, Told::Held | Told::Stopping) && !self.gave_up
     }
 
     pub(crate) fn due(&self) -> bool {
@@ -189,13 +197,10 @@ impl<M: Machine> Client<M> {
                 }
                 Said::Ask { store, op, ask, respond_by } => {
                     self.asked += 1;
-                    self.packets.push(Packet {
-                        store,
-                        op,
-                        number: self.asked,
-                        respond_by,
-                        load: Load::Ask(ask),
-                    });
+                    if self.packets.len() < self.capacity {
+                        let (number, load) = (self.asked, Load::Ask(ask));
+                        self.packets.push(Packet { store, op, number, respond_by, load });
+                    }
                 }
                 Said::LeaderChanged(leader) => ensure(leader == self.leader(), "S31", || {
                     format!("client {} is told of {leader:?}", self.number)
@@ -215,8 +220,7 @@ impl<M: Machine> Client<M> {
                 format!("client {} is closed, was given {nonce}, and keeps it", self.number)
             })?;
         }
-        let over = self.gave_up || !matches!(self.told, Told::Held | Told::Stopping);
-        ensure(!over || self.held().is_none(), "S5", || {
+        ensure(self.is_working() || self.held().is_none(), "S5", || {
             format!("client {} holds the lease, but was told {:?}", self.number, self.told)
         })?;
         if let Some(held) = self.held() {

@@ -9,12 +9,13 @@ pub(crate) const TICK: u64 = 1_000_000;
 /// What every client is set to, for a term of so many ticks: spans that fall on few of them.
 ///
 /// One tick of the term for drift makes the deadline of a clock at the bound fall on the instant of
-/// the store's expiry, with nothing to spare: so that one part per million more breaks S1. A TTL of
-/// three ticks leaves no room for that much drift, and has the same property with a quarter.
-pub(crate) fn config(term: u32) -> LeaseConfig {
-    // A short TTL leaves less room for a request and the grace period.
-    let (attempt_timeout, grace) =
-        if term < 5 { (TICK / 5, TICK / 4 * 3) } else { (TICK / 2, TICK) };
+/// the store's expiry, with nothing to spare: so that one part per million more breaks S1.
+///
+/// With a TTL of three ticks, the drift bound is 25%. The deadline still coincides with the store's
+/// expiry.
+pub(crate) fn config(term: u32, attempt_timeout: u64) -> LeaseConfig {
+    // A short TTL leaves less room for the grace period.
+    let grace = if term < 5 { TICK / 4 * 3 } else { TICK };
     LeaseConfig::builder()
         .term(Duration::from_micros(TICK) * term)
         .drift(Drift::from_ppm(1_000_000 / term.max(4)))

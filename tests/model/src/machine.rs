@@ -12,8 +12,8 @@ use crate::store::{Rule, Store};
 pub(crate) trait Machine: Clone + Debug + Hash {
     /// How many stores it talks to.
     const STORES: usize;
-    /// Whether the machine treats all replies alike that arrive after their request's timeout,
-    /// whichever request they belong to. States that differ only in that are then merged.
+    /// Whether the machine handles a reply to a timed-out request by its content alone. Fingerprints
+    /// then leave out the sequence number of such a request.
     const FORGETS_TIMED_OUT_REQUESTS: bool = false;
     type Ask: Copy + Debug + Hash + PartialEq;
     type Answer: Copy + Debug + Hash + PartialEq;
@@ -32,8 +32,8 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     /// What a store makes of the request. `None`: no answer, or a refusal.
     fn serve(store: &mut Store, client: usize, ask: Self::Ask, rule: Rule) -> Option<Self::Answer>;
 
-    /// The successful reply to the request, if it is a renewal. Only flawed hosts use it.
-    fn renewed(_ask: &Self::Ask) -> Option<Self::Answer> {
+    /// The reply to a successful renewal. Only flawed hosts use it.
+    fn renewed(_ttl: Duration) -> Option<Self::Answer> {
         None
     }
 
@@ -98,12 +98,8 @@ impl Machine for Lease {
         store.serve(client, ask)
     }
 
-    fn renewed(ask: &RequestKind) -> Option<Reply> {
-        if let RequestKind::Renew { term, .. } = *ask {
-            Some(Reply::Renewed { term })
-        } else {
-            None
-        }
+    fn renewed(ttl: Duration) -> Option<Reply> {
+        Some(Reply::Renewed { term: ttl })
     }
 
     fn granted(answer: &Reply) -> Option<Nonce> {

@@ -41,13 +41,14 @@ fn main() -> ExitCode {
         loop {
             let Some(row) = locked(&queue).next() else { break };
             let started = now();
-            let found =
-                row.explore(options.states.min(if options.deep { row.deep } else { row.short }));
+            let most = options.states.min(if options.deep { row.deep } else { row.short });
+            let found = row.explore(most);
+            let is_expected = row.expects(&found, most);
             let took = started.elapsed();
             let mut results = locked(&results);
             results.0 += found.states;
-            results.1 &= row.expects(&found);
-            report(row, &found, took, &options);
+            results.1 &= is_expected;
+            report(row, &found, is_expected, took, &options);
         }
     };
     thread::scope(|scope| {
@@ -74,10 +75,9 @@ fn options(mut args: impl Iterator<Item = String>) -> Option<Options> {
     Some(options)
 }
 
-fn report(row: &Row, found: &Found, took: Duration, options: &Options) {
+fn report(row: &Row, found: &Found, well: bool, took: Duration, options: &Options) {
     let Found { states, depth, ending, .. } = found;
     println!("{states:>12} {depth:>6} {:>8.1}  {}", took.as_secs_f64(), row.name);
-    let well = row.expects(found);
     let verdict = if well { "" } else { "NOT AS IT MUST: " };
     match ending {
         Ending::Exhausted => println!("{:30}{verdict}that is all; everything holds", ""),

@@ -5,6 +5,7 @@ use std::fmt;
 use tenure_core::{Election, Lease, Quorum};
 
 use crate::{
+    config::TICK,
     naive::Naive,
     search::{Ending, Found, exhaust, shortest},
     store::{Memory, Rule},
@@ -25,6 +26,8 @@ pub struct Row {
     pub short: u64,
     /// How many the deep run sees at most; 0: the ordinary run sees all.
     pub deep: u64,
+    /// The deep run must explore all of it.
+    must_end: bool,
     world: World,
 }
 
@@ -45,12 +48,12 @@ impl Row {
         }
     }
 
-    /// Whether that is what must come of it.
+    /// Whether `found` is the expected result of exploring up to `most` states.
     #[must_use]
-    pub fn expects(&self, found: &Found) -> bool {
+    pub fn expects(&self, found: &Found, most: u64) -> bool {
         match (&found.ending, self.breaks) {
             (Ending::Exhausted, None) => true,
-            (Ending::Stopped, None) => self.deep > 0,
+            (Ending::Stopped, None) => self.deep > 0 && !(self.must_end && most >= self.deep),
             (Ending::Broken { violation, .. }, Some(breaks)) => violation.invariant == breaks,
             (Ending::Exhausted | Ending::Stopped, Some(_)) | (Ending::Broken { .. }, None) => false,
         }
@@ -94,54 +97,50 @@ pub const ROWS: &[Row] = &[
         name: "lease: a new holder that reads without `install`",
         ..broken("S18", World::Lease(&NO_INSTALL))
     },
-    Row { name: "takeover: TTL 3, one slow network", ..well(World::Lease(&TAKEOVER)) },
+    Row { name: "takeover: TTL 3", ..well(World::Lease(&TAKEOVER)) },
     Row {
-        name: "takeover: TTL 3, one slow network, a clock 1 ppm beyond the bound",
+        name: "takeover: TTL 3; a clock 1 ppm beyond the bound",
         ..broken("S1", World::Lease(&beyond_the_bound(TAKEOVER, &[-250_001])))
     },
     Row { name: "takeover: TTL 3, two slow networks", ..large(World::Lease(&TWO_SLOW_NETWORKS)) },
     Row {
-        name: "takeover: TTL 3, two slow networks, a clock 1 ppm beyond the bound",
+        name: "takeover: TTL 3, two slow networks; a clock 1 ppm beyond the bound",
         ..broken("S1", World::Lease(&beyond_the_bound(TWO_SLOW_NETWORKS, &[-250_001])))
     },
+    Row { name: "takeover: TTL 5, waiting, a fenced resource", ..large(World::Lease(&WAITING)) },
     Row {
-        name: "takeover: TTL 5, one slow network, waiting, a fenced resource",
-        ..large(World::Lease(&LONG_TAKEOVER))
+        name: "takeover: TTL 5, waiting, a fenced resource; a clock 1 ppm beyond the bound",
+        ..broken("S1", World::Lease(&beyond_the_bound(WAITING, &[-200_001])))
     },
+    Row { name: "takeover: TTL 10, slow replies, retries", ..large(World::Lease(&RETRIES)) },
     Row {
-        name: "takeover: TTL 5, one slow network, waiting, a fenced resource, a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&beyond_the_bound(LONG_TAKEOVER, &[-200_001])))
+        name: "takeover: TTL 10, slow replies, retries; a clock 1 ppm beyond the bound",
+        ..broken("S1", World::Lease(&beyond_the_bound(RETRIES, &[-100_001])))
     },
+    Row { name: "takeover: TTL 10, a lost message", ..large(World::Lease(&LOSS)) },
     Row {
-        name: "takeover with a lost message",
-        ..large(World::Lease(&with_fault(&[Fault::Loss])))
+        name: "takeover: TTL 10, a lost message; the host reports a renewal",
+        ..broken("S1", World::Lease(&mishandled(LOSS)))
     },
+    Row { name: "takeover: TTL 10, a refusal", ..large(World::Lease(&REFUSAL)) },
     Row {
-        name: "takeover with a lost message, reported as a renewal",
-        ..broken("S1", World::Lease(&mishandled(&[Fault::Loss])))
+        name: "takeover: TTL 10, a refusal; the host reports a renewal",
+        ..broken("S1", World::Lease(&mishandled(REFUSAL)))
     },
+    Row { name: "takeover: TTL 3, a duplicated message", ..large(World::Lease(&DUPLICATE)) },
     Row {
-        name: "takeover with a duplicated message",
-        ..large(World::Lease(&with_fault(&[Fault::Double])))
+        name: "takeover: TTL 3, a duplicated message; the host takes it for the next reply",
+        ..broken("S1", World::Lease(&mishandled(DUPLICATE)))
     },
+    Row { name: "takeover: TTL 3, a crash", ..large(World::Lease(&CRASH)) },
     Row {
-        name: "takeover with a duplicated message, taken for the next reply",
-        ..broken("S1", World::Lease(&mishandled(&[Fault::Double])))
+        name: "takeover: TTL 3, a crash; the host reuses its entropy",
+        ..broken("S1", World::Lease(&mishandled(CRASH)))
     },
-    Row { name: "takeover with a refusal", ..large(World::Lease(&with_fault(&[Fault::Refusal]))) },
+    Row { name: "takeover: TTL 3, a pause of two ticks", ..large(World::Lease(&PAUSE)) },
     Row {
-        name: "takeover with a refusal, reported as a renewal",
-        ..broken("S1", World::Lease(&mishandled(&[Fault::Refusal])))
-    },
-    Row { name: "takeover with a crash", ..large(World::Lease(&with_fault(&[Fault::Crash]))) },
-    Row {
-        name: "takeover with a crash, after which the entropy is reused",
-        ..broken("S13", World::Lease(&mishandled(&[Fault::Crash])))
-    },
-    Row { name: "takeover with a pause", ..large(World::Lease(&with_fault(&[Fault::Late]))) },
-    Row {
-        name: "takeover with a pause, during which the clock stops",
-        ..broken("S1", World::Lease(&mishandled(&[Fault::Late])))
+        name: "takeover: TTL 3, a pause of two ticks; the host's clock stops",
+        ..broken("S1", World::Lease(&mishandled(PAUSE)))
     },
     Row {
         name: "election: 2 candidates who observe, clocks at the bound, any one fault, 8 ticks",
@@ -203,12 +202,12 @@ pub const ROWS: &[Row] = &[
 ];
 
 const fn well(world: World) -> Row {
-    Row { name: "", breaks: None, short: 20_000_000, deep: 0, world }
+    Row { name: "", breaks: None, short: 20_000_000, deep: 0, must_end: false, world }
 }
 
 /// A model that the deep run explores to its end.
 const fn large(world: World) -> Row {
-    Row { short: 200_000, deep: 200_000_000, ..well(world) }
+    Row { short: 200_000, deep: 200_000_000, must_end: true, ..well(world) }
 }
 
 const fn broken(breaks: &'static str, world: World) -> Row {
@@ -219,6 +218,7 @@ const fn broken(breaks: &'static str, world: World) -> Row {
 const LEASE: Rules = Rules {
     clients: 2,
     term: 5,
+    attempt_timeout: TICK / 2,
     rates: &[-200_000, 0, 200_000],
     attempts: 1,
     waits: &[0, 2],
@@ -256,10 +256,11 @@ const NO_INSTALL: Rules = Rules { rates: &[0], faults: 0, waits: &[0], installs:
 
 // Two clients, reduced until the search can end. The first has a slow network, on which a message
 // can overtake another or outlast the lease. Its lease can be renewed, or expire and be taken over
-// by the second. The slow clock comes last, because it has the most states and inherits what the
-// others leave of the limit.
+// by the second. The slow rate is listed last: it has the most states, and gets the unused part of
+// the state limit.
 const TAKEOVER: Rules = Rules {
     term: 3,
+    attempt_timeout: TICK / 5,
     rates: &[250_000, -250_000],
     waits: &[0],
     patience: 4,
@@ -273,16 +274,33 @@ const TAKEOVER: Rules = Rules {
 // The states of two slow networks multiply, so each holds only one message.
 const TWO_SLOW_NETWORKS: Rules = Rules { packets: 1, fast_clients: 0, ..TAKEOVER };
 
-const LONG_TAKEOVER: Rules =
+const WAITING: Rules =
     Rules { rates: &[200_000, -200_000], faults: 0, packets: 2, fast_clients: 1, ..LEASE };
 
-const fn with_fault(kinds: &'static [Fault]) -> Rules {
-    Rules { faults: 1, kinds, ..TAKEOVER }
-}
+// A reply that takes a tick is still in time, and a failed request can be retried successfully.
+const RETRIES: Rules = Rules {
+    term: 10,
+    attempt_timeout: TICK / 5 * 6,
+    rates: &[100_000, -100_000],
+    patience: 11,
+    ..TAKEOVER
+};
 
-// With S2 unjudged, the search goes on past the store's expiry, to the other client's takeover.
-const fn mishandled(kinds: &'static [Fault]) -> Rules {
-    Rules { rates: &[-250_000], flawed: true, unjudged: &["S2"], ..with_fault(kinds) }
+// Recovering from these two faults takes a retry.
+const LOSS: Rules = Rules { faults: 1, kinds: &[Fault::Loss], packets: 1, ..RETRIES };
+const REFUSAL: Rules = Rules { kinds: &[Fault::Refusal], ..LOSS };
+
+// These two leave an old message in flight, so they need room for another.
+const DUPLICATE: Rules = Rules { faults: 1, kinds: &[Fault::Double], ..TAKEOVER };
+const CRASH: Rules = Rules { kinds: &[Fault::Crash], ..DUPLICATE };
+
+// A holder can sleep from its first renewal time until the takeover.
+const PAUSE: Rules = Rules { faults: 2, kinds: &[Fault::Late], ..TAKEOVER };
+
+// A flaw may first violate S2 or S13. Ignoring those makes the search go on to the takeover.
+const fn mishandled(rules: Rules) -> Rules {
+    let (_, slow) = rules.rates.split_at(1);
+    Rules { rates: slow, flawed: true, unjudged: &["S2", "S13"], ..rules }
 }
 
 const fn beyond_the_bound(rules: Rules, rates: &'static [i64]) -> Rules {

@@ -1,4 +1,4 @@
-use tenure_core::{Failure, Fence, Instant, Token, Wait};
+use tenure_core::{Failure, Fence, Instant, LeaseConfig, Token, Wait};
 
 use crate::{
     client::{Client, Load, Packet, Told},
@@ -44,6 +44,8 @@ pub(crate) struct Rules {
     pub(crate) clients: usize,
     /// In ticks.
     pub(crate) term: u32,
+    /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's tick.
+    pub(crate) attempt_timeout: u64,
     /// What a client's clock may gain in a tick of the store's, in parts per million.
     pub(crate) rates: &'static [i64],
     /// How many leases each client asks for.
@@ -71,20 +73,31 @@ pub(crate) struct Rules {
     pub(crate) unjudged: &'static [&'static str],
 }
 
+impl Rules {
+    fn config(&self) -> LeaseConfig {
+        config(self.term, self.attempt_timeout)
+    }
+
+    /// The reply that a flawed host invents for a request that has failed.
+    fn false_renewal<M: Machine>(&self) -> Option<M::Answer> {
+        M::renewed(self.config().term()).filter(|_| self.flawed)
+    }
+}
+
 /// What costs a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// A message is lost. A flawed host reports a lost renewal as successful.
+    /// A message is lost. A flawed host reports it as a successful renewal.
     Loss,
     /// A message arrives, and will arrive again. A flawed host takes the second copy of a reply for
     /// the reply to its next request.
     Double,
-    /// A store refuses a request. A flawed host reports a refused renewal as successful.
+    /// A store refuses a request. A flawed host reports the refusal as a successful renewal.
     Refusal,
     /// A process dies, and its successor asks for the lease again. A flawed host gives both the same
     /// entropy.
     Crash,
-    /// A process sleeps past its alarm. A flawed host's clock stops meanwhile.
+    /// A process sleeps past its alarm for one tick. A flawed host's clock stops meanwhile.
     Late,
     /// A store loses its data, and its sentinel says so.
     Amnesia,
@@ -168,8 +181,17 @@ impl<M: Machine> Timed<M> {
     }
 
     fn new(rules: &'static Rules, rates: Vec<u64>) -> Self {
-        let app = App { attempts: rules.attempts, patience: 0, entered: false, wrote: false };
-        let client = |number| Client::new(number, config(rules.term));
+        let app = App {
+            attempts: rules.attempts,
+            patience: rules.patience,
+            entered: false,
+            wrote: false,
+        };
+        let client = |number| {
+            let mut client = Client::new(number, rules.config());
+            client.capacity = rules.packets;
+            client
+        };
         Self {
             rules,
             clients: (0..rules.clients).map(client).collect(),
@@ -180,7 +202,11 @@ impl<M: Machine> Timed<M> {
             read: None,
             written: None,
             writes: 0,
-            tokens: TokensTold::default(),
+            tokens: if rules.unjudged.contains(&"S13") {
+                TokensTold::UNCHECKED
+            } else {
+                TokensTold::default()
+            },
             given_back: 0,
             faults: rules.faults,
             ticks: rules.ticks,
@@ -193,11 +219,8 @@ impl<M: Machine> Timed<M> {
 
     /// An alarm that has rung, or an application that is through with its lease.
     fn due(&self) -> usize {
-        let impatient = |(client, app): (&Client<M>, &App)| {
-            app.patience == 0
-                && matches!(client.told, Told::Held | Told::Stopping)
-                && !client.gave_up
-        };
+        let impatient =
+            |(client, app): (&Client<M>, &App)| app.patience == 0 && client.is_working();
         let due = |both: &(&Client<M>, &App)| both.0.due() || impatient(*both);
         self.clients.iter().zip(&self.apps).filter(due).count()
     }
@@ -231,8 +254,8 @@ impl<M: Machine> Timed<M> {
                 client.pass(*rate);
             }
         }
-        for app in &mut self.apps {
-            app.patience = app.patience.saturating_sub(1);
+        for (app, client) in self.apps.iter_mut().zip(&self.clients) {
+            app.patience = app.patience.saturating_sub(client.is_working().into());
         }
     }
 
@@ -247,11 +270,10 @@ impl<M: Machine> Timed<M> {
         heard
     }
 
-    /// What the application and the network make of what the machine said.
+    /// Resets the application's state unless it is using a lease.
     fn settle(&mut self, number: usize) {
-        let (client, app) = (&mut self.clients[number], &mut self.apps[number]);
-        client.packets.truncate(self.rules.packets);
-        if !matches!(client.told, Told::Held | Told::Stopping) || client.gave_up {
+        let (client, app) = (&self.clients[number], &mut self.apps[number]);
+        if !client.is_working() {
             (app.entered, app.wrote, app.patience) = (false, false, self.rules.patience);
         }
     }
@@ -308,16 +330,11 @@ impl<M: Machine> Timed<M> {
         self.arrived(client, packet, story)
     }
 
-    /// Replaces a message with `reply`, or removes it.
-    fn fail(&mut self, client: usize, packet: usize, reply: Option<Load<M::Ask, M::Answer>>) {
+    fn lose(&mut self, client: usize, packet: usize) {
         self.faults -= 1;
         let packets = &mut self.clients[client].packets;
-        let invented = match &packets[packet].load {
-            Load::Ask(ask) if self.rules.flawed => M::renewed(ask).map(Load::Answer),
-            _ => None,
-        };
-        match invented.or(reply) {
-            Some(load) => packets[packet].load = load,
+        match self.rules.false_renewal::<M>() {
+            Some(answer) => packets[packet].load = Load::Answer(answer),
             None => drop(packets.remove(packet)),
         }
     }
@@ -368,7 +385,11 @@ impl<M: Machine> Timed<M> {
             Load::Answer(answer) => self.hear(number, News::Answer { op, answer }, story),
             Load::Refusal => {
                 let failure = Failure::Refused { permanent: false, retry_after: None };
-                self.hear(number, News::Failed { op, failure }, story)
+                let news = match self.rules.false_renewal::<M>() {
+                    Some(answer) => News::Answer { op, answer },
+                    None => News::Failed { op, failure },
+                };
+                self.hear(number, news, story)
             }
         }
     }
@@ -485,13 +506,16 @@ impl<M: Machine> World for Timed<M> {
             }
             Action::Arrive { token } => self.arrive(token, story)?,
             Action::Deliver { client, packet } => self.deliver(client, packet, story)?,
-            Action::Lose { client, packet } => self.fail(client, packet, None),
+            Action::Lose { client, packet } => self.lose(client, packet),
             Action::Double { client, packet } => self.duplicate(client, packet, story)?,
-            Action::Refuse { client, packet } => self.fail(client, packet, Some(Load::Refusal)),
+            Action::Refuse { client, packet } => {
+                self.faults -= 1;
+                self.clients[client].packets[packet].load = Load::Refusal;
+            }
             Action::Wake { client } => self.hear(client, News::Tick, story)?,
             Action::Crash { client } => {
                 self.faults -= 1;
-                self.clients[client].restart(config(self.rules.term), self.rules.flawed);
+                self.clients[client].restart(self.rules.config(), self.rules.flawed);
                 self.apps[client].attempts += 1;
                 self.settle(client);
             }
@@ -507,7 +531,7 @@ impl<M: Machine> World for Timed<M> {
     fn fingerprint(&self) -> u64 {
         let mut clients = [0; 4];
         for ((place, client), app) in clients.iter_mut().zip(&self.clients).zip(&self.apps) {
-            // A client that has finished has no future, so its past makes no difference.
+            // A finished client takes no more steps, so its state is left out.
             if app.attempts > 0 || !client.is_idle() {
                 *place = client.fingerprint();
             }

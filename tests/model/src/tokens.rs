@@ -2,7 +2,7 @@ use tenure_core::{Failure, NodeReply, NodeRequest, Quorum, Wait};
 
 use crate::{
     client::{Client, Load, Packet, Told},
-    config::config,
+    config::{TICK, config},
     machine::{Machine as _, News},
     search::{World, fingerprint},
     store::{Memory, Rule, Store},
@@ -79,7 +79,7 @@ impl Tokens {
     pub(crate) fn first(rules: &'static TokenRules) -> Vec<Self> {
         let new = |counters: &[u64; 3]| Self {
             rules,
-            clients: [0, 1].map(|number| Client::new(number, config(TERM))),
+            clients: [0, 1].map(|number| Client::new(number, config(TERM, TICK / 2))),
             nodes: counters.map(Store::counting),
             tokens: TokensTold::default(),
             wakes: [rules.wakes; 2],

@@ -6,7 +6,7 @@ use tenure_model::{Ending, ROWS};
 fn every_broken_world_is_found_out() {
     for row in ROWS.iter().filter(|row| row.breaks.is_some()) {
         let found = row.explore(row.short);
-        assert!(row.expects(&found), "{}: {:?}", row.name, found.ending);
+        assert!(row.expects(&found, row.short), "{}: {:?}", row.name, found.ending);
     }
 }
 
@@ -21,6 +21,14 @@ fn every_sound_world_holds_in_its_first_states() {
             found.ending,
         );
     }
+}
+
+#[test]
+fn a_takeover_model_that_stops_at_the_deep_limit_fails() {
+    let row = ROWS.iter().find(|row| row.name.ends_with("a crash")).expect("the row is there");
+    let stopped = row.explore(100);
+    assert!(row.expects(&stopped, row.short));
+    assert!(!row.expects(&stopped, row.deep));
 }
 
 #[test]
