@@ -65,9 +65,9 @@ pub enum Wait {
     /// Waits until this instant, then reports `Denied`. An instant that has already passed is
     /// equivalent to [`Once`](Self::Once).
     Until(Instant),
-    /// Waits without a deadline. A permanent refusal or a clock that goes backwards still ends the
-    /// wait. So does a grant whose TTL is too short to use. In a queue, the machine may ask for a
-    /// longer TTL instead; see [`Promise::Term`].
+    /// Waits without a deadline. The wait still ends on a permanent refusal, if the clock goes
+    /// backwards, or if a grant's TTL is too short to use. If that short grant is a
+    /// [`Promise::Term`] in reply to `Claim`, the machine keeps waiting and repeats the claim.
     Forever,
 }
 

@@ -6,9 +6,10 @@ use crate::{Nonce, Reply, RequestKind, Token};
 
 /// Translates between a [`Lease`](crate::Lease) and a store that executes [`PermitRequest`]s.
 ///
-/// One lease covers a [`Role::Slot`](crate::Role::Slot) and a shared grant of the name. It has the
-/// shared grant's nonce and token. The store records two ordinary leases, so clients that acquire
-/// them separately count against the same limit (S38).
+/// The client uses one `Lease` for two locks: a [`Role::Slot`](crate::Role::Slot), and a read lock
+/// on the semaphore's name (the *shared grant*). The `Lease` has the read lock's nonce and token.
+/// The store records the two as ordinary, separate leases, so clients that acquire them one at a
+/// time count against the same limit (S38).
 ///
 /// # Examples
 ///

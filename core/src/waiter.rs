@@ -13,7 +13,8 @@ const GRACE: Duration = Duration::from_millis(100);
 
 const SECOND: Micros = Micros(1_000_000);
 
-/// These are for Tenure's own drivers. `shortest` is the shortest TTL that the store grants.
+/// Helper methods for Tenure's own drivers. Where a method has a `shortest` parameter, it is the
+/// shortest TTL that the store grants.
 impl LeaseConfig {
     /// Returns whether a request timed out only because the wait's deadline, `until`, shortened its
     /// timeout (C5).
@@ -60,7 +61,8 @@ impl LeaseConfig {
         best
     }
 
-    /// Returns the settings for the first attempt at the queue of a [`PermitLease`].
+    /// Returns the settings to try first when a caller that uses a [`PermitLease`] acquires the
+    /// semaphore's [`Role::Queue`](crate::Role::Queue) lock.
     ///
     /// The TTL is the longer of [`PermitLease::QUEUE_TTL`] and `shortest`. It falls back to
     /// [`for_waiter`](Self::for_waiter) if that TTL is invalid or no shorter than the configured

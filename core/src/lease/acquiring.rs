@@ -23,8 +23,8 @@ pub(super) struct Acquiring {
     pub(super) nonce: Nonce,
     /// Whether the caller tries only once, instead of waiting for the holder.
     pub(super) once: bool,
-    /// Whether a quorum's vote was split between clients. The next `Busy` is then retried even with
-    /// `once`, because the lock may be free.
+    /// Set by a quorum when this client locked some nodes but not a majority, and has retries left.
+    /// Possibly no client has a majority, so the `Busy` for that round is retried even with `once`.
     split: bool,
     /// The deadline of the wait.
     until: Instant,

@@ -32,8 +32,11 @@ pub enum DetachError {
     NotHeld,
     /// The lock ends with its session, so it cannot outlive its holder.
     Session,
-    /// The last renewal failed or was not answered, so the store may still execute it. This is also
-    /// returned once the grace period has begun, when trying again cannot succeed.
+    /// The last renewal failed or was not answered, so the store may still execute it. Call
+    /// `detach` again after `Recovered`.
+    ///
+    /// This error is also returned during the grace period. The lease can then no longer be
+    /// detached.
     AtRisk,
 }
 

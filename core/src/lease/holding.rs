@@ -75,10 +75,12 @@ impl Holding {
         self.failures > 0 || self.stopping
     }
 
-    /// Returns whether a detach must wait for a renewal, because the store granted less than `ttl`.
-    /// Only one extra renewal is forced per lease, because the store might keep granting a short
-    /// TTL. After that, this returns `true` only if a renewal is waiting to be sent
-    /// (`renewal_is_due`).
+    /// Returns whether a detach must wait for a renewal. This is never the case if the store
+    /// granted at least `ttl`.
+    ///
+    /// With a shorter grant, the first call sets `renewed_for_detach` and returns `true`. Later
+    /// calls return `renewal_is_due`, so a store that keeps granting a short TTL cannot delay the
+    /// detach forever.
     pub(super) fn needs_renewal_to_detach(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
         matches!(self.validity, Validity::Term(granted) if granted < ttl)
             && (!core::mem::replace(&mut self.renewed_for_detach, true) || renewal_is_due)

@@ -77,9 +77,12 @@ enum State {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum PeriodStep {
-    /// Admit this token at the record's fence, and pass the result to [`PeriodCheck::handle`].
-    /// Token 1 only looks up the record, but send it as a write too: a read could reach a stale
-    /// replica.
+    /// Offer `seconds` as a token to the job's [`Role::Done`](crate::Role::Done) fence, and pass
+    /// the result to [`PeriodCheck::handle`].
+    ///
+    /// The first step offers token 1 to learn the recorded time: a fence with a higher token
+    /// rejects it and reports that token. Do not replace this write with a read, which could reach
+    /// a stale replica.
     Raise {
         /// The token.
         seconds: u64,

@@ -24,9 +24,9 @@ enum Kind {
     Between(u64, u64),
 }
 
-/// With [`Schedule::between`], a recorded time that is this far ahead of the clock is not yet an
-/// error. It may be the end of the next period, which can be much longer than the current one but
-/// rarely exceeds a year.
+/// With [`Schedule::between`], a record may be at least this far ahead of the clock without causing
+/// `RecordAhead`. The record could be the end of the next period, and that period can be much
+/// longer than the current one, though rarely longer than a year.
 const LEAP_YEAR: Duration = Duration::from_secs(366 * 86_400);
 
 impl Schedule {

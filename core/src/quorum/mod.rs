@@ -226,9 +226,9 @@ impl<const N: usize> Quorum<N> {
         QuorumOutput::Wait((timer != Instant::NEVER).then_some(timer))
     }
 
-    /// Turns the inner lease's request `parent` into requests to the nodes. They are polled before
-    /// the next `handle`, so they have the send time from which the inner lease counts its
-    /// deadline.
+    /// Turns the inner lease's request `parent` into requests to the nodes. `poll` returns the
+    /// first of these requests before the next `handle`, so it has the same send time as `parent`.
+    /// The inner lease counts its deadline from that time.
     fn start(&mut self, parent: OpId, kind: RequestKind, until: Instant) {
         match kind {
             RequestKind::Acquire { nonce, term: ttl, .. } => {
