@@ -8,11 +8,11 @@ use crate::{
     shell::{cargo, follow, run, success},
 };
 
-/// Passes the arguments on to it. What it finds in the large world is kept in docs/.
+/// Runs the model checker with `args`. The result of a complete deep run is recorded.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let mut explore = cargo(["run", "--quiet", "--package", "tenure-model", "--"]);
     explore.args(args);
-    if !args.contains(&"--deep") {
+    if args != ["--deep"] {
         return run(&mut explore);
     }
     let mut log = format!("# {}\n", figures::origin()?);

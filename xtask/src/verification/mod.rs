@@ -38,6 +38,11 @@ const PARTS: &[Part] = &[
     Part { name: "assumptions", commands: simulated::ASSUMPTIONS, keep: |_| true },
     Part { name: "sabotage", commands: &["cargo xtask sabotage"], keep: |_| true },
     Part { name: "model", commands: &["cargo xtask model"], keep: |_| true },
+    Part {
+        name: "takeover",
+        commands: &["cargo xtask model --deep --row takeover"],
+        keep: |_| true,
+    },
     Part { name: "determinism", commands: &["cargo xtask determinism"], keep: |_| true },
     Part {
         name: "tests",
