@@ -25,7 +25,7 @@ fn a_detached_lease_is_neither_held_nor_renewed_nor_released() {
     let nonce = machine.hold(0, 7);
     let Poll::Ready(Ok(detached)) = detach(&mut machine, 10) else { panic!("not detached") };
     assert_eq!((detached.nonce, detached.token, detached.ttl), (nonce, token(7), span(TERM)));
-    assert!(!format!("{detached:?}").contains(&nonce.to_string()));
+    assert_eq!(format!("{detached:?}"), "Detached { token: Token(7), .. }", "without the nonce");
     assert!(!machine.held(10));
     let said = machine.drain();
     said.events(&[Event::Closed]);
@@ -149,4 +149,15 @@ fn a_request_is_retried_until_the_limit_and_at_least_once() {
     assert_eq!(pause(1, 60_000, None), Some(span(1_000)));
     assert_eq!([pause(2, 4_990, None), pause(2, 5_000, None)], [Some(span(499)), None]);
     assert_eq!([pause(2, 7_000, Some(8_000)), pause(2, 0, Some(0))], [Some(span(700)), None]);
+}
+
+#[test]
+fn a_detach_error_names_its_cause() {
+    for (error, cause) in [
+        (DetachError::NotHeld, "already ended"),
+        (DetachError::Session, "session lock"),
+        (DetachError::AtRisk, "last renewal"),
+    ] {
+        assert!(error.to_string().contains(cause), "{error}");
+    }
 }

@@ -3,8 +3,8 @@
 use crate::common::{TERM, config, granted, ms, refused, span, token};
 use tenure_core::{
     Drift, Election, ElectionInput, ElectionOutput, Event, Failure, Input, Leader, LossReason,
-    Nonce, OpId, Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput, QuorumInput,
-    QuorumOutput, Reply, RequestKind, Wait,
+    NodeReply, NodeRequest, Nonce, OpId, Output, QuorumElection, QuorumElectionInput,
+    QuorumElectionOutput, QuorumInput, QuorumOutput, Reply, RequestKind, Wait,
 };
 
 /// How long after an answer an observer looks again, by the configuration of these tests.
@@ -317,4 +317,73 @@ fn a_quorum_election_never_reuses_a_request_id() {
         }
     }
     assert_eq!(sequences.len(), 4, "one look, and one request to each node");
+}
+
+#[test]
+fn resigning_shows_whether_the_lease_was_already_lost() {
+    for (reply, lost) in [(Reply::Released, false), (Reply::Gone, true)] {
+        let mut machine = Machine::new();
+        machine.elect(0, 33);
+        let (op, _) = requested(&machine.at(10, Input::Release));
+        machine.at(20, Input::Reply { op, reply, as_of: None });
+        assert_eq!(machine.0.release_found_gone(), lost);
+    }
+}
+
+/// Passes `input` to the election, and returns its outputs up to the `Wait`.
+fn drive(
+    election: &mut QuorumElection<1>,
+    input: impl Into<QuorumElectionInput>,
+) -> Vec<QuorumElectionOutput> {
+    election.handle(ms(1), input.into());
+    let waits = |it: &_| matches!(it, QuorumElectionOutput::Quorum(QuorumOutput::Wait(_)));
+    std::iter::repeat_with(|| election.poll()).take(10).take_while(|it| !waits(it)).collect()
+}
+
+/// Replies to the node's request, which must be the only one of `outputs`.
+fn answer(
+    election: &mut QuorumElection<1>,
+    outputs: &[QuorumElectionOutput],
+    reply: impl FnOnce(NodeRequest) -> NodeReply,
+) -> Vec<QuorumElectionOutput> {
+    let [QuorumElectionOutput::Quorum(QuorumOutput::Request { op, kind, .. })] = *outputs else {
+        panic!("{outputs:?}");
+    };
+    drive(election, QuorumInput::Reply { op, reply: reply(kind) })
+}
+
+#[test]
+fn the_leader_of_a_quorum_proclaims_its_grant_and_resigns() {
+    for (released, lost) in [(NodeReply::Released, false), (NodeReply::Gone, true)] {
+        let mut election = QuorumElection::new(config().build().unwrap(), 7);
+        election.remember(token(32));
+        assert_eq!(election.highest_token(), Some(token(32)));
+
+        let acquire = QuorumInput::Acquire { entropy: [1; 16], wait: Wait::Forever };
+        let outputs = drive(&mut election, acquire);
+        let outputs = answer(&mut election, &outputs, |request| {
+            let NodeRequest::Lock { nonce, term, guess } = request else { panic!("{request:?}") };
+            NodeReply::Locked { nonce, term, accepted: true, counter: Some(guess) }
+        });
+        let [_, QuorumElectionOutput::Proclaim { op, leader: proclaimed, .. }] = outputs[..] else {
+            panic!("{outputs:?}");
+        };
+        assert_eq!(proclaimed, leader(1, 33, 1));
+        assert_eq!(election.held(ms(1)).map(|held| held.token), Some(token(33)));
+        drive(&mut election, QuorumElectionInput::Proclaimed { op });
+
+        let outputs = drive(&mut election, QuorumInput::Release);
+        answer(&mut election, &outputs, |_| released);
+        assert_eq!(election.release_found_gone(), lost);
+    }
+}
+
+#[test]
+fn an_observer_of_a_quorum_reports_the_leader_that_it_saw() {
+    let mut election = QuorumElection::new(config().build().unwrap(), 7);
+    let outputs = drive(&mut election, QuorumElectionInput::Observe);
+    let [QuorumElectionOutput::Look { op, .. }] = outputs[..] else { panic!("{outputs:?}") };
+    let (leader, remaining) = (Some(leader(1, 33, 1)), Some(span(TERM)));
+    drive(&mut election, QuorumElectionInput::Seen { op, leader, remaining });
+    assert_eq!(election.leader(ms(1)), leader);
 }

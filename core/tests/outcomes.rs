@@ -643,3 +643,20 @@ fn every_generation_has_one_end() {
     machine.at(4_002, Input::Release).nothing();
     machine.at(4_003, Input::Cancel).nothing();
 }
+
+#[test]
+fn the_canonical_state_keeps_a_released_leases_deadline_until_it_passes() {
+    // Both machines release at the same time, with the deadlines `TERM - 1` and `TERM`.
+    let canonical = |now| {
+        [TERM - 1, TERM].map(|ttl| {
+            let mut machine = Machine::new(config());
+            let acquire = machine.acquire(0, Wait::Once).request();
+            machine.reply(0, acquire.op, granted(acquire.nonce(), 1, ttl));
+            machine.at(100, Input::Release);
+            machine.lease.canonical(ms(now))
+        })
+    };
+    let ([early, late], [passed, due]) = (canonical(TERM - 2), canonical(TERM));
+    assert_ne!(early, late);
+    assert_eq!(passed, due);
+}

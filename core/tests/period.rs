@@ -267,6 +267,10 @@ fn a_period_decades_from_the_clock_is_distant() {
         assert_eq!(is_distant(Schedule::at_least(secs(HOUR)).due(secs(due))), distant, "{due}");
         assert_eq!(is_distant(Schedule::between(secs(due), secs(due + 1))), distant, "{due}");
     }
+    let year = LEAP_YEAR - 24 * HOUR;
+    for start in [NOW - 20 * year - 1, NOW + 10 * year] {
+        assert!(!is_distant(Schedule::between(secs(start), secs(start + 1))), "{start}");
+    }
     assert!(!is_distant(Schedule::every(secs(100 * LEAP_YEAR))));
 }
 

@@ -68,3 +68,8 @@ fn a_repeat_counts_only_if_it_was_granted_the_same() {
     }
     assert_eq!((permit.reply(first), permit.slot()), (first.reply, first.slot));
 }
+
+#[test]
+fn the_nonce_of_a_slot_is_the_complement_of_the_leases() {
+    assert_eq!(PermitLease::slot_nonce(nonce(0x0f)), nonce(0xf0));
+}

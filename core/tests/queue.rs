@@ -498,3 +498,18 @@ fn who_asks_once_does_not_wait_in_line() {
     said.events(&[Event::Denied { reason: DenyReason::Busy }]);
     assert_eq!(said.only_request().kind, RequestKind::Release { nonce });
 }
+
+#[test]
+fn a_single_try_repeats_an_unanswered_claim_for_half_of_the_ttl() {
+    let mut machine = Machine::new(queued());
+    let enqueue = machine.acquire(0, Wait::Once).request();
+    let reply = Reply::Enqueued { nonce: enqueue.nonce(), term: span(TERM), retry_after: None };
+    let claim = machine.reply(10, enqueue.op, reply).request();
+    machine.fail(20, claim.op, Failure::Unknown).nothing();
+    assert_eq!(machine.run().1.request().kind, claim.kind);
+
+    let (at, said) =
+        std::iter::repeat_with(|| machine.run()).find(|(_, said)| !said.events.is_empty()).unwrap();
+    said.events(&[Event::Denied { reason: DenyReason::Failed(Failure::Unknown) }]);
+    assert!((TERM / 3..TERM).contains(&at), "{at}");
+}

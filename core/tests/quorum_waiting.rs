@@ -4,7 +4,7 @@
 use crate::common::{
     TERM, ms,
     quorum::{Machine, accepted, busy, nonce_of},
-    span,
+    refused, span,
 };
 use core::{cmp::Reverse, time::Duration};
 use std::collections::BinaryHeap;
@@ -216,4 +216,41 @@ fn a_crowd_is_served_though_a_minority_is_silent() {
         assert!(took < Instant::from_micros(90_000_000), "{silent}: {took:?}");
         assert!(requests < 30_000, "{silent}: {requests}");
     }
+}
+
+#[test]
+fn a_single_node_never_gets_the_short_timeout_of_a_probe() {
+    let mut machine = Machine::<1>::new();
+    let first = machine.acquire(0, Wait::Forever)[0];
+    machine.reply(0, first.op, busy(1));
+    let (pause, again) = machine.look_again(0);
+    assert_eq!(again[0].respond_by.as_micros(), first.respond_by.as_micros() + pause * 1_000);
+}
+
+#[test]
+fn a_later_attempt_does_not_wait_for_a_node_that_has_timed_out() {
+    let mut machine = Machine::<3>::new();
+    let asked = machine.acquire(0, Wait::Forever);
+    machine.reply(0, asked[0].op, accepted(&asked[0]));
+    machine.reply(0, asked[1].op, busy(1)).nothing();
+    let (timed_out, releases) = machine.run();
+    assert_eq!(releases.nodes(), [0, 2]);
+    machine.reply(timed_out, releases.requests[0].op, NodeReply::Released);
+
+    let (now, probe) = machine.run();
+    let probe = probe.requests;
+    let others = machine.reply(now, probe[0].op, accepted(&probe[0]));
+    assert_eq!(others.nodes(), [1, 2]);
+    let said = machine.reply(now, others.requests[0].op, busy(1));
+    let release = NodeRequest::Release { nonce: nonce_of(&probe[0]) };
+    assert_eq!(said.requests.first().map(|it| (it.node, it.kind)), Some((0, release)));
+}
+
+#[test]
+fn a_single_try_ends_at_once_if_a_majority_refuses_permanently() {
+    let mut machine = Machine::<3>::new();
+    let asked = machine.acquire(0, Wait::Once);
+    machine.fail(0, asked[0].op, refused(true)).nothing();
+    let said = machine.fail(0, asked[1].op, refused(true));
+    assert_eq!(said.events, [Event::Denied { reason: DenyReason::Failed(refused(true)) }]);
 }

@@ -388,3 +388,15 @@ fn session_lost_ends_only_the_attempt_it_names() {
     said.events(&[Event::Lost { reason: LossReason::SessionLost }, Event::Closed]);
     assert!(said.requests.is_empty());
 }
+
+#[test]
+fn a_renewal_that_is_overdue_after_a_slow_reply_is_sent_after_a_pause() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 1);
+    let (sent, said) = machine.run();
+    let (answered, term) = (sent + 1_500, span(4_200));
+    machine.reply(answered, said.request().op, Reply::Renewed { term }).nothing();
+    let (at, said) = machine.run();
+    assert!(matches!(said.request().kind, RequestKind::Renew { .. }));
+    assert!((answered + 1..answered + 100).contains(&at), "{at}");
+}

@@ -1,8 +1,8 @@
 //! The TTL of a waiter's entries, and its pauses behind other callers of its process.
 
-use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Waiting};
+use tenure_core::{Assurance, Failure, LeaseConfig, LeaseConfigBuilder, Waiting};
 
-use crate::common::span;
+use crate::common::{ms, span};
 
 fn hour() -> LeaseConfigBuilder {
     LeaseConfig::builder().term(span(3_600_000))
@@ -49,4 +49,18 @@ fn other_processes_get_a_longer_pause_if_they_must_poll() {
     };
     assert_eq!(pauses(Waiting::Poll), [None, Some(span(250)), Some(span(1_000))]);
     assert_eq!(pauses(Waiting::PollAndWatch), [None, Some(span(100)), Some(span(100))]);
+}
+
+#[test]
+fn a_request_that_had_its_whole_timeout_is_not_cut_short() {
+    let config = hour().attempt_timeout(span(1_000)).build().unwrap();
+    let is_cut_short =
+        |until| config.is_cut_short(Failure::Unknown, (ms(0), ms(until)), ms(until), ms(until));
+    assert_eq!([999, 1_000].map(is_cut_short), [true, false]);
+}
+
+#[test]
+fn a_lock_that_already_has_the_ttl_of_the_queue_keeps_its_attempt_timeout() {
+    let config = hour().term(span(3_000)).attempt_timeout(span(100)).build().unwrap();
+    assert_eq!(config.for_permit_queue(span(0)).attempt_timeout(), span(100));
 }
