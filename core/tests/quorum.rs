@@ -116,14 +116,14 @@ fn who_asks_once_asks_again_if_rivals_have_a_part_of_the_nodes_each() {
     // The first node always gives it, and the others never do.
     let mut machine = Machine::<3>::new();
     let (mut now, mut asked) = (0, machine.acquire(0, Wait::Once));
-    for _ in 0..10 {
+    for retries in 0..10 {
         let mut said = machine.reply(now, asked[0].op, accepted(&asked[0]));
         asked.append(&mut said.requests);
         for other in &asked[1..] {
             said = machine.reply(now, other.op, busy(1));
         }
         if said.events == [Event::Denied { reason: DenyReason::Busy }] {
-            return;
+            return assert_eq!(retries, 3);
         }
         let pause;
         (pause, asked) = machine.look_again(now);
