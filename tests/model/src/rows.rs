@@ -85,8 +85,6 @@ pub const ROWS: &[Row] = &[
     },
     Row {
         name: "lease: 1 client, a term of 10 ticks, clocks at the bound, held over renewals",
-        short: 1_200_000,
-        deep: 20_000_000,
         ..well(World::Lease(&RENEWED))
     },
     Row {
