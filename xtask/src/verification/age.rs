@@ -31,13 +31,14 @@ const LIBRARY: &[&str] = &[
 ];
 
 /// The title of each check that has a transcript, that transcript, and the code that it checks.
-const TRANSCRIPTS: [(&str, &str, &[&str]); 8] = [
+const TRANSCRIPTS: [(&str, &str, &[&str]); 9] = [
     ("Simulation", "simulation", DIALECTS),
     ("Shared locks", "sharing", LIBRARY),
     ("Periods, time limits and hand-overs", "periods", CORE),
     ("Assumptions", "assumptions", DIALECTS),
     ("Targeted mutants", "sabotage", LIBRARY),
     ("Model checking", "model", CORE),
+    ("Takeover models", "takeover", CORE),
     ("Replay of traces", "determinism", CORE),
     ("Tests", "tests", DIALECTS),
 ];

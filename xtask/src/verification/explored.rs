@@ -15,16 +15,20 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     let ordinary = transcript("model")?;
     let run = ordinary.runs.first().context("nothing was explored")?;
     let (worlds, states) = worlds(&run.text).context("docs/figures/model.txt")?;
-    let count = |ending| worlds.iter().filter(|world| world.ending == ending).count();
-    let (exhaustive, bounded) = (count(Ending::Exhaustive), count(Ending::Bounded));
+    let broken = worlds.iter().filter(|world| !world.is_sound()).count();
     values.insert("model.origin", ordinary.origin);
     values.insert("model.states", grouped(states));
     values.insert("model.worlds", worlds.len().to_string());
-    values.insert("model.sound", (exhaustive + bounded).to_string());
-    values.insert("model.exhaustive", exhaustive.to_string());
-    values.insert("model.bounded", bounded.to_string());
-    values.insert("model.broken", (worlds.len() - exhaustive - bounded).to_string());
+    values.insert("model.sound", (worlds.len() - broken).to_string());
+    values.insert("model.broken", broken.to_string());
     values.insert("model.table", of(&worlds));
+
+    let takeover = transcript("takeover")?;
+    let run = takeover.runs.first().context("no takeover model was explored")?;
+    let (takeovers, states) = self::worlds(&run.text).context("docs/figures/takeover.txt")?;
+    values.insert("takeover.origin", takeover.origin);
+    values.insert("takeover.states", grouped(states));
+    values.insert("takeover.table", of(&takeovers));
 
     let deep = read("model-deep")?;
     values.insert("deep.origin", deep_origin()?);
@@ -32,6 +36,11 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     values.insert("deep.states", grouped(states));
     values.insert("deep.slices", deep.iter().filter(|world| world.is_slice()).count().to_string());
     values.insert("deep.table", of(&deep));
+
+    let deep: Vec<_> = takeovers.into_iter().chain(deep).collect();
+    let exhaustive = exhausted(&worlds, &deep);
+    values.insert("model.exhaustive", exhaustive.to_string());
+    values.insert("model.bounded", (worlds.len() - broken - exhaustive).to_string());
     values.insert("model.coverage", coverage(&worlds, &deep));
     Ok(())
 }
@@ -85,6 +94,10 @@ impl World<'_> {
     fn is_slice(&self) -> bool {
         self.ending == Ending::Bounded
     }
+
+    const fn is_sound(&self) -> bool {
+        !matches!(self.ending, Ending::Violation { .. })
+    }
 }
 
 /// The worlds, by name, and the states of all of them.
@@ -117,10 +130,18 @@ fn of(worlds: &[World<'_>]) -> String {
     table(["Model", "States", "Depth", "Result"], rows)
 }
 
+/// Counts the models of the regular run that either run explored to the end.
+fn exhausted(regular: &[World<'_>], deep: &[World<'_>]) -> usize {
+    let ends = |name| {
+        let mut runs = regular.iter().chain(deep);
+        runs.any(|world| world.name == name && world.ending == Ending::Exhaustive)
+    };
+    regular.iter().filter(|world| ends(world.name)).count()
+}
+
 /// Tabulates how far each run explored the models that must hold.
 fn coverage(regular: &[World<'_>], deep: &[World<'_>]) -> String {
-    let sound = regular.iter().filter(|world| !matches!(world.ending, Ending::Violation { .. }));
-    let rows = sound.map(|world| {
+    let rows = regular.iter().filter(|world| world.is_sound()).map(|world| {
         let deeper = deep.iter().find(|deeper| deeper.name == world.name);
         let deeper = deeper.map_or_else(|| "not run".to_owned(), |deeper| deeper.ending.text());
         [world.name.to_owned(), world.ending.text(), deeper]
@@ -149,7 +170,9 @@ mod tests {
             "1 1 0.1 a\n{all}\n2 1 0.1 b\n{more}\n3 1 0.1 c\nS1 does not hold: x\n6 in all"
         );
         let deep = format!("9 1 0.1 b\n{all}\n9 in all");
-        let table = coverage(&worlds(&regular).unwrap().0, &worlds(&deep).unwrap().0);
+        let (regular, deep) = (worlds(&regular).unwrap().0, worlds(&deep).unwrap().0);
+        assert_eq!((exhausted(&regular, &[]), exhausted(&regular, &deep)), (1, 2));
+        let table = coverage(&regular, &deep);
         let rows: Vec<_> = table.lines().skip(2).collect();
         assert_eq!(rows, ["| a | exhaustive | not run |", "| b | bounded | exhaustive |"]);
     }
