@@ -337,7 +337,7 @@ fn drive(
 ) -> Vec<QuorumElectionOutput> {
     election.handle(ms(1), input.into());
     let waits = |it: &_| matches!(it, QuorumElectionOutput::Quorum(QuorumOutput::Wait(_)));
-    std::iter::repeat_with(|| election.poll()).take(10).take_while(|it| !waits(it)).collect()
+    core::iter::repeat_with(|| election.poll()).take(10).take_while(|it| !waits(it)).collect()
 }
 
 /// Replies to the node's request, which must be the only one of `outputs`.

@@ -508,8 +508,9 @@ fn a_single_try_repeats_an_unanswered_claim_for_half_of_the_ttl() {
     machine.fail(20, claim.op, Failure::Unknown).nothing();
     assert_eq!(machine.run().1.request().kind, claim.kind);
 
-    let (at, said) =
-        std::iter::repeat_with(|| machine.run()).find(|(_, said)| !said.events.is_empty()).unwrap();
+    let (at, said) = core::iter::repeat_with(|| machine.run())
+        .find(|(_, said)| !said.events.is_empty())
+        .unwrap();
     said.events(&[Event::Denied { reason: DenyReason::Failed(Failure::Unknown) }]);
     assert!((TERM / 3..TERM).contains(&at), "{at}");
 }
