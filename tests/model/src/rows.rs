@@ -220,7 +220,7 @@ const LEASE: Rules = Rules {
     rates: &[-200_000, 0, 200_000],
     attempts: 1,
     waits: &[0, 2],
-    patience: 6,
+    hold_ticks: 6,
     faults: 1,
     ticks: 0,
     kinds: &[Fault::Loss, Fault::Double, Fault::Refusal, Fault::Crash, Fault::Late],
@@ -239,7 +239,7 @@ const RENEWED: Rules = Rules {
     term: 10,
     rates: &[-100_000, 0, 100_000],
     waits: &[0],
-    patience: 16,
+    hold_ticks: 16,
     faults: 0,
     packets: 2,
     uses: false,
@@ -261,7 +261,7 @@ const TAKEOVER: Rules = Rules {
     attempt_timeout: TICK / 5,
     rates: &[250_000, -250_000],
     waits: &[0],
-    patience: 4,
+    hold_ticks: 4,
     faults: 0,
     packets: 2,
     fast_clients: 1,
@@ -280,7 +280,7 @@ const RETRIES: Rules = Rules {
     term: 10,
     attempt_timeout: TICK / 5 * 6,
     rates: &[100_000, -100_000],
-    patience: 11,
+    hold_ticks: 11,
     ..TAKEOVER
 };
 
@@ -314,7 +314,7 @@ const OBSERVER_BEYOND_THE_BOUND: Rules =
 // The resource does not see how many stores there are.
 const QUORUM: Rules = Rules { faults: 0, waits: &[0], packets: 9, uses: false, ..LEASE };
 
-const RENEWED_QUORUM: Rules = Rules { clients: 1, patience: 8, packets: 6, ..QUORUM };
+const RENEWED_QUORUM: Rules = Rules { clients: 1, hold_ticks: 8, packets: 6, ..QUORUM };
 
 // What a node forgot is no breach of its contract: S1 must hold all the same.
 const FAULTY_QUORUM: Rules = Rules {

@@ -53,7 +53,7 @@ pub(crate) struct Rules {
     /// How many ticks an application is willing to wait for a lease; 0: it asks once.
     pub(crate) waits: &'static [u8],
     /// How many ticks an application needs it at most.
-    pub(crate) patience: u8,
+    pub(crate) hold_ticks: u8,
     pub(crate) faults: u8,
     /// The world ends after so many ticks, since somebody in it never rests; 0: when everybody does.
     pub(crate) ticks: u8,
@@ -106,7 +106,7 @@ pub(crate) enum Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct App {
     attempts: u8,
-    patience: u8,
+    hold_ticks: u8,
     /// It has read from the resource under the token that it holds.
     entered: bool,
     wrote: bool,
@@ -183,7 +183,7 @@ impl<M: Machine> Timed<M> {
     fn new(rules: &'static Rules, rates: Vec<u64>) -> Self {
         let app = App {
             attempts: rules.attempts,
-            patience: rules.patience,
+            hold_ticks: rules.hold_ticks,
             entered: false,
             wrote: false,
         };
@@ -219,9 +219,9 @@ impl<M: Machine> Timed<M> {
 
     /// An alarm that has rung, or an application that is through with its lease.
     fn due(&self) -> usize {
-        let impatient =
-            |(client, app): (&Client<M>, &App)| app.patience == 0 && client.is_working();
-        let due = |both: &(&Client<M>, &App)| both.0.due() || impatient(*both);
+        let must_release =
+            |(client, app): (&Client<M>, &App)| app.hold_ticks == 0 && client.is_working();
+        let due = |both: &(&Client<M>, &App)| both.0.due() || must_release(*both);
         self.clients.iter().zip(&self.apps).filter(due).count()
     }
 
@@ -255,7 +255,7 @@ impl<M: Machine> Timed<M> {
             }
         }
         for (app, client) in self.apps.iter_mut().zip(&self.clients) {
-            app.patience = app.patience.saturating_sub(client.is_working().into());
+            app.hold_ticks = app.hold_ticks.saturating_sub(client.is_working().into());
         }
     }
 
@@ -274,7 +274,7 @@ impl<M: Machine> Timed<M> {
     fn settle(&mut self, number: usize) {
         let (client, app) = (&self.clients[number], &mut self.apps[number]);
         if !client.is_working() {
-            (app.entered, app.wrote, app.patience) = (false, false, self.rules.patience);
+            (app.entered, app.wrote, app.hold_ticks) = (false, false, self.rules.hold_ticks);
         }
     }
 
