@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from support import TIMEOUT, output_of
+from support import PASSWORD, TIMEOUT, output_of
 
 FORKS = int(os.environ.get("TENURE_TEST_FORKS", "40"))
 
@@ -103,6 +103,22 @@ def test_forks_at_random_moments_leave_no_child_hung_and_no_lock_taken(address, 
                 store.lock(each).acquire(timeout=TIMEOUT / 2).release()
     """
     assert output_of(source, address, f"{name}-{batch}", CHILDREN) == ["10"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads the names of threads from /proc")
+@pytest.mark.parametrize("work", ["sqlite", "look-up"])
+def test_blocking_work_leaves_no_thread_in_tokios_pool(sqlite_url, redis_server, name, work):
+    """With tokio's feature `parking_lot`, such a thread makes a few children hang or crash."""
+    by_name = f"redis://:{PASSWORD}@localhost:{redis_server.port}"
+    source = """
+        import pathlib
+        store.lock(name).acquire().release()
+        for thread in pathlib.Path("/proc/self/task").iterdir():
+            print((thread / "comm").read_text())
+    """
+    threads = output_of(source, sqlite_url if work == "sqlite" else by_name, name)
+    assert "tenure-blocking" in threads
+    assert "tenure-tokio" not in threads
 
 
 def test_a_fork_waits_for_an_sqlite_request(sqlite_url, name):

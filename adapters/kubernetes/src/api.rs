@@ -8,11 +8,11 @@ use serde_json::Value;
 use tenure_core::Failure;
 use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
 use tenure_support::{
+    blocking_pool::spawn_blocking,
     http::{Credentials, HttpClient, Response, Statuses},
     record::Key,
     server_text,
 };
-use tokio::task::spawn_blocking;
 
 use crate::{config::Source, login::Login, name::lease_name};
 

@@ -11,8 +11,8 @@ use kube_client::{
 };
 use rustls::ClientConfig;
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{http::Validity, server_text, tls};
-use tokio::{runtime::Handle, task::spawn_blocking};
+use tenure_support::{blocking_pool::spawn_blocking, http::Validity, server_text, tls};
+use tokio::runtime::Handle;
 use tower::{BoxError, Layer as _, ServiceExt as _, service_fn};
 
 use crate::{config::Source, plugin};

@@ -14,8 +14,7 @@ use reqsign_core::{
     crypto::CryptoProvider,
 };
 use ring::{digest, hmac};
-use tenure_support::{connecting, http::HttpClient, tls};
-use tokio::task::spawn_blocking;
+use tenure_support::{blocking_pool::spawn_blocking, connecting, http::HttpClient, tls};
 
 pub(crate) fn context() -> Context {
     let context = Context::new().with_env(OsEnv).with_crypto(Host);

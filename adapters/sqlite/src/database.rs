@@ -4,10 +4,11 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
 use tenure_dialects::record::{Document, Trouble, sqlite};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
+    blocking_pool::spawn_blocking,
     record::{Backend, Key, Listed, Stored, Version, Write},
     without_fork,
 };
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::sync::Semaphore;
 
 use crate::error::store_error;
 

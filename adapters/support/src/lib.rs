@@ -4,6 +4,8 @@ pub mod admission;
 mod attempts;
 #[doc(hidden)]
 pub mod blocking;
+#[doc(hidden)]
+pub mod blocking_pool;
 mod connect_gate;
 #[doc(hidden)]
 pub mod connecting;

@@ -6,15 +6,14 @@
 use std::{
     collections::BTreeMap,
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, SocketAddr, ToSocketAddrs as _},
     sync::Mutex,
     time::Duration,
 };
 
-use tokio::{
-    net::lookup_host,
-    time::{Instant, timeout},
-};
+use tokio::time::{Instant, timeout};
+
+use crate::blocking_pool::spawn_blocking;
 
 const SLOW: Duration = Duration::from_millis(500);
 const MAX_AGE: Duration = Duration::from_secs(60);
@@ -34,7 +33,8 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         return Ok(vec![(ip, port).into()]);
     }
     let name = (host.to_owned(), port);
-    or_recent(name.clone(), async { Ok(lookup_host(name).await?.collect()) }).await
+    let lookup = spawn_blocking(move || name.to_socket_addrs());
+    or_recent((host.to_owned(), port), async { Ok(lookup.await??.collect()) }).await
 }
 
 async fn or_recent(

@@ -1,6 +1,6 @@
 //! The methods that the guard of one lease and the guard of several have in common.
 
-use tokio::task::spawn_blocking;
+use tenure_support::blocking_pool::spawn_blocking;
 
 use super::pending;
 use crate::process::thread;

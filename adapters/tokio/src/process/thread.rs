@@ -13,7 +13,7 @@ use std::{
 };
 
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{blocking, locked, without_fork};
+use tenure_support::{blocking, blocking_pool, locked, without_fork};
 use tokio::{
     runtime::{Builder, Handle},
     sync::oneshot,
@@ -134,8 +134,8 @@ fn start() -> io::Result<Handle> {
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);
         let mut builder = Builder::new_current_thread();
-        // Idle threads stay: once a job has used up the process limit, a renewal could start no other.
-        builder.enable_all().thread_name("tenure-blocking").thread_keep_alive(Duration::MAX);
+        // Some client libraries use tokio's pool. Its idle threads stay, like those of `blocking_pool`.
+        builder.enable_all().thread_name("tenure-tokio").thread_keep_alive(Duration::MAX);
         #[cfg(target_os = "linux")]
         let build = || super::signal_pipe::build_runtime(&mut builder);
         #[cfg(not(target_os = "linux"))]
@@ -143,6 +143,7 @@ fn start() -> io::Result<Handle> {
         // The first runtime initialises tokio's globals, which a child would wait for forever.
         match without_fork(build) {
             Ok(runtime) => {
+                blocking_pool::install(runtime.handle().clone());
                 drop(sender.send(Ok(runtime.handle().clone())));
                 runtime.block_on(pending())
             }
