@@ -62,8 +62,9 @@ impl Report {
         self.steps.iter().skip(before).all(|step| step.count.failed == 0)
     }
 
-    /// Lists the steps; the last line counts what passed and what failed.
-    pub(crate) fn finish(self) -> Result<()> {
+    /// Lists the steps and their totals. Failed steps come last, so the end of a log names them all.
+    pub(crate) fn finish(mut self) -> Result<()> {
+        self.steps.sort_by_key(|step| step.count.failed > 0);
         println!("\n{:6} {:>9} {:>9}", "", "wall", "CPU");
         for step in &self.steps {
             let outcome = if step.error.is_some() { "FAILED" } else { "ok" };
