@@ -121,6 +121,26 @@ def test_blocking_work_leaves_no_thread_in_tokios_pool(sqlite_url, redis_server,
     assert "tenure-tokio" not in threads
 
 
+def test_a_child_is_refused_zookeeper_only_after_its_parent_has_used_it(name):
+    source = """
+        import socket
+        silent = socket.create_server(("127.0.0.1", 0))
+
+        def connect():
+            try:
+                tenure.connect(f"zookeeper://127.0.0.1:{silent.getsockname()[1]}?connect_timeout=1")
+            except tenure.TenureError as error:
+                print(type(error).__name__)
+
+        for _ in range(2):
+            with idle_child(connect) as succeeded:
+                assert succeeded()
+            connect()
+    """
+    errors = output_of(source, "memory://", name, CHILDREN)
+    assert errors == ["Unreachable", "Unreachable", "Unsupported", "Unreachable"]
+
+
 def test_a_fork_waits_for_an_sqlite_request(sqlite_url, name):
     source = """
         import subprocess

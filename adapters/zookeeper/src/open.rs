@@ -3,7 +3,11 @@
 //! The client library retries until it times out and keeps the cause to itself, so a slow attempt is
 //! diagnosed with separate connections to the same servers.
 
-use std::time::Duration;
+use std::{
+    process,
+    sync::atomic::{AtomicU32, Ordering::Relaxed},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use tenure_core::Instant;
@@ -26,6 +30,7 @@ pub(crate) async fn open(
     ttl: Duration,
     limit: Duration,
 ) -> Result<(Client, Instant), StoreError> {
+    refuse_after_fork()?;
     let started = now();
     let mut causes = Vec::new();
     let diagnosing = async {
@@ -55,6 +60,19 @@ pub(crate) async fn open(
     let causes: String = causes.iter().map(|cause| format!("; {cause}")).collect();
     let limit = limit.min(now().saturating_since(started));
     Err(StoreError::not_sent(format!("{address}: no session within {limit:.1?}{causes}")))
+}
+
+/// The client library's sockets and timers depend on `async-io`'s thread, which starts only once. A
+/// child would wait in vain, and add its sockets to the poller that it shares with its parent.
+fn refuse_after_fork() -> Result<(), StoreError> {
+    static FIRST_PROCESS: AtomicU32 = AtomicU32::new(0);
+    match FIRST_PROCESS.compare_exchange(0, process::id(), Relaxed, Relaxed) {
+        Err(first) if first != process::id() => Err(StoreError::unsupported(
+            "the ZooKeeper client does not work in a forked child once the parent has used it: \
+             connect only after the fork",
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the likely reason why one server gives no session.
