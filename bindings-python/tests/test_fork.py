@@ -121,6 +121,26 @@ def test_blocking_work_leaves_no_thread_in_tokios_pool(sqlite_url, redis_server,
     assert "tenure-tokio" not in threads
 
 
+def test_a_child_survives_many_idle_threads_of_its_parent(sqlite_url, name):
+    source = """
+        from concurrent.futures import ThreadPoolExecutor
+
+        def lock(number):
+            own = tenure.connect(f"{sys.argv[1]}-{os.getpid()}-{number}")
+            own.lock(name).acquire(timeout=TIMEOUT).release()
+
+        def lock_many():
+            with ThreadPoolExecutor(16) as threads:
+                list(threads.map(lock, range(16)))
+
+        lock_many()
+        for _ in range(3):
+            with idle_child(lock_many) as succeeded:
+                assert succeeded()
+    """
+    output_of(source, sqlite_url, name, CHILDREN)
+
+
 def test_a_child_is_refused_zookeeper_only_after_its_parent_has_used_it(name):
     source = """
         import socket
