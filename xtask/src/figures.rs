@@ -55,7 +55,6 @@ pub(crate) fn transcript(name: &str) -> Result<Transcript> {
 
 pub(crate) fn read(name: &str) -> Result<String> {
     let writer = match name {
-        "age" => "verification --page",
         "fuzz" => "fuzz --seconds N",
         "model-deep" => "model --deep",
         "mutants" => "mutants",

@@ -31,7 +31,7 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     values.insert("takeover.table", of(&takeovers));
 
     let deep = read("model-deep")?;
-    values.insert("deep.origin", deep_origin()?);
+    values.insert("deep.origin", origin(&deep).unwrap_or(FIRST_DEEP_LOG).to_owned());
     let (deep, states) = self::worlds(&deep).context("docs/figures/model-deep.txt")?;
     values.insert("deep.states", grouped(states));
     values.insert("deep.slices", deep.iter().filter(|world| world.is_slice()).count().to_string());
@@ -43,11 +43,6 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
     values.insert("model.bounded", (worlds.len() - broken - exhaustive).to_string());
     values.insert("model.coverage", coverage(&worlds, &deep));
     Ok(())
-}
-
-/// Returns the commit and machine of the deep run.
-pub(super) fn deep_origin() -> Result<String> {
-    Ok(origin(&read("model-deep")?).unwrap_or(FIRST_DEEP_LOG).to_owned())
 }
 
 struct World<'a> {

@@ -3,7 +3,6 @@
 //! Their figures come from the logs in `docs/figures/`, the lists of mutants and faults, and the
 //! tables of invariants. Their prose comes from the Markdown templates beside this file.
 
-mod age;
 mod deliberate;
 mod explored;
 mod faults;
@@ -77,7 +76,6 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     for part in parts {
         figures::measure(part.name, part.commands, part.keep)?;
     }
-    age::measure()?;
     fs::create_dir_all(root().join(FOLDER))?;
     for (name, text) in page::all()? {
         fs::write(root().join(FOLDER).join(name), text)?;

@@ -5,7 +5,6 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, Result, bail};
 
 use super::{
-    age,
     deliberate::Sabotage,
     explored, faults, rules, simulated,
     table::{grouped, table},
@@ -31,7 +30,6 @@ pub(super) fn all() -> Result<Vec<(&'static str, String)>> {
     mutated(&mut values)?;
     replayed(&mut values)?;
     tested(&mut values)?;
-    age::values(&mut values)?;
     rules::values(&sabotage, &mut values)?;
     faults::values(&sabotage, &mut values)?;
     // Filled as one text, because a value need only be used on one of the pages.
