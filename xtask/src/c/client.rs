@@ -7,7 +7,7 @@ use tenure_servers::{redis, zookeeper};
 
 use super::{
     format::Format,
-    install::CLIENT,
+    library::CLIENT,
     parallel::{self, Test, passes, test},
     toolchain::{C, CPP, SANITISED, compiled, pkg_config, pkg_config_static, prefix},
 };

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::install::Library;
+use super::library::Library;
 
 /// The file format of a shared library.
 #[derive(Clone, Copy)]

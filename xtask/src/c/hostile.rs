@@ -5,7 +5,8 @@ use std::{env::consts::ARCH, path::PathBuf, process::Command};
 use anyhow::Result;
 
 use super::{
-    install::{self, Profile, SANS_IO},
+    install::{self, Profile},
+    library::SANS_IO,
     toolchain::{SANITISED, folder},
 };
 use crate::shell::{command, root, run};

@@ -9,6 +9,7 @@ pub(crate) mod firmware;
 pub(crate) mod format;
 mod hostile;
 pub(crate) mod install;
+pub(crate) mod library;
 mod life;
 mod parallel;
 mod programs;
@@ -24,7 +25,8 @@ use std::{path::Path, process::Command};
 use anyhow::{Result, bail, ensure};
 
 use self::{
-    install::{CLIENT, Profile, SANS_IO},
+    install::Profile,
+    library::{CLIENT, SANS_IO},
     life::{Program, TIMED},
     parallel::Test,
     sanitisers::Sanitiser,

@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result};
 
 use super::{
     client::{self, BEHAVIOUR, COMPLETIONS, HOSTILE},
-    install::{CLIENT, STATIC},
+    install::STATIC,
+    library::CLIENT,
     parallel,
     toolchain::{C, SANITISED, clean, compiled, folder},
 };

@@ -14,7 +14,7 @@ use crate::{
     c::{
         cmake,
         format::Format,
-        install::{CLIENT, Library, SANS_IO},
+        library::{CLIENT, Library, SANS_IO},
         wasm,
     },
     shell::run,

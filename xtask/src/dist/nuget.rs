@@ -14,7 +14,12 @@ use super::{
     c_libraries, folders, licences,
     platform::{KNOWN, Platform, System},
 };
-use crate::{c::install, languages::dotnet, report::Report, shell::target};
+use crate::{
+    c::{install, library::CLIENT},
+    languages::dotnet,
+    report::Report,
+    shell::target,
+};
 
 /// Packs the client of every C archive among the release files, wherever it was built.
 pub(super) fn build() -> Result<()> {
@@ -75,6 +80,6 @@ fn add_runtime(
     fs::create_dir_all(&native)?;
     fs::copy(prefix.join(folder).join(library), native.join(library))
         .with_context(|| format!("cannot copy {library} for {}", platform.triple()))?;
-    let licences = licences::third_party(install::CLIENT.package, platform, features)?;
+    let licences = licences::third_party(CLIENT.package, platform, features)?;
     Ok(fs::write(runtimes.join(format!("LICENSE-THIRD-PARTY-{system}-{arch}")), licences)?)
 }

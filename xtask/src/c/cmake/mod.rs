@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::install::Library;
+use super::library::Library;
 
 /// Returns each file's path below the prefix, and its text. `shared` is the shared library's path
 /// below the prefix, and `private` has the linker options that the static library needs.
