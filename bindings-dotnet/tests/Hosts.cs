@@ -86,8 +86,14 @@ internal static class Hosts
         await returns.Service.WaitAsync(WaitLimit);
         Equal(1, returns.Terms.Reader.Count);
 
-        using var fails = new App(box.Url, LongTtl, (_, _) => throw new IOException("a bug"));
+        var started = new TaskCompletionSource();
+        using var fails = new App(box.Url, LongTtl, async (_, _) =>
+        {
+            await started.Task;
+            throw new IOException("a bug");
+        });
         await fails.Host.StartAsync();
+        started.SetResult();
         await ThrowsAsync<IOException>(() => fails.Service, "a bug");
         await Cancelled(fails.Host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         await PassThrough(box.Store.Lock("office"));
@@ -138,8 +144,12 @@ internal static class Hosts
     private static async Task AMissingGuaranteeEndsTheService(Sandbox box)
     {
         using var app = new App(box.Url, LongTtl with { RequireFailover = Enum.GetValues<Failover>().Max() }, Hang);
-        await app.Host.StartAsync();
-        await ThrowsAsync<UnsupportedFeatureException>(() => app.Service);
+        // If the service fails before the host has finished starting it, the start throws its exception.
+        await ThrowsAsync<UnsupportedFeatureException>(async () =>
+        {
+            await app.Host.StartAsync();
+            await app.Service;
+        });
     }
 
     [Test(StoreKind.Redis)]
