@@ -3,6 +3,7 @@
 //! If any crate enables tokio's feature `parking_lot`, the idle threads of tokio's pool wait in a
 //! process-wide table. A child inherits it with pointers into threads that no longer exist, and
 //! sometimes locked, and then crashes or hangs. The standard library's locks have no such table.
+#![expect(clippy::disallowed_methods, reason = "tokio's pool is the fallback of this one")]
 
 use std::{
     cell::OnceCell,

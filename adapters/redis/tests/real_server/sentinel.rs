@@ -19,6 +19,7 @@ fn group() -> Group {
 }
 
 /// Runs a failover while the store's tasks keep running.
+#[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn fail_over(group: Group) -> Group {
     tokio::task::spawn_blocking(|| group.fail_over().map(|()| group)).await.unwrap().unwrap()
 }

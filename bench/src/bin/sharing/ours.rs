@@ -76,6 +76,7 @@ async fn take_turns(
 }
 
 /// Sleeps as exactly as the peers do. tokio's timer would make 1 ms about twice as long.
+#[expect(clippy::disallowed_methods, reason = "this benchmark does not fork")]
 async fn sleep(duration: Duration) -> Result<()> {
     if !duration.is_zero() {
         spawn_blocking(move || thread::sleep(duration)).await?;

@@ -22,6 +22,7 @@ struct File {
 }
 
 impl Register for File {
+    #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
     fn read(&mut self, token: Token) -> Doing<'_, String> {
         let (fence, path) = (self.fence.clone(), self.path.clone());
         Box::pin(async move {
@@ -36,6 +37,7 @@ impl Register for File {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
     fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
         let (fence, text) = (self.fence.clone(), text.to_owned());
         Box::pin(async move {

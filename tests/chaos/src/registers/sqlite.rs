@@ -32,6 +32,7 @@ struct Row(PathBuf);
 
 impl Row {
     /// Replaces the text if there is a new one, and returns it, in one fenced transaction.
+    #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
     async fn update(&self, token: Token, text: Option<String>) -> Result<String> {
         let path = self.0.clone();
         spawn_blocking(move || {

@@ -18,6 +18,7 @@ const NEW: &str = "1600000000";
 /// Resets a record from `OLD` to `NEW`. When the first write is on its way, the record becomes
 /// `meanwhile`, and the command gets `reply` in the server's place, if there is one. Returns the
 /// command's output and the final record.
+#[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output, String) {
     let (home, server) = (Home::new(), Arc::new(Server::start(&[])));
     assert!(

@@ -83,6 +83,7 @@ async fn check(name: &str, server: &Server, url: &str, limits: [usize; 2]) {
     assert!(is_within(lowest), "{lowest:?} round trips, but the limits are {limits:?}");
 }
 
+#[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn count(server: &Server, url: &str, attempt: u32) -> usize {
     let proxy = Proxy::before(server.port()).await.unwrap();
     proxy.pause_before_answers(attempt * Duration::from_millis(5));

@@ -20,6 +20,7 @@ fn initialised(home: &Home, scheme: &str, server: &Server) -> String {
 
 /// The server's replies stop arriving, long before the first renewal. `limit` is the setting that
 /// gives the job its ten minutes if the server hears nothing either.
+#[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, limit: &'static str) {
     let proxy = Proxy::before(server.port()).await.unwrap();
     let (sent, requests) = channel();
