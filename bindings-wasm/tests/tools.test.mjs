@@ -24,10 +24,6 @@ async function load(code) {
   assert.deepEqual(said, ["stale token 33: 34 is installed", "wait"]);
 }
 
-test("the sources are formatted", patience, () =>
-  run("prettier/bin/prettier.cjs", "--check", "--ignore-path", path("../.prettierignore"), path("..")),
-);
-
 test("the types are as strict as their users", patience, () => run("typescript/bin/tsc", "--project", path("types")));
 
 test("the types compile in a browser project with older libraries and without Node's types", patience, () =>

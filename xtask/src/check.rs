@@ -5,12 +5,12 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, invariants, links, mutants,
+    api, bench, docs, invariants, links, linters, mutants,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
     shell::{cargo, command, output, root, run, source_files},
-    store_mutants, tsql, verification,
+    store_mutants, verification,
 };
 
 /// Runs every check.
@@ -22,7 +22,11 @@ pub(crate) fn steps(report: &mut Report) {
 /// Runs the checks that CI runs: all but the feature sets.
 pub(crate) fn lints(report: &mut Report) {
     quick_steps(report);
-    report.step("check: the statements for SQL Server parse", tsql::is_readable);
+    compiling_steps(report);
+}
+
+/// Runs those of CI's checks that compile the workspace.
+pub(crate) fn compiling_steps(report: &mut Report) {
     report.step("check: lints", || {
         let scope = ["clippy", "--workspace", "--all-targets", "--all-features", "--locked"];
         run(cargo(scope).args(["--", "-D", "warnings"]))
@@ -48,6 +52,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the places of the mutants", sabotage::finds_every_place);
     report.step("check: the store mutants match their sources", store_mutants::match_their_sources);
     report.step("check: no file names a path of this machine", no_local_paths);
+    linters::steps(report);
 }
 
 /// What `deny.toml` asks of the dependencies. Not among [`steps`]: it takes minutes to install, and

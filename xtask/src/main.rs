@@ -29,6 +29,7 @@ mod jobs;
 mod lanes;
 mod languages;
 mod links;
+mod linters;
 mod model;
 mod mutants;
 mod network;
@@ -50,7 +51,6 @@ mod sim;
 mod store_mutants;
 mod suites;
 mod timing;
-mod tsql;
 mod verification;
 mod wasm;
 mod wine;
@@ -78,12 +78,14 @@ Test tiers
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
                           that part of `long`, `dist-build` for `cargo xtask dist`,
-                          `dist-tools` for `cargo xtask dist TARGET`, and `docs` for the manual
+                          `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual, and
+                          `linters` for `check --quick`
 
 Single steps
-  check [--ci|--quick]    format, lints, docs, API and feature sets; --ci leaves out the feature
-                          sets, and --quick compiles nothing
-  build BINDING           compile and lint c, dotnet, drivers, go, portable, python or wasm
+  check [--ci|--quick|--compiling]
+                          format, lints, docs, API and feature sets; --ci leaves out the feature
+                          sets. Its two halves are --quick, which compiles nothing, and --compiling
+  build BINDING           compile c, dotnet, drivers, go, portable, python or wasm
   programs BINDING [--exact NAME]
                           test the programs that `build` has made for c, dotnet or go
   programs drivers        run tenure-driver-check on the example drivers and five planted mistakes
@@ -173,6 +175,7 @@ fn main() -> ExitCode {
         ["package"] => package::all().map(drop),
         ["check"] => report::of(check::steps),
         ["check", "--ci"] => report::of(check::lints),
+        ["check", "--compiling"] => report::of(check::compiling_steps),
         ["check", "--quick"] => report::of(check::quick_steps),
         ["cross"] => report::of(|report| cross::steps(report, cross::Compiler::find())),
         ["cross", "--distribution"] => {

@@ -1,4 +1,4 @@
-//! The Python package: its lints and tests, on a debug build and as users install it.
+//! The Python package: its tests, on a debug build and as users install it.
 
 use std::{
     env::{self, consts},
@@ -21,17 +21,8 @@ use crate::{
 /// Where [`debug_package`] puts the package, in the target folder.
 const DEBUG_PACKAGE: &str = "python-package";
 
-/// Lints the package, and assembles it with the library of a debug build.
+/// Assembles the package with the library of a debug build.
 pub(crate) fn build(report: &mut Report) {
-    report.step("python: ruff and mypy", || {
-        for tool in [&["ruff", "check"][..], &["ruff", "format", "--check"], &["mypy"]] {
-            run(module(&setup::python()?).args(tool))?;
-            let config = if tool == ["mypy"] { "--config-file" } else { "--config" };
-            let host = [config, "pyproject.toml", "../examples/embedding/driver.py"];
-            run(module(&setup::python()?).args(tool).args(host))?;
-        }
-        Ok(())
-    });
     report.step("python: the package and the command", || {
         debug_package().and_then(|_| debug_command()).map(drop)
     });

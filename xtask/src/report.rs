@@ -20,7 +20,8 @@ pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
 #[derive(Default)]
 pub(crate) struct Report {
     steps: Vec<Step>,
-    flaky: Vec<String>,
+    /// What follows the table: flaky tests, and checks that did not run.
+    notes: Vec<String>,
 }
 
 impl Report {
@@ -52,7 +53,12 @@ impl Report {
 
     /// Records a test that passed only when it was repeated.
     pub(crate) fn flaky(&mut self, name: &str, first_output: &str) {
-        self.flaky.push(format!("FLAKY {name}\n{}", indented(first_output.trim(), 4)));
+        self.notes.push(format!("FLAKY {name}\n{}", indented(first_output.trim(), 4)));
+    }
+
+    /// Records that the optional check `name` did not run.
+    pub(crate) fn skipped(&mut self, name: &str, remedy: &str) {
+        self.notes.push(format!("not run: {name}; {remedy}\n"));
     }
 
     /// Runs `steps`, and returns whether all of them passed.
@@ -75,7 +81,7 @@ impl Report {
                 print!("{}", indented(&format!("{error:#}"), 28));
             }
         }
-        self.flaky.iter().for_each(|test| print!("\n{test}"));
+        self.notes.iter().for_each(|note| print!("\n{note}"));
         let passed: u32 = self.steps.iter().map(|step| step.count.passed).sum();
         let failed: u32 = self.steps.iter().map(|step| step.count.failed).sum();
         println!("\n{passed} passed, {failed} failed");

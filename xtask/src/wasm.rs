@@ -76,7 +76,6 @@ pub(crate) fn site() -> Result<()> {
 
 /// Builds the package and what its tests need, and installs it from its tarball.
 pub(crate) fn build(report: &mut Report) {
-    lint(report);
     report.step("wasm: the npm package", package);
     report.step("wasm: the page", page);
     report.step("wasm: the command that contends with it", || shell::build(&["tenure"]));
@@ -110,23 +109,6 @@ pub(crate) fn program(script: &Path) -> Result<Command> {
 pub(crate) fn record(listings: &Path) -> Result<()> {
     package()?;
     run(command("node").arg(folder().join("tests/record-release.mjs")).arg(listings))
-}
-
-/// Lints the repository's JavaScript and TypeScript, except for the files in `oxlint-exempt.txt`.
-pub(crate) fn lint(report: &mut Report) {
-    report.step("wasm: oxlint", || {
-        setup::npm(&folder())?;
-        let exempt = fs::read_to_string(folder().join("oxlint-exempt.txt"))?;
-        let exempt = exempt.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let mut oxlint = command(folder().join("node_modules/.bin/oxlint"));
-        oxlint.args([
-            "--deny-warnings",
-            "--deny",
-            "correctness",
-            "--ignore-pattern=tests/released",
-        ]);
-        run(oxlint.args(exempt.map(|path| format!("--ignore-pattern={path}"))))
-    });
 }
 
 /// Runs the tests of the installed package that are named, or all.

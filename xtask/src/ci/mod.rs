@@ -118,7 +118,7 @@ fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Res
 fn checks(seeds: u32) -> Queues {
     let (sim, sharing) =
         (format!("sim --seeds {seeds}"), format!("sim-sharing --seeds {}", seeds / 50));
-    let background = ["check --ci", &sim, &sharing, "docs --pages"].map(Job::xtask).into();
+    let background = ["check --compiling", &sim, &sharing, "docs --pages"].map(Job::xtask).into();
     // rustdoc compiles these while it runs them.
     let doc_tests = Job::new("tests: the documentation", || {
         let mut tests = cargo_test(&WORKSPACE);

@@ -16,17 +16,12 @@ use crate::{
     languages::dotnet,
     python,
     report::Report,
-    setup::actionlint_folder,
     shell::{self, cargo_test, run, target},
 };
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 pub(crate) fn steps(report: &mut Report) {
-    report.step("dist: actionlint", || {
-        let mut lint = shell::command(actionlint_folder().join("actionlint"));
-        run(lint.arg("-shellcheck").arg(actionlint_folder().join("shellcheck")))
-    });
     report.step("dist: the files for x86-64 Linux", || plan::write(&[]));
     report.step("dist: the command for aarch64", || plan::write(&[&AARCH64_MUSL.triple()]));
 

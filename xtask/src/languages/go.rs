@@ -19,9 +19,7 @@ const PLACE: Workplace = Workplace("go");
 
 pub(crate) fn build(report: &mut Report) {
     report.step("go: the C client and the command", || PLACE.prepare());
-    report.step("go: gofmt and go vet", || {
-        let unformatted = output(tool("gofmt")?.args(["-l", "."]))?;
-        ensure!(unformatted.is_empty(), "run gofmt on {unformatted}");
+    report.step("go: go vet", || {
         // With the tests' flag, so that both use one build of the standard library.
         run(tool("go")?.args(["vet", "-race", "./..."]))
     });

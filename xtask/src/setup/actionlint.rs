@@ -8,12 +8,10 @@ use super::conda;
 use crate::shell::{command, succeeds, tools};
 
 /// Returns the folder that contains `actionlint`, and `shellcheck` for the workflows' scripts.
-pub(crate) fn actionlint_folder() -> PathBuf {
-    tools().join("actionlint/bin")
-}
-
-pub(super) fn is_installed() -> bool {
-    actionlint_folder().join("actionlint").exists()
+pub(crate) fn actionlint_folder() -> Result<PathBuf> {
+    let folder = tools().join("actionlint/bin");
+    ensure!(folder.join("actionlint").exists(), "actionlint is missing");
+    Ok(folder)
 }
 
 pub(super) fn install() -> Result<()> {

@@ -47,7 +47,8 @@ enum Need {
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 17] = [
+const CI: [&str; 18] = [
+    "linters",
     "portable",
     "redis",
     "postgres",
@@ -115,6 +116,14 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
         "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
+        "linters" => vec![
+            System(NODE),
+            System(PYTHON),
+            Npm(NpmTree::Package),
+            Python,
+            Need::Sdk(GO),
+            Need::Actionlint,
+        ],
         "mdbook" => vec![Need::Sdk(MDBOOK)],
         "docs" => all(
             &["mdbook"],
@@ -155,7 +164,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],
-            &[System(system::RELEASE_CHECKS), System(CMAKE), Need::PortableRust, Need::Actionlint],
+            &[System(system::RELEASE_CHECKS), System(CMAKE), Need::PortableRust],
         )?,
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
@@ -254,7 +263,7 @@ impl Need {
                 (env::var_os(chosen::MOTO).is_some() || venv::MOTO.is_installed(), "moto".into())
             }
             Self::DistTools => (DIST_TOOLS.is_installed(), "maturin and zig".into()),
-            Self::Actionlint => (actionlint::is_installed(), "actionlint".into()),
+            Self::Actionlint => (actionlint_folder().is_ok(), "actionlint".into()),
             Self::Npm(tree) => {
                 (tree.is_installed(), format!("the npm packages of {}", tree.list()))
             }
