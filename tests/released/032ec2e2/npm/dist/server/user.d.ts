@@ -1,0 +1,4 @@
+export type EndpointUser = string | {
+    id: string;
+    value?: string | undefined;
+} | null | undefined | false;
