@@ -36,7 +36,7 @@ pub(crate) fn run_on_head() -> Result<()> {
     shell::share_one_build();
     report::of(|report| {
         report.step("release: the Rust API", || api::record(&folder.join("rust")));
-        report.step("release: the npm package", || wasm::record(&folder.join("npm")));
+        report.step("release: the npm package", || wasm::record(&folder));
         report.step("release: the Python package", || python::record(&folder.join("python.txt")));
         report.step("release: the Go module", || go::record(&folder));
         report.step("release: the .NET packages", || dotnet::record(&folder));

@@ -105,10 +105,15 @@ pub(crate) fn program(script: &Path) -> Result<Command> {
     Ok(node)
 }
 
-/// Writes the package's exports and types into `listings`.
-pub(crate) fn record(listings: &Path) -> Result<()> {
+/// Writes the package's exports and types, and a page's exchange with the lock endpoint, into the
+/// folder of a release.
+pub(crate) fn record(release: &Path) -> Result<()> {
     package()?;
-    run(command("node").arg(folder().join("tests/record-release.mjs")).arg(listings))
+    let node = |script: &str, output: &str| {
+        run(command("node").arg(folder().join("tests").join(script)).arg(release.join(output)))
+    };
+    node("record-release.mjs", "npm")?;
+    node("record-exchange.mjs", "endpoint.jsonl")
 }
 
 /// Runs the tests of the installed package that are named, or all.

@@ -1,0 +1,23 @@
+// The application of the recorded exchanges. Recordings of every release are replayed against it, so only add to it.
+import { StoreError, memory } from "tenure";
+import { lockEndpoint } from "tenure/server";
+
+const userOf = ({ headers }) => headers.get("Cookie")?.replace("user=", "");
+
+function authorize(request, name) {
+  if (name === "no sessions") throw new Error("the sessions cannot be read");
+  return name !== "private" && userOf(request);
+}
+
+/** Returns a request handler with an empty store. `/locks` is the endpoint, and `/save` verifies a proof. */
+export function exchangeSite() {
+  const store = memory();
+  const outage = () => Promise.reject(new StoreError({ kind: "unknown" }, "no reply"));
+  const ask = (call) => (call.lock === "outage" ? outage() : store.ask(call));
+  const locks = lockEndpoint({ ...store, ask }, { authorize, onError() {} });
+  return async (request) => {
+    if (new URL(request.url).pathname === "/locks") return locks(request);
+    const { name, proof } = await request.json();
+    return Response.json({ token: `${await locks.verify(userOf(request), name, proof)}` });
+  };
+}

@@ -1,0 +1,61 @@
+// The page of record-exchange.mjs. It sends every kind of request, and gets every kind of reply.
+import { Election, LockManager, http } from "tenure/http";
+
+const replies = new EventTarget();
+const replyTo = (kind) => new Promise((resolve) => replies.addEventListener(kind, resolve, { once: true }));
+const logIn = (user) => (document.cookie = `user=${user}`);
+const ignore = () => {};
+
+const store = http("/locks", {
+  async fetch(url, init) {
+    const response = await fetch(url, init);
+    // After the page has read the reply.
+    setTimeout(() => replies.dispatchEvent(new Event(JSON.parse(init.body).kind)), 100);
+    return response;
+  },
+});
+const options = { ttl: 60_000, onError: ignore };
+const locks = new LockManager(store, options);
+const tryOnce = (name, more) => new LockManager(store, options).acquire(name, { ifAvailable: true, ...more });
+
+async function holdAndSave() {
+  const lease = await locks.acquire("doc:1");
+  await fetch("/save", { method: "POST", body: JSON.stringify({ name: lease.name, proof: store.proof(lease) }) });
+  await tryOnce("doc:1");
+  await replyTo("renew");
+  await lease.release();
+}
+
+async function lead() {
+  const election = new Election(store, "éditeur", options);
+  await election.leader();
+  await election.campaign("Zoë", async (leadership) => {
+    await replyTo("publish");
+    leadership.proclaim("Zoë, page 2");
+    await replyTo("publish");
+    await election.leader();
+  });
+}
+
+/** The store has no lease for another login. */
+async function lose() {
+  const lease = await locks.acquire("doc:2");
+  const lost = new Election(store, "doc:3", options).campaign("Alice", async (leadership) => {
+    await replyTo("publish");
+    logIn("bob");
+    await lease.release().catch(ignore);
+    leadership.proclaim("Bob");
+    await replyTo("renew");
+  });
+  await lost.catch(ignore);
+}
+
+async function fail() {
+  await tryOnce("doc:4", { ttl: 61_000 }).catch(ignore);
+  for (const name of ["private", "__tenure:1:token", "no sessions", "outage"]) await tryOnce(name).catch(ignore);
+}
+
+globalThis.exchange = async () => {
+  logIn("alice");
+  for (const part of [holdAndSave, lead, lose, fail]) await part();
+};
