@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, invariants, links, linters, mutants,
+    api, bench, docs, invariants, links, linters, mutants, portable_command,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -27,9 +27,10 @@ pub(crate) fn lints(report: &mut Report) {
 
 /// Runs those of CI's checks that compile the workspace.
 pub(crate) fn compiling_steps(report: &mut Report) {
-    report.step("check: lints", || {
-        let scope = ["clippy", "--workspace", "--all-targets", "--all-features", "--locked"];
-        run(cargo(scope).args(["--", "-D", "warnings"]))
+    let clippy = || cargo(["clippy", "--workspace", "--all-targets", "--all-features", "--locked"]);
+    report.step("check: lints", || run(clippy().args(["--", "-D", "warnings"])));
+    report.step("check: lints of the portable command", || {
+        run(portable_command::make_portable(&mut clippy()).args(["--", "-D", "warnings"]))
     });
     report.step("check: rustdoc's lints, and the released Rust API", api::is_compatible);
 }

@@ -1,6 +1,6 @@
 //! The command as macOS gets it, built and tested on Linux with `--cfg tenure_portable`.
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{fs, path::PathBuf, process::Command};
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::{
     jobs::{Harness, Job, Queues},
     report::Report,
-    shell::{self, cargo, command, output, root, run, target},
+    shell::{self, cargo, command, output, root, target},
     timing,
 };
 
@@ -24,15 +24,25 @@ const NEED_LINUX: [&str; 4] = [
 ];
 
 pub(crate) fn build(report: &mut Report) {
-    report.step("portable command: lints", || {
-        run(portable("clippy").args(["--all-targets", "--", "-D", "warnings"]))
-    });
     report.step("portable command: the build of its tests", || {
+        let own = ["--package=tenure-cli", "--no-default-features", "--features=redis"];
+        let mut own_tests = cargo(["test", "--locked", "--bin=tenure", "--test=integration"]);
+        make_portable(own_tests.args(shell::selection(&own.map(String::from))));
         let mut with_servers = cargo(["test", "--locked", "--test=command"]);
         with_servers.args(shell::selection(&["--package=tenure-cli-tests".into()]));
-        let built = [executables(portable("test"))?, executables(with_servers)?].concat();
+        let built =
+            [executables(own_tests, "cli")?, executables(with_servers, "tests/cli")?].concat();
         Ok(fs::write(list(), serde_json::to_vec(&built)?)?)
     });
+}
+
+/// Changes a cargo command so that it compiles the portable command. The dependencies are those of
+/// the ordinary build, and the program goes into `target/portable`.
+pub(crate) fn make_portable(cargo: &mut Command) -> &mut Command {
+    // A profile of its own gives each variant its own files. The value is arbitrary.
+    cargo.arg("--config=profile.dev.package.tenure-cli.codegen-units=64");
+    cargo.env("CARGO_BUILD_BUILD_DIR", target()).env("CARGO_TARGET_DIR", target().join("portable"));
+    cargo.env("TENURE_TEST_PORTABLE_BUILD", "1")
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
@@ -68,23 +78,17 @@ fn list() -> PathBuf {
     target().join("portable/tests.json")
 }
 
-/// Builds the binaries of `cargo test`, and returns the name and path of each.
-fn executables(mut cargo: Command) -> Result<Vec<(String, String)>> {
+/// Builds the binaries of `cargo test`, and returns the name and path of each in the package `folder`.
+fn executables(mut cargo: Command, folder: &str) -> Result<Vec<(String, String)>> {
     let messages = output(cargo.args(["--no-run", "--message-format=json-render-diagnostics"]))?;
+    let manifest = root().join(folder).join("Cargo.toml");
     let built = messages.lines().filter_map(|line| {
         let message: Value = serde_json::from_str(line).ok()?;
         let (name, path) = (message["target"]["name"].as_str()?, message["executable"].as_str()?);
-        (message["profile"]["test"] == true).then(|| (name.into(), path.into()))
+        let is_wanted = manifest.to_str() == message["manifest_path"].as_str();
+        (is_wanted && message["profile"]["test"] == true).then(|| (name.into(), path.into()))
     });
     let built: Vec<_> = built.collect();
     ensure!(!built.is_empty(), "cargo built no test");
     Ok(built)
-}
-
-fn portable(subcommand: &str) -> Command {
-    let mut cargo = cargo([subcommand, "--locked", "--package=tenure-cli"]);
-    cargo.args(["--no-default-features", "--features=redis"]);
-    let flags = env::var("RUSTFLAGS").unwrap_or_default() + " --cfg tenure_portable";
-    cargo.env("RUSTFLAGS", flags).env("CARGO_TARGET_DIR", target().join("portable"));
-    cargo
 }
