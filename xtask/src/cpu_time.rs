@@ -1,10 +1,37 @@
 //! The processor time that child processes have used. Only Linux reports it.
 
-use std::{process::Child, time::Duration};
+use std::{
+    collections::HashMap,
+    fs,
+    process::{self, Child},
+    time::Duration,
+};
+
+/// What the kernel says about one process.
+struct Usage {
+    parent: u32,
+    own: Duration,
+    /// The time of the children that it has waited for, and of their descendants.
+    ended_children: Duration,
+}
 
 /// Returns the time of all children that this process has waited for, and of their descendants.
 pub(crate) fn of_children() -> Option<Duration> {
-    Some(read("self")?.1)
+    Some(read(process::id())?.ended_children)
+}
+
+/// Returns the time of this process and its descendants, including those that are still running.
+pub(crate) fn of_process_tree() -> Option<Duration> {
+    let entries = fs::read_dir("/proc").ok()?.flatten();
+    let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let mut all: HashMap<u32, Usage> = ids.filter_map(|id| Some((id, read(id)?))).collect();
+    let (mut total, mut pending) = (Duration::ZERO, vec![process::id()]);
+    while let Some(id) = pending.pop() {
+        let usage = all.remove(&id)?;
+        total += usage.own + usage.ended_children;
+        pending.extend(all.iter().filter(|(_, other)| other.parent == id).map(|(child, _)| child));
+    }
+    Some(total)
 }
 
 /// Waits until `child` has exited, and returns its time and that of its descendants. The caller still
@@ -15,7 +42,7 @@ pub(crate) fn at_exit(child: &Child) -> Option<Duration> {
 
     let id = WaitId::Pid(Pid::from_child(child));
     waitid(id, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).ok()?;
-    read(&child.id().to_string()).map(|(own, children)| own + children)
+    read(child.id()).map(|usage| usage.own + usage.ended_children)
 }
 
 #[cfg(not(unix))]
@@ -23,19 +50,45 @@ pub(crate) const fn at_exit(_: &Child) -> Option<Duration> {
     None
 }
 
-#[cfg(not(unix))]
-const fn read(_: &str) -> Option<(Duration, Duration)> {
-    None
+fn read(process: u32) -> Option<Usage> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    // proc_pid_stat(5) numbers the fields. The one after the program's name is 3.
+    let fields: Vec<_> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+    Some(Usage {
+        parent: field(4)?.try_into().ok()?,
+        own: from_ticks(field(14)? + field(15)?)?,
+        ended_children: from_ticks(field(16)? + field(17)?)?,
+    })
 }
 
 #[cfg(unix)]
-fn read(process: &str) -> Option<(Duration, Duration)> {
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // After the program's name: utime, stime, cutime and cstime are the fields 14 to 17.
-    let mut ticks = stat.rsplit_once(") ")?.1.split(' ').skip(11).map(str::parse::<u64>);
-    let mut next_two = || {
-        let sum = ticks.next()?.ok()? + ticks.next()?.ok()?;
-        Some(Duration::from_millis(sum * 1000 / rustix::param::clock_ticks_per_second()))
-    };
-    next_two().zip(next_two())
+fn from_ticks(ticks: u64) -> Option<Duration> {
+    (ticks * 1000).checked_div(rustix::param::clock_ticks_per_second()).map(Duration::from_millis)
+}
+
+#[cfg(not(unix))]
+const fn from_ticks(_: u64) -> Option<Duration> {
+    None
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::{io::Read as _, process::Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_descendant_counts_before_it_has_ended() {
+        // The inner shell computes until its limit of one second, and the outer one then waits.
+        let script = "(ulimit -t 1; while :; do :; done); echo; read line";
+        let mut shell = process::Command::new("sh");
+        shell.args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = shell.stderr(Stdio::null()).spawn().unwrap();
+        shell.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        let own = read(process::id()).unwrap();
+        let running = of_process_tree().unwrap() - own.own - own.ended_children;
+        shell.wait().unwrap();
+        assert!(running > Duration::from_millis(500), "{running:?}");
+    }
 }

@@ -20,6 +20,7 @@ pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
 #[derive(Default)]
 pub(crate) struct Report {
     steps: Vec<Step>,
+    phases: Vec<Phase>,
     /// What follows the table: flaky tests, and checks that did not run.
     notes: Vec<String>,
 }
@@ -61,6 +62,16 @@ impl Report {
         self.notes.push(format!("not run: {name}; {remedy}\n"));
     }
 
+    /// Runs one phase of CI, and records its wall time and the CPU time of everything that ran meanwhile.
+    pub(crate) fn phase<T>(&mut self, name: &'static str, run: impl FnOnce(&mut Self) -> T) -> T {
+        let (started, before) = (now(), cpu_time::of_process_tree());
+        let outcome = run(self);
+        let cpu = cpu_time::of_process_tree().zip(before);
+        let cpu = cpu.map(|(after, before)| after.saturating_sub(before));
+        self.phases.push(Phase { name, took: started.elapsed(), cpu });
+        outcome
+    }
+
     /// Runs `steps`, and returns whether all of them passed.
     pub(crate) fn passes(&mut self, steps: impl FnOnce(&mut Self)) -> bool {
         let before = self.steps.len();
@@ -68,19 +79,15 @@ impl Report {
         self.steps.iter().skip(before).all(|step| step.count.failed == 0)
     }
 
-    /// Lists the steps and their totals. Failed steps come last, so the end of a log names them all.
-    pub(crate) fn finish(mut self) -> Result<()> {
-        self.steps.sort_by_key(|step| step.count.failed > 0);
+    /// Lists the steps, the phases and the totals. Failed steps come last, so the end of a log names
+    /// them all.
+    pub(crate) fn finish(self) -> Result<()> {
+        let (passed, failed): (Vec<_>, Vec<_>) =
+            self.steps.iter().partition(|step| step.count.failed == 0);
         println!("\n{:6} {:>9} {:>9}", "", "wall", "CPU");
-        for step in &self.steps {
-            let outcome = if step.error.is_some() { "FAILED" } else { "ok" };
-            let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f64());
-            let cpu = step.cpu.map(seconds).unwrap_or_default();
-            println!("{outcome:>6} {:>9} {cpu:>9}  {}", seconds(step.took), step.name);
-            if let Some(error) = &step.error {
-                print!("{}", indented(&format!("{error:#}"), 28));
-            }
-        }
+        passed.into_iter().for_each(Step::print);
+        self.phases.iter().for_each(|phase| print_row("phase", phase.took, phase.cpu, phase.name));
+        failed.into_iter().for_each(Step::print);
         self.notes.iter().for_each(|note| print!("\n{note}"));
         let passed: u32 = self.steps.iter().map(|step| step.count.passed).sum();
         let failed: u32 = self.steps.iter().map(|step| step.count.failed).sum();
@@ -100,8 +107,19 @@ impl Report {
     }
 }
 
+fn print_row(label: &str, took: Duration, cpu: Option<Duration>, name: &str) {
+    let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f64());
+    println!("{label:>6} {:>9} {:>9}  {name}", seconds(took), cpu.map(seconds).unwrap_or_default());
+}
+
 fn indented(text: &str, width: usize) -> String {
     text.lines().map(|line| format!("{:width$}{line}\n", "")).collect()
+}
+
+struct Phase {
+    name: &'static str,
+    took: Duration,
+    cpu: Option<Duration>,
 }
 
 pub(crate) struct Step {
@@ -118,6 +136,14 @@ impl Step {
         let error = step(&mut count).err();
         count.failed = count.failed.max(error.is_some().into());
         Self { name: name.to_owned(), took: started.elapsed(), cpu: None, count, error }
+    }
+
+    fn print(&self) {
+        let outcome = if self.error.is_some() { "FAILED" } else { "ok" };
+        print_row(outcome, self.took, self.cpu, &self.name);
+        if let Some(error) = &self.error {
+            print!("{}", indented(&format!("{error:#}"), 28));
+        }
     }
 }
 

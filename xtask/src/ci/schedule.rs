@@ -47,7 +47,7 @@ pub(super) fn run(
             let _receiver_panicked = built.send(lanes::map(LANES, bindings.to_vec(), build));
             in_background(computing)
         });
-        let mut finished = tests(&mut queues);
+        let mut finished = report.phase("the Rust tests", |_| tests(&mut queues));
         for (binding, build) in bindings.iter().zip(builds.recv().unwrap_or_default()) {
             if build.step.error.is_none() {
                 binding.add_tests(report, &mut queues);
@@ -56,10 +56,12 @@ pub(super) fn run(
         }
         let computing = mem::take(&mut queues.background);
         let of_bindings = scope.spawn(move || in_background(computing));
-        finished.extend(tests(&mut queues));
-        finished.extend([background, of_bindings].into_iter().flat_map(lanes::join));
+        report.phase("the bindings' tests", |_| {
+            finished.extend(tests(&mut queues));
+            finished.extend([background, of_bindings].into_iter().flat_map(lanes::join));
+        });
         finished
     });
-    finished.extend(run(1, queues.alone));
+    finished.extend(report.phase("the tests that run alone", |_| run(1, queues.alone)));
     finished
 }
