@@ -87,7 +87,8 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
 /// Adds the jobs of `cargo xtask programs BINDING`.
 pub(crate) fn add_programs(queues: &mut Queues, binding: &str) {
     let job = Job::xtask(format!("programs {binding}"));
-    let mut timed = job.clone().select(["--test-threads=1", TIMED]);
+    // These sleep, and have seconds to spare, so they run beside each other.
+    let mut timed = job.clone().select([TIMED]);
     timed.name += ": the kill-switch's timing";
     queues.alone.push(timed);
     queues.waiting.push(job.select(["--skip", TIMED]).repeatable(Harness::Libtest, |_| true));

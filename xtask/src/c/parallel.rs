@@ -26,19 +26,16 @@ pub(super) fn all(tests: impl IntoIterator<Item = Test>) -> Result<()> {
 
 /// Runs the tests that `args` select, and reports all failures.
 pub(super) fn selected(tests: impl IntoIterator<Item = Test>, args: &[&str]) -> Result<()> {
-    let (mut tests, mut lanes): (Vec<_>, _) = (tests.into_iter().collect(), LANES);
+    let mut tests: Vec<_> = tests.into_iter().collect();
     match *args {
         [] => {}
         ["--exact", wanted] => tests.retain(|(name, _)| name == wanted),
         ["--skip", text] => tests.retain(|(name, _)| !name.contains(text)),
-        ["--test-threads=1", text] => {
-            tests.retain(|(name, _)| name.contains(text));
-            lanes = 1;
-        }
-        _ => bail!("select tests with --exact NAME, --skip TEXT or --test-threads=1 TEXT"),
+        [text] if !text.starts_with('-') => tests.retain(|(name, _)| name.contains(text)),
+        _ => bail!("select tests with TEXT, --exact NAME or --skip TEXT"),
     }
     let total = tests.len();
-    let failures = lanes::map(lanes, tests, |(name, body)| {
+    let failures = lanes::map(LANES, tests, |(name, body)| {
         let outcome = body();
         println!("test {name} ... {}", if outcome.is_ok() { "ok" } else { "FAILED" });
         outcome.err().map(|error| format!("\n---- {name} ----\n{error:#}\n"))
