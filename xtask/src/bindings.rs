@@ -7,14 +7,14 @@ use crate::{
     jobs::Queues,
     languages::{dotnet, go},
     portable_command, python,
-    report::Report,
+    report::{Report, Step},
     wasm,
 };
 
 /// A suite in two halves, so that CI can run them at different priorities.
 pub(crate) struct Binding {
     pub(crate) name: &'static str,
-    /// Compiles and lints.
+    /// Compiles it.
     pub(crate) build: fn(&mut Report),
     /// Adds the jobs that test what was built.
     pub(crate) tests: fn(&mut Queues) -> Result<()>,
@@ -42,13 +42,14 @@ impl Binding {
     pub(crate) fn steps(&self, report: &mut Report) {
         (self.build)(report);
         let mut queues = Queues::default();
-        self.add_tests(report, &mut queues);
+        self.add_tests(&mut queues).unwrap_or_else(|failed| report.add(failed));
         queues.into_jobs().into_iter().for_each(|job| report.add(job.run().step));
     }
 
-    pub(crate) fn add_tests(&self, report: &mut Report, queues: &mut Queues) {
-        if let Err(error) = (self.tests)(queues) {
-            report.step(&format!("{}: the list of tests", self.name), || Err(error));
-        }
+    /// Adds its jobs, or returns the failed step if they cannot be listed.
+    pub(crate) fn add_tests(&self, queues: &mut Queues) -> Result<(), Step> {
+        let step =
+            Step::run(&format!("{}: the list of tests", self.name), |_| (self.tests)(queues));
+        if step.error.is_some() { Err(step) } else { Ok(()) }
     }
 }

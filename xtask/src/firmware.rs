@@ -82,7 +82,7 @@ fn build(compiler: Compiler) -> Result<()> {
 /// Runs all scenarios at once, since they mostly wait. Returns each program's bytes of stack.
 fn run_scenarios() -> Result<Vec<Option<u64>>> {
     shell::build(&["tenure-firmware", "tenure"])?;
-    let stacks = lanes::map(PROGRAMS.len(), PROGRAMS.iter().collect(), |program| {
+    let stacks = lanes::map(PROGRAMS.len(), PROGRAMS.iter(), |program| {
         program.scenario.map(|name| run_scenario(name, program.file).context(name)).transpose()
     });
     stacks.into_iter().collect()

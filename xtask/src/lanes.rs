@@ -5,10 +5,9 @@ use std::{iter, panic, sync::Mutex, thread};
 /// Calls `task` for each of `items`, on `lanes` threads, and returns the results in the items' order.
 pub(crate) fn map<T: Send, R: Send>(
     lanes: usize,
-    items: Vec<T>,
+    items: impl IntoIterator<Item = T, IntoIter: Send>,
     task: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    let lanes = lanes.min(items.len());
     let queue = Mutex::new(items.into_iter().enumerate());
     let next = || queue.lock().ok()?.next();
     let lane = || iter::from_fn(next).map(|(at, item)| (at, task(item))).collect::<Vec<_>>();

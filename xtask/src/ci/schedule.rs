@@ -1,67 +1,120 @@
 //! The order in which CI runs its jobs. Nothing compiles at a test's priority.
 //!
-//! | Phase | Tests | In the background, at the lowest priority |
-//! |---|---|---|
-//! | 1 | The behaviour suite, and then the other Rust tests | The bindings' builds |
-//! | 2 | The bindings' tests | Lints and simulators, from the end of the builds |
-//! | 3 | The documentation's tests and the timing tests, one job at a time | Nothing |
+//! The background runs at the lowest priority, beside all tests but those that run alone. It builds the
+//! bindings, and then runs the lints and the simulators.
 
-use std::{iter, mem, sync::mpsc, thread};
+use std::{
+    iter, mem,
+    sync::mpsc::{self, Receiver, Sender},
+    thread,
+};
 
 use super::options::Options;
 use crate::{
     bindings::Binding,
     jobs::{Finished, Job, Queues},
     lanes,
-    report::Report,
+    report::{Report, Step},
 };
 
-/// How many jobs of one queue run at once.
-const LANES: usize = 2;
+/// How many jobs run at once that mostly wait. Three keep two cores busy.
+const TEST_LANES: usize = 3;
+
+const BACKGROUND_LANES: usize = 2;
+
+/// The outcome of a binding's build.
+struct Built {
+    build: Finished,
+    /// The failure to list its tests.
+    unlisted: Option<Step>,
+    /// Its jobs that have not been sent to the test lanes.
+    queues: Queues,
+}
 
 /// Runs `queues`, and builds and tests `bindings`.
 pub(super) fn run(
     report: &mut Report,
-    mut queues: Queues,
+    queues: Queues,
     bindings: &[&Binding],
     options: Options<'_>,
 ) -> Vec<Finished> {
-    let run = |lanes, jobs: Vec<Job>| {
-        let runs =
-            jobs.into_iter().flat_map(|job| iter::repeat_n(job, options.repeat.unwrap_or(1)));
-        lanes::map(lanes, runs.collect(), Job::run)
-    };
-    let in_background =
-        |jobs: Vec<Job>| run(LANES, jobs.into_iter().map(Job::in_background).collect());
-    let tests = |queues: &mut Queues| {
-        let mut finished = run(options.copies.unwrap_or(1), mem::take(&mut queues.heavy));
-        finished.extend(run(options.copies.unwrap_or(LANES), mem::take(&mut queues.waiting)));
-        finished
-    };
+    let Queues { heavy, waiting, mut background, mut alone } = queues;
+    let (sender, of_bindings) = mpsc::channel();
     let mut finished = thread::scope(|scope| {
-        let (computing, (built, builds)) = (mem::take(&mut queues.background), mpsc::channel());
-        let background = scope.spawn(move || {
-            let build = |binding: &Binding| {
-                Job::xtask(format!("build {}", binding.name)).in_background().run()
-            };
-            let _receiver_panicked = built.send(lanes::map(LANES, bindings.to_vec(), build));
-            in_background(computing)
+        let thread = scope.spawn(|| {
+            let mut built = build_all(bindings, sender);
+            background.extend(built.iter_mut().flat_map(|it| it.queues.background.drain(..)));
+            let jobs = background.into_iter().map(Job::in_background);
+            (run_all(BACKGROUND_LANES, jobs, options), built)
         });
-        let mut finished = report.phase("the Rust tests", |_| tests(&mut queues));
-        for (binding, build) in bindings.iter().zip(builds.recv().unwrap_or_default()) {
-            if build.step.error.is_none() {
-                binding.add_tests(report, &mut queues);
-            }
-            finished.push(build);
+        let lanes = |default| options.copies.unwrap_or(default);
+        let mut finished = Vec::new();
+        if !heavy.is_empty() {
+            finished = report.phase("the behaviour suite", |_| run_all(lanes(1), heavy, options));
         }
-        let computing = mem::take(&mut queues.background);
-        let of_bindings = scope.spawn(move || in_background(computing));
-        report.phase("the bindings' tests", |_| {
-            finished.extend(tests(&mut queues));
-            finished.extend([background, of_bindings].into_iter().flat_map(lanes::join));
-        });
+        finished.extend(report.phase("the tests that run side by side", |_| {
+            run_all(lanes(TEST_LANES), merged(of_bindings, waiting), options)
+        }));
+        let (computed, built) = report.phase("the rest of the background", |_| lanes::join(thread));
+        for Built { build, unlisted, queues } in built {
+            finished.push(build);
+            unlisted.into_iter().for_each(|step| report.add(step));
+            alone.extend(queues.alone);
+        }
+        finished.extend(computed);
         finished
     });
-    finished.extend(report.phase("the tests that run alone", |_| run(1, queues.alone)));
+    finished.extend(report.phase("the tests that run alone", |_| run_all(1, alone, options)));
     finished
+}
+
+fn run_all(
+    lanes: usize,
+    jobs: impl IntoIterator<Item = Job, IntoIter: Send>,
+    options: Options<'_>,
+) -> Vec<Finished> {
+    let runs = jobs.into_iter().flat_map(|job| iter::repeat_n(job, options.repeat.unwrap_or(1)));
+    lanes::map(lanes, runs, Job::run)
+}
+
+/// Builds `bindings` in the background, and sends each one's tests to `tests` as soon as it is built.
+fn build_all(bindings: &[&Binding], tests: Sender<Job>) -> Vec<Built> {
+    lanes::map(BACKGROUND_LANES, bindings, |binding| {
+        let build = Job::xtask(format!("build {}", binding.name)).in_background().run();
+        let mut queues = Queues::default();
+        let is_built = build.step.error.is_none();
+        let unlisted = is_built.then(|| binding.add_tests(&mut queues).err()).flatten();
+        for job in [mem::take(&mut queues.heavy), mem::take(&mut queues.waiting)].concat() {
+            let _receiver_panicked = tests.send(job);
+        }
+        Built { build, unlisted, queues }
+    })
+}
+
+/// Yields the items of both, and prefers those that have arrived: the bindings have the longest jobs.
+/// It ends only when every sender is gone.
+fn merged<T>(arriving: Receiver<T>, ready: Vec<T>) -> impl Iterator<Item = T> {
+    let mut ready = ready.into_iter();
+    iter::from_fn(move || {
+        arriving.try_recv().ok().or_else(|| ready.next()).or_else(|| arriving.recv().ok())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_that_arrives_goes_first_and_a_late_one_is_awaited() {
+        let (sender, arriving) = mpsc::channel();
+        let mut jobs = merged(arriving, vec!["first", "second"]);
+        assert_eq!(jobs.next(), Some("first"));
+        sender.send("early").unwrap();
+        assert_eq!([jobs.next(), jobs.next()], [Some("early"), Some("second")]);
+        thread::spawn(move || {
+            thread::sleep(std::time::Duration::from_millis(100));
+            sender.send("late")
+        });
+        assert_eq!(jobs.collect::<Vec<_>>(), ["late"]);
+    }
 }
