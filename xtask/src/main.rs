@@ -80,6 +80,8 @@ Test tiers
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual, and
                           `linters` for `check --quick`
+  prepare                 `setup ci` and `check --quick`, while the workspace builds; `.ci/run`
+                          starts with it
 
 Single steps
   check [--ci|--quick|--compiling]
@@ -162,6 +164,7 @@ fn main() -> ExitCode {
         ["test", "--strict"] => suites::quick(true),
         ["test", part] => suites::part(part),
         ["ci", args @ ..] => suites::ci(args),
+        ["prepare"] => report::of(ci::prepare::steps),
         ["build", name] => bindings::find(name).and_then(|binding| report::of(binding.build)),
         ["programs", "c", args @ ..] => c::test_programs(args),
         ["programs", "dotnet", args @ ..] => languages::dotnet::test_example(args),

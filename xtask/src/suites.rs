@@ -65,7 +65,7 @@ Each names what it is missing, and `cargo xtask setup PART` installs that.";
 pub(crate) fn quick(strict: bool) -> Result<()> {
     if shell::is_build_shared() {
         return report::of(|report| {
-            readme::steps(report);
+            report.phase("the README's first command", readme::steps);
             ci::quick_steps(report, strict);
         });
     }

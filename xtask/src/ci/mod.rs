@@ -2,6 +2,7 @@
 
 mod binaries;
 mod options;
+pub(crate) mod prepare;
 mod rust_tests;
 mod schedule;
 
@@ -59,9 +60,9 @@ pub(crate) fn quick_steps(report: &mut Report, strict: bool) {
 }
 
 /// Builds the workspace, and runs the tests and checks that `options` select. `quick_has_run` continues
-/// the run that [`quick_steps`] began.
+/// the run that [`prepare`] and [`quick_steps`] began.
 pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bool, seeds: u32) {
-    if options.is_whole_tier() && !report.passes(check::quick_steps) {
+    if options.is_whole_tier() && !quick_has_run && !report.passes(check::quick_steps) {
         return;
     }
     let Some(mut binaries) = build(report) else { return };
@@ -86,8 +87,9 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
 fn build(report: &mut Report) -> Option<Vec<Binary>> {
     let mut built = None;
     report.step("build: the workspace and its tests", || {
-        // The longest come first.
-        built.insert(binaries::build()?).sort_by_key(|binary| !binary.is_integration);
+        // The longest come first. The behaviour suite's example is one of them.
+        let is_long = |it: &Binary| it.is_integration || it.package == "tenure-behaviour";
+        built.insert(binaries::build()?).sort_by_key(|binary| !is_long(binary));
         Ok(())
     });
     built
