@@ -1,5 +1,5 @@
 // The application of the recorded exchanges. Recordings of every release are replayed against it, so only add to it.
-import { StoreError, memory } from "tenure";
+import { LockManager, StoreError, memory } from "tenure";
 import { lockEndpoint } from "tenure/server";
 
 const userOf = ({ headers }) => headers.get("Cookie")?.replace("user=", "");
@@ -9,9 +9,13 @@ function authorize(request, name) {
   return name !== "private" && userOf(request);
 }
 
-/** Returns a request handler with an empty store. `/locks` is the endpoint, and `/save` verifies a proof. */
-export function exchangeSite() {
+/** Returns a request handler with a new store. `/locks` is the endpoint, and `/save` verifies a proof. */
+export async function exchangeSite() {
   const store = memory();
+  // A token below 10 would look the same in hexadecimal.
+  for (const name of ["doc:1", "éditeur"]) {
+    for (let count = 0; count < 25; count++) await (await new LockManager(store).acquire(name)).release();
+  }
   const outage = () => Promise.reject(new StoreError({ kind: "unknown" }, "no reply"));
   const ask = (call) => (call.lock === "outage" ? outage() : store.ask(call));
   const locks = lockEndpoint({ ...store, ask }, { authorize, onError() {} });

@@ -12,7 +12,7 @@ import { exchangeSite } from "./exchange-site.mjs";
 /** The other headers describe the browser and the connection. */
 const HEADERS = ["content-type", "cookie", "host", "origin", "sec-fetch-site"];
 
-const [site, recorded] = [exchangeSite(), []];
+const [site, recorded] = [await exchangeSite(), []];
 const { files } = await bundle('import "./pages/exchange.js";', "page");
 
 const withoutIds = (pair) => JSON.stringify(pair)?.replaceAll(/\\"id\\":\\"\w+/g, "");
@@ -29,7 +29,8 @@ async function answer(req, res) {
   const body = await answered.text();
   const response = { status: answered.status, headers: Object.fromEntries(answered.headers), body };
   const pair = { request, response };
-  if (!isRetry(pair, recorded.at(-1))) recorded.push(pair);
+  // One retry is enough.
+  if (!isRetry(pair, recorded.at(-2))) recorded.push(pair);
   res.writeHead(response.status, response.headers).end(body);
 }
 

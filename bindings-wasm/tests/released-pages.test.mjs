@@ -13,8 +13,8 @@ const recorded = readdirSync(releases).filter((release) => existsSync(recording(
 /** The fields whose values may differ from the recorded ones. */
 const VARYING = {
   message: (now) => typeof now === "string" && now !== "",
-  // Whole milliseconds of a TTL of 60 s.
-  remaining: (now) => Number.isInteger(now) && now > 1_000 && now <= 60_000,
+  // Whole milliseconds of a TTL of 55 s.
+  remaining: (now) => Number.isInteger(now) && now > 1_000 && now <= 55_000,
 };
 
 /** Returns the fields of `now` that `before` has, since a reply may gain more. */
@@ -26,7 +26,7 @@ test("a release has a recorded page", () => assert.notDeepEqual(recorded, []));
 
 for (const release of recorded) {
   test(`the endpoint answers a page of ${release}`, async () => {
-    const site = exchangeSite();
+    const site = await exchangeSite();
     for (const line of readFileSync(recording(release), "utf8").trimEnd().split("\n")) {
       const { request, response } = JSON.parse(line);
       const answer = await site(new Request(request.url, request));

@@ -1,4 +1,5 @@
-// The page of record-exchange.mjs. It sends every kind of request, and gets every kind of reply.
+// The page of record-exchange.mjs. It sends every kind of request, and gets every kind of reply. The only error
+// that it leaves out is `too_large`.
 import { Election, LockManager, http } from "tenure/http";
 
 const replies = new EventTarget();
@@ -6,15 +7,20 @@ const replyTo = (kind) => new Promise((resolve) => replies.addEventListener(kind
 const logIn = (user) => (document.cookie = `user=${user}`);
 const ignore = () => {};
 
+let isFirstReply = true;
 const store = http("/locks", {
   async fetch(url, init) {
     const response = await fetch(url, init);
+    if (isFirstReply) {
+      isFirstReply = false;
+      throw new TypeError("the reply was lost");
+    }
     // After the page has read the reply.
     setTimeout(() => replies.dispatchEvent(new Event(JSON.parse(init.body).kind)), 100);
     return response;
   },
 });
-const options = { ttl: 60_000, onError: ignore };
+const options = { ttl: 55_000, onError: ignore };
 const locks = new LockManager(store, options);
 const tryOnce = (name, more) => new LockManager(store, options).acquire(name, { ifAvailable: true, ...more });
 
@@ -55,7 +61,20 @@ async function fail() {
   for (const name of ["private", "__tenure:1:token", "no sessions", "outage"]) await tryOnce(name).catch(ignore);
 }
 
+/** The requests that the page's store never sends, for the remaining error codes. */
+async function misuse() {
+  const valid = { tenure: 1, id: "0123456789abcdef".repeat(2), name: "doc:5", kind: "observe" };
+  const send = (fields, init, url = "/locks") => {
+    const [headers, body] = [{ "Content-Type": "application/json" }, JSON.stringify({ ...valid, ...fields })];
+    return fetch(url, { method: "POST", headers, body, ...init });
+  };
+  for (const fields of [{ tenure: 0 }, { kind: "unheardOf" }, { name: 5 }]) await send(fields);
+  await send({}, { method: "PUT" });
+  await send({}, { headers: { "Content-Type": "text/plain" } });
+  await send({}, { mode: "no-cors" }, `http://localhost:${location.port}/locks`);
+}
+
 globalThis.exchange = async () => {
   logIn("alice");
-  for (const part of [holdAndSave, lead, lose, fail]) await part();
+  for (const part of [holdAndSave, lead, lose, fail, misuse]) await part();
 };
