@@ -3,7 +3,6 @@
 //! If any crate enables tokio's feature `parking_lot`, the idle threads of tokio's pool wait in a
 //! process-wide table. A child inherits it with pointers into threads that no longer exist, and
 //! sometimes locked, and then crashes or hangs. The standard library's locks have no such table.
-#![expect(clippy::disallowed_methods, reason = "tokio's pool is the fallback of this one")]
 
 use std::{
     cell::OnceCell,
@@ -35,6 +34,7 @@ pub fn install(runtime: Handle) {
 
 /// Like tokio's `spawn_blocking`, which it calls unless this thread has [its own pool](install).
 /// Aborting the handle may not cancel `work`, even before it has started.
+#[expect(clippy::disallowed_methods, reason = "the program's own runtime keeps its pool")]
 pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
@@ -66,6 +66,7 @@ impl Pool {
         Arc::new(Self { runtime, max_threads, state: Mutex::default(), job_queued: Condvar::new() })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the last resort, if no thread can be started")]
     fn spawn<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce() -> T + Send + 'static,
