@@ -30,8 +30,11 @@ pub(crate) fn build(report: &mut Report) {
         make_portable(own_tests.args(shell::selection(&own.map(String::from))));
         let mut with_servers = cargo(["test", "--locked", "--test=command"]);
         with_servers.args(shell::selection(&["--package=tenure-cli-tests".into()]));
-        let built =
-            [executables(own_tests, "cli")?, executables(with_servers, "tests/cli")?].concat();
+        let (own, with_servers) = (compile(own_tests)?, compile(with_servers)?);
+        // The tests would also pass on the Linux variant.
+        let is_portable = own.contains(r#""cfgs":["tenure_portable"]"#);
+        ensure!(is_portable, "cli/build.rs did not select the portable variant");
+        let built = [executables(&own, "cli")?, executables(&with_servers, "tests/cli")?].concat();
         Ok(fs::write(list(), serde_json::to_vec(&built)?)?)
     });
 }
@@ -78,9 +81,13 @@ fn list() -> PathBuf {
     target().join("portable/tests.json")
 }
 
-/// Builds the binaries of `cargo test`, and returns the name and path of each in the package `folder`.
-fn executables(mut cargo: Command, folder: &str) -> Result<Vec<(String, String)>> {
-    let messages = output(cargo.args(["--no-run", "--message-format=json-render-diagnostics"]))?;
+/// Builds the binaries of `cargo test`, and returns cargo's messages.
+fn compile(mut cargo: Command) -> Result<String> {
+    output(cargo.args(["--no-run", "--message-format=json-render-diagnostics"]))
+}
+
+/// Returns the name and path of each test binary of the package in `folder`.
+fn executables(messages: &str, folder: &str) -> Result<Vec<(String, String)>> {
     let manifest = root().join(folder).join("Cargo.toml");
     let built = messages.lines().filter_map(|line| {
         let message: Value = serde_json::from_str(line).ok()?;
