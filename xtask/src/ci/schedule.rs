@@ -4,7 +4,7 @@
 //! bindings, and then runs the lints and the simulators.
 
 use std::{
-    iter, mem,
+    iter,
     sync::mpsc::{self, Receiver, Sender},
     thread,
 };
@@ -59,7 +59,7 @@ pub(super) fn run(
         for Built { build, unlisted, queues } in built {
             finished.push(build);
             unlisted.into_iter().for_each(|step| report.add(step));
-            alone.extend(queues.alone);
+            alone.extend(queues.into_jobs());
         }
         finished.extend(computed);
         finished
@@ -84,7 +84,7 @@ fn build_all(bindings: &[&Binding], tests: Sender<Job>) -> Vec<Built> {
         let mut queues = Queues::default();
         let is_built = build.step.error.is_none();
         let unlisted = is_built.then(|| binding.add_tests(&mut queues).err()).flatten();
-        for job in [mem::take(&mut queues.heavy), mem::take(&mut queues.waiting)].concat() {
+        for job in queues.waiting.drain(..) {
             let _receiver_panicked = tests.send(job);
         }
         Built { build, unlisted, queues }
