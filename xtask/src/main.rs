@@ -80,8 +80,7 @@ Test tiers
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual, and
                           `linters` for `check --quick`
-  prepare                 `setup ci` and `check --quick`, while the workspace builds; `.ci/run`
-                          starts with it
+  prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`
 
 Single steps
   check [--ci|--quick|--compiling]

@@ -65,7 +65,7 @@ Each names what it is missing, and `cargo xtask setup PART` installs that.";
 pub(crate) fn quick(strict: bool) -> Result<()> {
     if shell::is_build_shared() {
         return report::of(|report| {
-            report.phase("the command without stores", command_without_stores);
+            report.phase("the README's first command", readme::steps);
             ci::quick_steps(report, strict);
         });
     }
@@ -73,14 +73,6 @@ pub(crate) fn quick(strict: bool) -> Result<()> {
     let outcome = report::of(|report| quick_steps(report, temporary.path()));
     println!("{LEFT_OUT}");
     outcome
-}
-
-/// Runs the README's first command, and tests what only a build without some stores prints.
-fn command_without_stores(report: &mut Report) {
-    readme::steps(report);
-    let mut tests = cargo_test(&["--package=tenure-cli", "--no-default-features"]);
-    report
-        .tests("tests: the command without stores", tests.args(["--test=integration", "usage::"]));
 }
 
 /// The documentation's examples lock in a fixed folder below `temporary`. In `/tmp`, it could belong

@@ -4,7 +4,6 @@ use std::{
     collections::HashSet,
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -60,7 +59,11 @@ struct Profile {
 /// Builds every test binary, and every program and library that the jobs run. Fails if the workspace
 /// has a test that is in none of the binaries.
 pub(super) fn build() -> Result<Vec<Binary>> {
-    let messages = output(&mut build_command())?;
+    let mut build = cargo(["build", "--locked", "--message-format=json-render-diagnostics"]);
+    build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
+    build.args(["--bin=tenure", "--bin=tenure-sim", "--bin=tenure-sim-sharing"]);
+    build.args(["--bin=tenure-driver-check", "--bin=embedding-driver", "--bin=embassy-driver"]);
+    let messages = output(&mut build)?;
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     let artifacts: Vec<_> = artifacts.filter(|artifact| artifact.profile.test).collect();
 
@@ -85,14 +88,6 @@ pub(super) fn build() -> Result<Vec<Binary>> {
     }
     check_coverage(&binaries, &packages)?;
     Ok(binaries)
-}
-
-pub(super) fn build_command() -> Command {
-    let mut build = cargo(["build", "--locked", "--message-format=json-render-diagnostics"]);
-    build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
-    build.args(["--bin=tenure", "--bin=tenure-sim", "--bin=tenure-sim-sharing"]);
-    build.args(["--bin=tenure-driver-check", "--bin=embedding-driver", "--bin=embassy-driver"]);
-    build
 }
 
 fn packages() -> Result<Vec<Package>> {

@@ -86,11 +86,14 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
 
 fn build(report: &mut Report) -> Option<Vec<Binary>> {
     let mut built = None;
-    report.step("build: the workspace and its tests", || {
+    let build = || {
         // The longest come first. The behaviour suite's example is one of them.
         let is_long = |it: &Binary| it.is_integration || it.package == "tenure-behaviour";
         built.insert(binaries::build()?).sort_by_key(|binary| !is_long(binary));
         Ok(())
+    };
+    report.phase("the workspace's build", |report| {
+        report.step("build: the workspace and its tests", build)
     });
     built
 }

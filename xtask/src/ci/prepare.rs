@@ -1,36 +1,29 @@
-//! The start of `.ci/run`: it installs the tools and runs the quick checks while the workspace builds.
+//! The start of `.ci/run`: the tools, and the checks that need no build of the workspace.
 
-use std::process::Stdio;
+use crate::{check, report::Report, setup, shell::cargo_test};
 
-use anyhow::{Context as _, bail};
+type Steps = fn(&mut Report);
 
-use super::binaries;
-use crate::{check, report::Report, setup, shell};
+const PHASES: [(&str, Steps); 4] = [
+    ("installing the linters", |report| report.step("setup: linters", || setup::run(&["linters"]))),
+    ("the checks that compile nothing", check::quick_steps),
+    ("the command without stores", command_without_stores),
+    ("installing the other tools", |report| report.step("setup: ci", || setup::run(&["ci"]))),
+];
 
-/// Runs `cargo xtask prepare`. A failed installation or check stops the build.
+/// Runs `cargo xtask prepare`, up to the first phase that fails.
 pub(crate) fn steps(report: &mut Report) {
-    // The build needs some of these, and apt may replace the linker.
-    let has_system_packages = report.phase("the system's packages", |report| {
-        report.passes(|report| report.step("setup: system", || setup::system_packages(&["ci"])))
-    });
-    if !has_system_packages {
-        return;
+    for (name, steps) in PHASES {
+        if !report.phase(name, |report| report.passes(steps)) {
+            return;
+        }
     }
-    let mut command = shell::under("nice", &["-n", "19"], binaries::build_command().arg("--quiet"));
-    let build = command.stdout(Stdio::null()).spawn().context("cannot start the build");
-    let is_sound = report.phase("the other tools and the quick checks", |report| {
-        report.passes(|report| report.step("setup: tools", || setup::tools_of(&["ci"])))
-            && report.passes(check::quick_steps)
-    });
-    report.phase("the rest of the workspace's build", |report| {
-        report.step("build: the workspace and its tests", || {
-            let mut build = build?;
-            if !is_sound {
-                build.kill()?;
-                build.wait()?;
-                bail!("stopped, because an earlier step failed");
-            }
-            shell::success(&command, build.wait()?)
-        });
-    });
+}
+
+/// Checks the generated reference, and what only a build without some stores prints. The README's
+/// first command reuses this build.
+fn command_without_stores(report: &mut Report) {
+    let mut tests = cargo_test(&["--package=tenure-cli", "--no-default-features"]);
+    tests.args(["--bin=tenure", "--test=integration", "--", "reference::", "usage::"]);
+    report.tests("tests: the command without stores", &mut tests);
 }

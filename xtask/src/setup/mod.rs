@@ -74,7 +74,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         BROWSER, C_FIRMWARE, C_TOOLS, CMAKE, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES,
         PYTHON, QEMU, REDIS, ZOOKEEPER,
     };
-    let all = |parts: &[&str], more: &[Need]| anyhow::Ok([&needs_of(parts)?, more].concat());
+    let all = |parts: &[&str], more: &[Need]| {
+        let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?;
+        anyhow::Ok([needs.concat(), more.to_vec()].concat())
+    };
     if let Some(server) = CURRENT_SERVERS.iter().find(|server| server.name == part) {
         return Ok(vec![System(server.clients), Server(*server)]);
     }
@@ -186,16 +189,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
 
 /// Installs what `parts` need: system packages with `apt-get`, the rest into the target folder.
 pub(crate) fn run(parts: &[&str]) -> Result<()> {
-    system_packages(parts).and_then(|()| tools_of(parts))
-}
-
-fn needs_of(parts: &[&str]) -> Result<Vec<Need>> {
-    Ok(parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?.concat())
-}
-
-/// Installs the system packages and Rust targets that `parts` need.
-pub(crate) fn system_packages(parts: &[&str]) -> Result<()> {
-    let needs = needs_of(parts)?;
+    let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?.concat();
     let mut packages = Vec::new();
     for need in &needs {
         match need {
@@ -216,14 +210,9 @@ pub(crate) fn system_packages(parts: &[&str]) -> Result<()> {
     if needs.iter().any(|need| matches!(need, Need::CrossTargets)) {
         system::install(cross::missing_linker().as_deref().into_iter().collect())?;
     }
-    Ok(())
-}
-
-/// Installs the rest, which needs the [`system_packages`].
-pub(crate) fn tools_of(parts: &[&str]) -> Result<()> {
     // npm takes about as long as the rest, and uses one core.
     let (npm, others): (Vec<_>, Vec<_>) =
-        needs_of(parts)?.into_iter().partition(|need| matches!(need, Need::Npm(_)));
+        needs.into_iter().partition(|need| matches!(need, Need::Npm(_)));
     thread::scope(|scope| {
         let npm = scope.spawn(|| install_locally(&npm));
         install_locally(&others)?;
