@@ -15,14 +15,12 @@ pub(super) struct Timers<J> {
     count: u64,
     origin: Instant,
     suspended: Duration,
-    /// tokio's time and the system's, when they were last compared.
-    compared: (Instant, tenure_core::Instant),
+    compared: ClockReadings,
 }
 
 impl<J> Timers<J> {
     pub(super) fn new() -> Self {
-        let origin = Instant::now();
-        let compared = (origin, SystemClock::default().now());
+        let (origin, compared) = (Instant::now(), ClockReadings::now());
         Self { entries: BTreeSet::new(), count: 0, origin, suspended: Duration::ZERO, compared }
     }
 
@@ -70,15 +68,32 @@ impl<J> Timers<J> {
     }
 
     fn detect_suspend(&mut self) {
-        /// Smaller differences are noise from reading two clocks one after the other.
+        /// A smaller difference between the clocks is noise.
         const THRESHOLD: Duration = Duration::from_millis(100);
-        let now = (Instant::now(), SystemClock::default().now());
-        let awake = now.0.saturating_duration_since(self.compared.0);
-        let missed = now.1.saturating_since(self.compared.1).saturating_sub(awake);
-        self.compared = now;
+        let earlier = mem::replace(&mut self.compared, ClockReadings::now());
+        let awake = self.compared.after.saturating_duration_since(earlier.before);
+        let missed = self.compared.system.saturating_since(earlier.system).saturating_sub(awake);
         if missed > THRESHOLD {
             self.suspended += missed;
         }
+    }
+}
+
+/// The clock that counts a suspend, between two readings of the one that tokio's timers use.
+///
+/// Those two ignore a pause of tokio's time, and they enclose any delay between the readings. A thread
+/// that only waits for the processor therefore never looks suspended, and a simulation repeats.
+struct ClockReadings {
+    before: std::time::Instant,
+    system: tenure_core::Instant,
+    after: std::time::Instant,
+}
+
+impl ClockReadings {
+    #[expect(clippy::disallowed_methods, reason = "a suspend shows as the time that it misses")]
+    fn now() -> Self {
+        let (before, system) = (std::time::Instant::now(), SystemClock::default().now());
+        Self { before, system, after: std::time::Instant::now() }
     }
 }
 
@@ -129,12 +144,21 @@ mod tests {
         assert_eq!([take(), take(), take()], [vec![10, 10], vec![30], vec![]]);
     }
 
-    /// With paused time, a real sleep looks exactly like a suspend.
     #[tokio::test(start_paused = true)]
     async fn time_that_only_the_system_clock_saw_counts() {
         let mut timers = Timers::new();
         timers.insert(timers.after(Duration::from_millis(120)), &Arc::new(()));
         std::thread::sleep(Duration::from_millis(150));
+        // As if the other clock had stood still during the sleep.
+        timers.compared.before += Duration::from_secs(3_600);
         assert_eq!(timers.take_due(1).len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_thread_does_not_advance_paused_time() {
+        let mut timers = Timers::new();
+        timers.insert(timers.after(Duration::from_millis(120)), &Arc::new(()));
+        std::thread::sleep(Duration::from_millis(150));
+        assert!(timers.take_due(1).is_empty());
     }
 }
