@@ -249,13 +249,16 @@ async fn handshake_error(address: &Address, error: &RedisError, diagnose: bool) 
     if let Some(error) = tls::handshake_failure(address, error, CA_OPTION) {
         return error;
     }
-    if diagnose && transport::expects_tls(address).await {
+    let expects_tls = if diagnose { transport::expects_tls(address).await } else { None };
+    if expects_tls == Some(true) {
         let text =
             format!("{address}: the server expects TLS: write rediss:// instead of redis://");
         return StoreError::not_sent(text).with_kind(ErrorKind::Tls);
     }
     let hint = if address.tls.is_some() {
         "whether it requires a client certificate (cert=FILE&key=FILE)"
+    } else if expects_tls == Some(false) {
+        "not that of twemproxy, which is not supported"
     } else {
         "whether it expects TLS (rediss://)"
     };

@@ -82,19 +82,17 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
 }
 
 /// Returns whether a server that closed a plain connection speaks TLS. No credentials are sent.
-pub(crate) async fn expects_tls(address: &Address) -> bool {
+/// Returns `None` if the probe shows nothing.
+pub(crate) async fn expects_tls(address: &Address) -> Option<bool> {
     let (Endpoint::Tcp { host, port }, None) = (&address.endpoint, &address.tls) else {
-        return false;
+        return None;
     };
-    let Ok(config) = Settings::default().with_verify(Verify::Nothing).client_config() else {
-        return false;
-    };
+    let config = Settings::default().with_verify(Verify::Nothing).client_config().ok()?;
     let probe = async { handshake(Arc::new(config), host, tcp::connect(host, *port).await?).await };
-    match timeout(PROBE_DELAY, probe).await {
-        Ok(Ok(_)) => true,
-        Ok(Err(error)) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
-        Err(_) => false,
-    }
+    Some(match timeout(PROBE_DELAY, probe).await.ok()? {
+        Ok(_) => true,
+        Err(error) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
+    })
 }
 
 fn is_for_another_name(error: &io::Error) -> bool {
