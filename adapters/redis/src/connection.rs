@@ -114,9 +114,11 @@ impl Connection {
         Ok(reply)
     }
 
-    /// Returns `None` if scripts need a fallback, which batches do not have.
+    /// Returns `None` if keys may be on several shards, or if scripts need a fallback, which batches
+    /// do not have.
     pub(crate) fn batches(&self) -> Option<&Batches> {
-        (!self.fallbacks.are_needed()).then_some(&self.batches)
+        let can_batch = self.report.settings.is_single_server() && !self.fallbacks.are_needed();
+        can_batch.then_some(&self.batches)
     }
 
     /// Returns `true` only for the first call.

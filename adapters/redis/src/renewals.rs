@@ -11,6 +11,7 @@ use tenure_store::{Renewal, Renewing, StoreError};
 use crate::{
     conversation::{self, Route as _, answer},
     failure::{copy, trouble_error},
+    fallback::Request,
     key_options::{KeyOptions, packed},
     server::Server,
 };
@@ -54,7 +55,14 @@ impl Renewals {
         let Some(entries) = entries else { return Ok(None) };
         let (mut conversation, mut command) = renew_many(&entries);
         loop {
-            let reply = self.server.send(&packed(command.args()), Some(time_left)).await?;
+            // A new connection may lead to a proxy although the first one did not.
+            let connection = self.server.get(Some(time_left)).await?;
+            if !connection.report.settings.is_single_server() {
+                return Ok(None);
+            }
+            let packed = packed(command.args());
+            let request = Request { command: &packed, asking: false, time_left: Some(time_left) };
+            let reply = connection.run(request).await?;
             let error = |trouble| trouble_error(self.server.address(), trouble, Some(&reply));
             match conversation.next(answer(&reply, &mut String::new())) {
                 Step::Send(again) => command = again,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use redis::cmd;
-use tenure_dialects::redis::{Layout, settings::Concern};
+use tenure_dialects::redis::settings::Concern;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 
 use crate::{
@@ -142,8 +142,8 @@ fn judge(report: &Report) -> Result<Guarantees, String> {
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
-    // A cluster has a counter in each hash slot.
-    guarantees.unique_tokens = settings.layout() == Layout::Standalone;
+    // A cluster has a counter in each hash slot, and a proxy one on each shard.
+    guarantees.unique_tokens = settings.is_single_server();
     guarantees.findings =
         settings.concerns().map(|concern| Finding::new(report.describe(concern))).collect();
     Ok(guarantees)

@@ -50,7 +50,7 @@ pub struct RedisStore(Arc<Shared>);
 
 struct Shared {
     client: Arc<Client>,
-    /// `None` in a cluster.
+    /// `None` unless the first connection showed a single server.
     renewals: Option<Arc<Renewals>>,
     guarantees: Guarantees,
     scope: String,
@@ -136,8 +136,8 @@ impl RedisStore {
             namespace: keys.prefix().to_owned(),
             address: addresses.join(","),
         };
-        let renewals = (layout == Layout::Standalone)
-            .then(|| Arc::new(Renewals { server, keys: keys.clone() }));
+        let is_single_server = connection.report.settings.is_single_server();
+        let renewals = is_single_server.then(|| Arc::new(Renewals { server, keys: keys.clone() }));
         let holders = HolderRecords::new(Arc::clone(&nodes), keys.clone());
         let client = Arc::new(Client { nodes, layout, keys, wakeups, holders, ticket_scope });
         Ok(Self(Arc::new(Shared { client, renewals, guarantees, scope, queue_id })))

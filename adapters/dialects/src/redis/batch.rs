@@ -1,4 +1,7 @@
 //! Batched acquires and releases on a single server: one script, with a separate result for each.
+//!
+//! Send it only on a connection that [has shown one](super::settings::Settings::is_single_server).
+//! Behind a proxy it would run on the counter's shard, and grant locks that are held on another.
 
 use tenure_core::RequestKind;
 

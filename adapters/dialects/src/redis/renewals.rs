@@ -1,7 +1,8 @@
 //! Batched renewals: one script renews many locks, with a separate result for each.
 //!
 //! This suits a client that holds many locks and collects the renewals that are due together. All
-//! locks of a batch must be on one server, and in a cluster in one hash slot.
+//! locks of a batch must be on [a single server](super::settings::Settings::is_single_server), or in a
+//! cluster in one hash slot.
 
 use core::time::Duration;
 

@@ -19,6 +19,7 @@ mod queue;
 mod renewals;
 mod scripts;
 mod sentinel;
+mod sharding_proxy;
 mod sharing;
 #[path = "../support/mod.rs"]
 mod support;

@@ -14,9 +14,9 @@ use tokio::{runtime::Builder, time::timeout};
 
 use crate::{asking::*, support::Server};
 
-const RENEWED: Reply = Reply::Renewed { term: TERM };
+pub(crate) const RENEWED: Reply = Reply::Renewed { term: TERM };
 
-fn locks(count: usize) -> Vec<LockName> {
+pub(crate) fn locks(count: usize) -> Vec<LockName> {
     (0..count).map(|number| name(format!("lock-{number}"))).collect()
 }
 
@@ -42,7 +42,7 @@ async fn renew_each(store: &RedisStore, locks: &[LockName]) -> Vec<Result<Reply,
     renew_within(store, locks, Duration::from_secs(20)).await.unwrap()
 }
 
-async fn renew_all(store: &RedisStore, locks: &[LockName]) -> Vec<Reply> {
+pub(crate) async fn renew_all(store: &RedisStore, locks: &[LockName]) -> Vec<Reply> {
     renew_each(store, locks).await.into_iter().map(Result::unwrap).collect()
 }
 

@@ -45,6 +45,8 @@ pub struct Settings {
     has_info: bool,
     sentinel: bool,
     cluster: bool,
+    /// Whether every mode that the server has reported is `standalone`.
+    standalone: Option<bool>,
     replica: bool,
     old_version: bool,
     /// `Some(None)` is `noeviction`.
@@ -125,8 +127,8 @@ impl Settings {
     /// mode and role even if `INFO` is refused.
     pub fn read_hello(&mut self, name: &[u8], value: &[u8]) {
         match (keyword(Some(name)), keyword(Some(value))) {
-            ("mode", "sentinel") => self.sentinel = true,
             ("mode", "cluster") => self.cluster = true,
+            ("mode", _) => self.read_mode(value),
             ("role", "replica") => self.replica = true,
             _ => {}
         }
@@ -152,6 +154,14 @@ impl Settings {
     #[must_use]
     pub const fn layout(&self) -> Layout {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
+    }
+
+    /// Returns whether `INFO` or `HELLO` has shown a single server, which [batches](super::batch) and
+    /// [batched renewals](super::renewals) need. Anything else may be a proxy that sends a script to
+    /// the shard of its first key, and that may ignore hash tags.
+    #[must_use]
+    pub const fn is_single_server(&self) -> bool {
+        matches!(self.standalone, Some(true)) && !self.cluster
     }
 
     /// Returns whether the token counter is known to survive a crash and a shortage of memory.
@@ -211,7 +221,7 @@ impl Settings {
         match keyword(Some(name)) {
             _ if value.is_empty() => {}
             // Valkey writes `server_mode` unless extended-redis-compatibility is on.
-            "redis_mode" | "server_mode" => self.sentinel |= value == b"sentinel",
+            "redis_mode" | "server_mode" => self.read_mode(value),
             "redis_version" => self.old_version = is_older_than_6_2(value),
             "cluster_enabled" => self.cluster = value == b"1",
             "role" => self.replica = value == b"slave" || value == b"replica",
@@ -220,6 +230,11 @@ impl Settings {
             "maxmemory_policy" => self.read_policy(value),
             _ => {}
         }
+    }
+
+    fn read_mode(&mut self, mode: &[u8]) {
+        self.sentinel |= mode == b"sentinel";
+        *self.standalone.get_or_insert(true) &= mode == b"standalone";
     }
 
     /// Keeps the worse policy if `INFO` and `CONFIG GET` disagree, as they may behind a proxy.
