@@ -68,7 +68,13 @@ impl<'a> Host<'a> {
         }
     }
 
+    /// Opens the socket of a lock without a login, and confirms database 0.
     fn connect(&mut self) {
+        self.open();
+        self.answer("SELECT 0", "+OK\r\n");
+    }
+
+    fn open(&mut self) {
         self.lock.connected(self.now, self.socket);
         self.drain();
     }
@@ -127,7 +133,7 @@ fn every_option_is_applied_through_the_short_buffer() {
         let (prefix, name) = ("x".repeat(prefix_length), "n".repeat(192 - prefix_length));
         let options = Options::new().login("", &password).database(3).clock_tokens();
         let mut host = Host::new(&name, options.prefix(&prefix).unwrap());
-        host.connect();
+        host.open();
         host.answer(&format!("AUTH default {password}"), "+OK\r\n");
         host.answer("SELECT 3", "+OK\r\n");
         host.check(&format!("long:{}\r\n{SAFE}", "y".repeat(5_000)));
@@ -159,9 +165,39 @@ fn bad_arguments_are_refused() {
 #[test]
 fn a_refused_database_takes_no_lock() {
     let mut host = Host::new("job", Options::new().database(99));
-    host.connect();
+    host.open();
     host.answer("SELECT 99", "-ERR DB index is out of range\r\n");
     host.expect(&["DB index is out of range", "close", "permanent: true", "Closed"]);
+}
+
+#[test]
+fn only_database_0_does_without_select_and_only_if_the_command_is_unavailable() {
+    for (line, is_unavailable) in [
+        ("NOPERM this user has no permissions to run the 'select' command", true),
+        ("ERR unknown command 'SELECT', with args beginning with: '0'", true),
+        ("ERR SELECT is not allowed in cluster mode", true),
+        ("ERR Command is not available: 'SELECT'", true),
+        ("unsupported command 'SELECT'", true),
+        ("NOAUTH Authentication required.", false),
+        ("WRONGPASS invalid username-password pair or user is disabled.", false),
+        ("OOM command not allowed when used memory > 'maxmemory'.", false),
+        ("BUSY Redis is busy running a script.", false),
+        ("ERR unknown error", false),
+        ("upstream failure", false),
+    ] {
+        for database in [0, 3] {
+            let mut host = Host::new("job", Options::new().database(database));
+            host.open();
+            host.answer(&format!("SELECT {database}"), &format!("-{line}\r\n"));
+            if is_unavailable && database == 0 {
+                host.check(SAFE);
+                host.answer("EVALSHA", &bulk("granted 7"));
+                host.expect(&["Acquired"]);
+            } else {
+                assert!(host.log.contains("close") && host.sent.is_empty(), "{line}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -174,7 +210,7 @@ fn an_error_has_the_servers_text_without_the_password_or_control_bytes() {
         (&long, "MISCONF zzz"),
     ] {
         let mut host = Host::new("job", Options::new().login("app", "hunter2-secret"));
-        host.connect();
+        host.open();
         assert!(!format!("{:?}", host.lock).contains("hunt"));
         host.answer("AUTH app", reply);
         assert!(host.log.contains(shown), "{}", host.log);
@@ -328,7 +364,7 @@ fn a_connect_that_is_slower_than_a_request_succeeds_and_a_silent_handshake_ends(
             started = (host.socket, host.now);
         }
     }
-    host.connect();
+    host.open();
     let connected = host.now;
     assert!(!host.sent.is_empty());
     while !host.sent.is_empty() {
@@ -341,7 +377,7 @@ fn a_connect_that_is_slower_than_a_request_succeeds_and_a_silent_handshake_ends(
 fn every_round_trip_that_fits_a_request_gets_the_lock() {
     for round_trip in (10..1_990).step_by(10) {
         let mut host = Host::new("job", Options::new());
-        host.connect();
+        host.open();
         while !host.log.contains("Acquired") {
             while host.sent.is_empty() {
                 host.wake();
@@ -353,7 +389,8 @@ fn every_round_trip_that_fits_a_request_gets_the_lock() {
             host.now = arrival;
             host.drain();
             assert!(!host.log.contains("close"), "{round_trip} ms: {}", host.log);
-            host.answer("", &bulk(if host.sent.len() > 100 { "granted 7" } else { SAFE }));
+            let setup = if host.sent.starts_with(b"*2\r\n$6\r\nSELECT") { "OK" } else { SAFE };
+            host.answer("", &bulk(if host.sent.len() > 100 { "granted 7" } else { setup }));
         }
     }
 }
@@ -397,7 +434,7 @@ fn a_refusal_that_comes_unasked_keeps_its_text() {
 fn the_mask_does_not_reveal_a_password_that_is_in_a_fixed_text() {
     let text = "WRONGPASS invalid username-password pair or user is disabled.";
     let mut host = Host::new("job", Options::new().login("", "password"));
-    host.connect();
+    host.open();
     host.answer("AUTH", &format!("-{text}\r\n"));
     assert!(host.log.contains(text), "{}", host.log);
 }
@@ -417,7 +454,8 @@ fn a_request_that_failed_as_not_sent_is_never_sent() {
     assert_eq!(outcome.input, Input::Failed { op, failure: Failure::NotSent });
 
     connection.connected(ms(750), 1);
-    for reply in [&bulk(SAFE), "*2\r\n+a\r\n+always\r\n", "*2\r\n+a\r\n:0\r\n", "*0\r\n"] {
+    for reply in ["+OK\r\n", &bulk(SAFE), "*2\r\n+a\r\n+always\r\n", "*2\r\n+a\r\n:0\r\n", "*0\r\n"]
+    {
         assert!(matches!(connection.poll(ms(750)), Action::Send(_)));
         connection.received(ms(750), 1, reply.as_bytes());
     }
@@ -439,9 +477,10 @@ fn a_holder_cannot_acquire_again_and_its_release_after_a_renewal_is_confirmed() 
 
 #[test]
 fn only_ok_confirms_a_login_or_a_database() {
-    for options in [Options::new().login("", "secret"), Options::new().database(3)] {
+    for options in [Options::new().login("", "secret"), Options::new().database(3), Options::new()]
+    {
         let mut host = Host::new("job", options);
-        host.connect();
+        host.open();
         host.answer("", "+QUEUED\r\n");
         host.expect(&["not a reply", "close"]);
     }
@@ -475,7 +514,7 @@ fn a_close_before_the_first_command_fails_the_request() {
 #[test]
 fn a_refusal_replaces_a_timeout_that_has_not_been_polled() {
     let mut host = Host::new("job", Options::new().login("", "secret"));
-    host.connect();
+    host.open();
     host.now = ms(1_900);
     host.lock.received(host.now, host.socket, b"-WRONGPASS no\r\n");
     host.drain();

@@ -8,7 +8,7 @@ use super::{
     setup::Setup,
 };
 use crate::redis::{
-    Layout, Namespace, Word,
+    ErrorReply, Layout, Namespace, Word,
     settings::{Concern, QUERIES, Query, Settings},
 };
 
@@ -45,8 +45,9 @@ impl<T: AsRef<[u8]>> Handshake<T> {
 
     fn next_step(&self) -> Step {
         let query = match self.step {
-            Step::Login if self.options.database != 0 => return Step::Select,
-            Step::Login | Step::Select => QUERIES.first(),
+            // Also for database 0, because a socket from the host's pool may have another selected.
+            Step::Login => return Step::Select,
+            Step::Select => QUERIES.first(),
             Step::Check(last) => QUERIES.iter().skip_while(|query| **query != last).nth(1),
             Step::Hello { .. } | Step::Done => return Step::Done,
         };
@@ -106,6 +107,11 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
     fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
         match (self.step, piece.kind, piece.index) {
             (Step::Login | Step::Select, Kind::Text, 0) if text == b"OK" => {}
+            (Step::Select, Kind::Error, 0)
+                if self.options.database == 0 && is_unavailable(text) =>
+            {
+                self.settings.read_error(text).map_err(|_| Error::server(text))?
+            }
             (Step::Login | Step::Select, Kind::Error, 0) => return Err(Error::server(text)),
             (Step::Login | Step::Select, ..) => return Err(Error::Garbled),
             (_, Kind::Error, 0) => {
@@ -153,4 +159,24 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         *reported = reported.saturating_add(1);
         Some(concern)
     }
+}
+
+/// Returns whether an error says that the command is forbidden, unknown or unsupported. Proxies and
+/// hosted services have no common code for that.
+fn is_unavailable(line: &[u8]) -> bool {
+    const PHRASES: [&str; 9] = [
+        "unknown command",
+        "unsupported",
+        "not support",
+        "not allowed",
+        "not implemented",
+        "command is not available",
+        "invalid command",
+        "disabled",
+        "forbid",
+    ];
+    let has = |phrase: &&str| {
+        line.windows(phrase.len().max(1)).any(|part| part.eq_ignore_ascii_case(phrase.as_bytes()))
+    };
+    ErrorReply::read(line).is_permission_denied() || PHRASES.iter().any(has)
 }
