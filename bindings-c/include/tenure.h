@@ -811,6 +811,14 @@ tenure_result tenure_redis_lock_init(tenure_redis_lock *lock,
                                      size_t prefix_length,
                                      uint32_t clock_tokens);
 
+// Sets how much slower than the server's your clock may run, in parts per million. The default of 1000
+// suits a crystal. An RC oscillator needs the worst case of its data sheet, such as 50000 for 5%.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED, and
+// TENURE_ERROR_DRIFT or TENURE_ERROR_NO_ROOM_TO_RENEW if the bound leaves too little of the TTL. The
+// lock then keeps its previous bound.
+tenure_result tenure_redis_lock_set_drift(tenure_redis_lock *lock, uint32_t ppm);
+
 // Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
 // TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
 // TENURE_NEVER. Returns TENURE_ERROR_UNSUPPORTED until TENURE_ACTION_FINISHED has ended the last acquire.

@@ -1,6 +1,6 @@
 use core::{ffi::c_char, fmt, fmt::Write as _, time::Duration};
 
-use tenure_core::{Event, Instant, LeaseConfig};
+use tenure_core::{Drift, Event, Instant, LeaseConfig};
 use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
 
 use crate::{
@@ -122,6 +122,21 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
         // SAFETY: as the header says.
         unsafe { init(lock, Lock::new(name, config, options).map_err(result_of)?) }
     })
+}
+
+/// Sets how much slower than the server's your clock may run, in parts per million. The default of 1000
+/// suits a crystal. An RC oscillator needs the worst case of its data sheet, such as 50000 for 5%.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED, and
+/// TENURE_ERROR_DRIFT or TENURE_ERROR_NO_ROOM_TO_RENEW if the bound leaves too little of the TTL. The
+/// lock then keeps its previous bound.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_drift(
+    lock: *mut tenure_redis_lock,
+    ppm: u32,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    call(|| unsafe { open(lock) }?.set_drift(Drift::from_ppm(ppm)).map_err(result_of))
 }
 
 /// Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with

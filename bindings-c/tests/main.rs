@@ -7,5 +7,6 @@
 
 mod abi;
 mod header;
+mod redis_lock;
 mod settings;
 mod vectors;

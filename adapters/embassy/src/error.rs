@@ -40,6 +40,8 @@ pub enum ErrorKind {
     InvalidName,
     /// An election's value is longer than the capacity of its [`Elections`](crate::Elections).
     ValueTooLong,
+    /// The entropy is all zeros.
+    ZeroEntropy,
 }
 
 impl Error {
@@ -57,6 +59,7 @@ impl Error {
             Cause::Redis(Unreachable | Closed) => ErrorKind::Connection,
             Cause::Redis(Timeout) => ErrorKind::Timeout,
             Cause::Redis(_) => ErrorKind::Protocol,
+            Cause::Usage(UsageError::ZeroEntropy) => ErrorKind::ZeroEntropy,
             Cause::Usage(_) => ErrorKind::InvalidName,
             Cause::ValueTooLong => ErrorKind::ValueTooLong,
         }

@@ -1,9 +1,11 @@
 use core::fmt;
 
 use tenure_core::{DenyReason, LossReason, Wait};
+use tenure_dialects::redis::client::internal::check_entropy;
 
 use crate::{
     Denied, Error,
+    error::{Cause, REFUSED},
     guard::{Attempt, Guard},
     slot::{Slot, Status},
 };
@@ -31,7 +33,8 @@ impl<'a> Lock<'a> {
     ///
     /// # Errors
     ///
-    /// [`Denied`] if the server refuses permanently, or the grant arrives too late to be used.
+    /// [`Denied`] if `entropy` is all zeros, the server refuses permanently, or the grant arrives too
+    /// late to be used.
     pub async fn acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
         acquire(self.slot, entropy, Wait::Forever).await
     }
@@ -58,6 +61,7 @@ pub(crate) async fn acquire<'a>(
     entropy: [u8; 16],
     wait: Wait,
 ) -> Result<Guard<'a>, Denied> {
+    check_entropy(entropy).map_err(|error| refuse(slot, Error(Cause::Usage(error))))?;
     slot.acquire(entropy, wait).await;
     let attempt = Attempt(slot);
     let outcome = slot.until(|state| match state.status {
@@ -75,6 +79,12 @@ pub(crate) async fn acquire<'a>(
             Err(Denied { reason, cause })
         }
     }
+}
+
+/// Denies an acquire whose arguments are invalid, without sending anything.
+pub(crate) fn refuse(slot: &Slot<'_>, error: Error) -> Denied {
+    slot.change().last_error = Some(error);
+    Denied { reason: DenyReason::Failed(REFUSED), cause: Some(error) }
 }
 
 impl fmt::Debug for Lock<'_> {

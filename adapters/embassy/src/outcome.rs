@@ -31,7 +31,8 @@ impl fmt::Display for Denied {
                 | ErrorKind::Server
                 | ErrorKind::UnsafeServer
                 | ErrorKind::InvalidName
-                | ErrorKind::ValueTooLong => return cause.fmt(f),
+                | ErrorKind::ValueTooLong
+                | ErrorKind::ZeroEntropy => return cause.fmt(f),
             }
         }
         f.write_str(match self.reason {

@@ -5,12 +5,14 @@ mod machine;
 
 use core::{array, fmt};
 
-use tenure_core::{ConfigError, DenyReason, LeaseConfigBuilder, Wait};
+use tenure_core::{ConfigError, LeaseConfigBuilder, Wait};
 
 pub use self::leader::Leader;
 use self::{leader::Value, machine::ElectionMachine};
 use crate::{
-    Denied, Error, Guard, Lock, Runner, error::REFUSED, lock::acquire, machine::configure,
+    Denied, Error, Guard, Lock, Runner,
+    lock::{acquire, refuse},
+    machine::configure,
     slot::Slot,
 };
 
@@ -59,10 +61,7 @@ impl<'a, const V: usize> Candidate<'a, V> {
     ///
     /// [`Denied`] as for [`Lock::acquire`], or if `value` is longer than `V`.
     pub async fn campaign(&mut self, entropy: [u8; 16], value: &[u8]) -> Result<Guard<'_>, Denied> {
-        let value = Value::new(value).map_err(|error| {
-            self.slot.change().last_error = Some(error);
-            Denied { reason: DenyReason::Failed(REFUSED), cause: Some(error) }
-        })?;
+        let value = Value::new(value).map_err(|error| refuse(self.slot, error))?;
         self.slot.change().machine.set_value(Some(value));
         acquire(self.slot, entropy, Wait::Forever).await
     }

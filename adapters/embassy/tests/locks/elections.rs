@@ -5,7 +5,7 @@ use embassy_time::{Duration, Timer, with_timeout};
 use tenure_dialects::redis::Script;
 use tenure_embassy::{Candidate, Elections, ErrorKind, Observer, Options};
 
-use crate::{TERM, config, redis::Redis, time::play};
+use crate::{TERM, config, redis::Redis, time::play, with_locks};
 
 const MOMENT: Duration = Duration::from_millis(10);
 
@@ -140,5 +140,23 @@ fn a_read_survives_a_restart_of_the_runner_and_a_lock_publishes_nothing() {
     };
     play(async {
         select(life, network).await;
+    });
+}
+
+#[test]
+fn zero_entropy_is_refused_for_locks_and_candidates_before_anything_is_sent() {
+    let redis = Redis::default();
+    with_election(&redis, ("", "gate"), async |mut candidate, _| {
+        let denied = candidate.campaign([0; 16], b"me").await.unwrap_err();
+        assert_eq!(denied.cause.unwrap().kind(), ErrorKind::ZeroEntropy);
+    });
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let denied = valve.acquire([0; 16]).await.unwrap_err();
+        assert!(denied.to_string().starts_with("the entropy is all zeros"), "{denied}");
+        assert_eq!(valve.try_acquire([0; 16]).await.unwrap_err(), denied);
+        assert_eq!(valve.last_error(), denied.cause);
+        Timer::after(TERM).await;
+        assert!(redis.server().commands.is_empty());
+        assert!(valve.try_acquire([1; 16]).await.is_ok());
     });
 }

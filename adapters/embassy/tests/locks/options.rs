@@ -89,7 +89,7 @@ fn only_a_prefix_limits_the_length_of_a_name() {
     }
     with_locks(&Redis::default(), ["", &"n".repeat(2_000)], async |locks| {
         for mut lock in locks {
-            assert!(lock.acquire([0; 16]).await.unwrap().release().await.confirmed);
+            assert!(lock.acquire([1; 16]).await.unwrap().release().await.confirmed);
         }
     });
 }

@@ -1,13 +1,16 @@
 use core::fmt;
 
 use tenure_core::{
-    Assurance, Basis, Event, Failure, Held, Input, Instant, Lease, LeaseConfigBuilder, LossReason,
-    Output, Reply, RequestKind, Wait, Waiting,
+    Assurance, Basis, Drift, Event, Failure, Held, Input, Instant, Lease, LeaseConfigBuilder,
+    LossReason, Output, Reply, RequestKind, Wait, Waiting,
 };
 
 use super::{
-    action::Action, connection::Connection, error::UsageError, options::Options,
-    request::check_name,
+    action::Action,
+    connection::Connection,
+    error::UsageError,
+    options::Options,
+    request::{check_entropy, check_name},
 };
 
 /// An exclusive lock with its own [`Connection`].
@@ -47,6 +50,19 @@ impl<T: AsRef<[u8]>> Lock<T> {
         Ok(Self { name, lease, connection, is_active: false, is_renewing: false, is_gone: false })
     }
 
+    /// Changes the drift bound between two acquires. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn set_drift(&mut self, drift: Drift) -> Result<(), UsageError> {
+        if self.is_active {
+            return Err(UsageError::Busy);
+        }
+        let config = LeaseConfigBuilder::from(*self.lease.config()).drift(drift).build();
+        let highest = self.lease.highest_token();
+        self.lease = Lease::new(config.map_err(UsageError::Config)?, 1);
+        highest.into_iter().for_each(|token| self.lease.remember(token));
+        Ok(())
+    }
+
     /// Starts to acquire the lock. `entropy` must be random bytes that no other call on any host gets.
     ///
     /// # Errors
@@ -59,9 +75,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
         entropy: [u8; 16],
         wait: Wait,
     ) -> Result<(), UsageError> {
-        if entropy == [0; 16] {
-            return Err(UsageError::ZeroEntropy);
-        }
+        check_entropy(entropy)?;
         if self.is_active {
             return Err(UsageError::Busy);
         }

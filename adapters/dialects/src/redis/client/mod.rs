@@ -57,7 +57,7 @@ pub mod internal {
         handshake::Handshake,
         marker::Marked,
         reader::{Piece, Reader},
-        request::{BUFFER, LONGEST_NAME, check_name},
+        request::{BUFFER, LONGEST_NAME, check_entropy, check_name},
         session::{Need, Report, Session},
         setup::{Bare, Setup},
     };

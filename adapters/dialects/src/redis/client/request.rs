@@ -30,6 +30,11 @@ pub fn check_name(name: &[u8], namespace: Namespace<'_>) -> Result<(), UsageErro
     if is_reserved(name) { Err(UsageError::ReservedName) } else { Ok(()) }
 }
 
+/// Refuses what a generator gives if it was never started. Two such clients would share a nonce.
+pub fn check_entropy(entropy: [u8; 16]) -> Result<(), UsageError> {
+    if entropy == [0; 16] { Err(UsageError::ZeroEntropy) } else { Ok(()) }
+}
+
 impl Request {
     pub(super) const fn new(now: Instant, respond_by: Instant) -> Self {
         // At `respond_by` the lease assumes that the request was sent, so it must hear earlier.
