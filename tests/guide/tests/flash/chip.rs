@@ -1,5 +1,7 @@
 //! A simulated NOR flash that can lose power at any byte.
 
+use std::ops::Range;
+
 use embedded_storage_async::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 
 #[derive(Clone)]
@@ -10,16 +12,21 @@ pub(super) struct Chip {
     /// How many reads succeed before a single one fails.
     pub(super) good_reads: Option<usize>,
     pub(super) erases: [usize; 16],
+    /// Writes and erases of these bytes succeed, and change nothing.
+    pub(super) protected: Range<u32>,
 }
 
 impl Chip {
     pub(super) fn erased() -> Self {
         let bytes = vec![0xff; 16 * Self::ERASE_SIZE];
-        Self { bytes, power: usize::MAX, good_reads: None, erases: [0; 16] }
+        Self { bytes, power: usize::MAX, good_reads: None, erases: [0; 16], protected: 0..0 }
     }
 
     /// Changes only half of the byte at which the power fails.
     fn set(&mut self, at: usize, value: u8) -> Result<(), NorFlashErrorKind> {
+        if self.protected.contains(&u32::try_from(at).unwrap()) {
+            return Ok(());
+        }
         if self.power == 0 {
             self.bytes[at] = self.bytes[at] & 0xf0 | value & 0x0f;
             return Err(NorFlashErrorKind::Other);

@@ -90,3 +90,12 @@ fn only_a_new_token_wears_the_flash() {
     assert_eq!(offer(&mut chip, 1_000), Ok(()));
     assert!(is_stale(&chip, 999));
 }
+
+#[test]
+fn a_write_that_either_copy_ignores_refuses_the_command() {
+    for protected in COPIES {
+        let mut chip = Chip { protected, ..after(3) };
+        assert_eq!(offer(&mut chip, 4), Err(Refused::NotStored));
+        assert_eq!(offer(&mut chip, 4), Err(Refused::NotStored), "a retry");
+    }
+}
