@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use tenure::{
-    FenceError, Lock, Token,
+    AcquireError, FenceError, Lock, Token,
     postgres::{PostgresStore, init},
     redis::RedisStore,
 };
@@ -75,7 +75,7 @@ async fn shell_examples_write_through_their_fences() -> Result<()> {
 #[tokio::test]
 async fn sql_recipe_rejects_a_stale_token_until_the_fence_is_reset() -> Result<()> {
     let db = Database::start().await?;
-    let recipe = code("PostgreSQL from SQL or the shell", "sql")?;
+    let recipe = code(FENCING, "PostgreSQL from SQL or the shell", "sql")?;
     db.client.batch_execute("SELECT tenure_install('order:7', 34)").await?;
 
     // The former holder has installed its token already, and resumes at its transaction.
@@ -96,7 +96,7 @@ async fn sql_recipe_rejects_a_stale_token_until_the_fence_is_reset() -> Result<(
 #[tokio::test]
 async fn token_column_recipe_rejects_a_stale_token() -> Result<()> {
     let db = Database::start().await?;
-    let recipe = code("A token column in any SQL database", "sql")?;
+    let recipe = code(FENCING, "A token column in any SQL database", "sql")?;
     for (token, balance, expected) in [("33", "110", 110), ("34", "130", 130), ("33", "1", 130)] {
         let statements = recipe.replace(":token", token).replace(":balance", balance);
         db.client.batch_execute(&statements).await?;
@@ -105,10 +105,33 @@ async fn token_column_recipe_rejects_a_stale_token() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn transaction_recipe_excludes_only_advisory_locks_until_the_commit() -> Result<()> {
+    let (mut db, name) = (Database::start().await?, "größe:'7'");
+    let recipe = code("docs/guide/recipes.md", "A lock inside a transaction", "sql")?;
+    let recipe = recipe.replace(":name", "$1");
+    let advisory = tenure::connect(&db.url.replace("://", "+advisory://")).await?;
+    let (advisory, lease) =
+        (Lock::new(advisory, name)?, Lock::new(tenure::connect(&db.url).await?, name)?);
+
+    let transaction = db.client.transaction().await?;
+    transaction.execute(&recipe, &[&name]).await?;
+    assert!(matches!(advisory.try_acquire().await, Err(AcquireError::Busy(_))));
+    lease.try_acquire().await?.release().await;
+    transaction.commit().await?;
+
+    let guard = advisory.try_acquire().await?;
+    db.client.batch_execute("SET lock_timeout = '10ms'").await?;
+    let error = db.client.execute(&recipe, &[&name]).await.unwrap_err();
+    assert_eq!(error.code().map(|state| state.code()), Some("55P03"));
+    guard.release().await;
+    Ok(())
+}
+
 #[test]
 fn lua_recipe_compares_tokens_exactly() -> Result<()> {
     let server = redis::start(&[])?;
-    let script = code("Redis from any client", "lua")?;
+    let script = code(FENCING, "Redis from any client", "lua")?;
     let set = |token| redis::cli(&server, &["EVAL", &script, "2", "fence", "data", token, token]);
     // The last pair is one number to Lua.
     for (older, newer) in [("9", "10"), ("9007199254740992", "9007199254740993")] {
@@ -143,9 +166,9 @@ async fn raising_the_redis_counter_works() -> Result<()> {
     Ok(())
 }
 
-/// Returns the block in `language` under `heading` on the fencing page.
-fn code(heading: &str, language: &str) -> Result<String> {
-    let mut blocks = markdown::blocks(&page(FENCING)?).into_iter();
+/// Returns the block in `language` under `heading` on the page at `path`.
+fn code(path: &str, heading: &str, language: &str) -> Result<String> {
+    let mut blocks = markdown::blocks(&page(path)?).into_iter();
     let block = blocks.find(|block| block.heading == heading && block.language == language);
     Ok(block.with_context(|| format!("no {language} block under {heading:?}"))?.code)
 }
