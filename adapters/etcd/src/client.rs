@@ -4,10 +4,12 @@ use tenure_dialects::etcd::{Bytes, Operation, Status};
 use tenure_store::StoreError;
 use tenure_support::{Reconnecting, timeouts};
 use tokio::time::Instant;
-use tonic::Streaming;
 
 use crate::{
-    address::Address, connection::Connection, connector::ClusterConnector, proto, wire::Received,
+    address::Address,
+    connection::{Connection, WatchStream},
+    connector::ClusterConnector,
+    wire::Received,
 };
 
 /// A client of one cluster. It keeps a connection to one member, and moves to the next when that
@@ -59,7 +61,7 @@ impl Client {
         &self,
         key: &Bytes<'_>,
         deadline: Instant,
-    ) -> Result<(Arc<Connection>, Streaming<proto::WatchResponse>), StoreError> {
+    ) -> Result<(Arc<Connection>, WatchStream), StoreError> {
         let connection = self.connection(deadline).await?;
         let events = connection.watch(key, deadline).await?;
         Ok((connection, events))

@@ -6,7 +6,11 @@ use std::{
     },
 };
 
-use futures_util::{TryStreamExt as _, stream};
+use futures_util::{
+    Stream, StreamExt as _, TryStreamExt as _,
+    future::{join, try_join_all},
+    stream,
+};
 use http::{Uri, uri::PathAndQuery};
 use hyper_util::rt::TokioIo;
 use prost::Message;
@@ -15,7 +19,7 @@ use tenure_dialects::etcd::{Bytes, LeaseId, Operation};
 use tenure_store::{ErrorKind, Secret, StoreError, Unanswered};
 use tenure_support::tcp;
 use tokio::{
-    sync::Mutex,
+    sync::{Mutex, oneshot},
     time::{Instant, timeout_at},
 };
 use tonic::{
@@ -34,7 +38,8 @@ use crate::{
     wire::{self, Received},
 };
 
-/// A connection to one member, shared by many requests. It sends each request once.
+/// A connection to one member, shared by many requests. It repeats no request, except for the
+/// keep-alive that reveals a proxy.
 pub(crate) struct Connection {
     member: Member,
     channel: Channel,
@@ -45,6 +50,14 @@ pub(crate) struct Connection {
     /// The number of responses so far.
     answered: AtomicUsize,
     broken: AtomicBool,
+    /// Whether the member has turned out to be `etcd grpc-proxy`.
+    is_proxy: AtomicBool,
+}
+
+/// The responses of a watch, which ends when this is dropped.
+pub(crate) struct WatchStream {
+    pub(crate) responses: Streaming<proto::WatchResponse>,
+    _open: oneshot::Sender<()>,
 }
 
 type LoginToken = MetadataValue<Ascii>;
@@ -86,6 +99,7 @@ impl Connection {
             logging_in: Mutex::default(),
             answered: AtomicUsize::default(),
             broken: AtomicBool::default(),
+            is_proxy: AtomicBool::default(),
         }
     }
 
@@ -199,17 +213,17 @@ impl Connection {
         &self,
         key: &Bytes<'_>,
         deadline: Instant,
-    ) -> Result<Streaming<proto::WatchResponse>, StoreError> {
+    ) -> Result<WatchStream, StoreError> {
         let create = proto::WatchCreateRequest {
             key: wire::bytes(key),
             filters: vec![proto::FilterType::NoPut.into()],
         };
         let request = proto::WatchRequest { create_request: Some(create) };
         let begin = async {
-            // No more requests follow, or the watch would live on when its answers are dropped.
-            let mut events = self.stream(proto::WATCH, vec![request]).await?;
-            let first = events.message().await.map_err(|status| self.call_error(&status))?;
-            Ok((first, events))
+            let (requests, open) = held_open(vec![request]);
+            let mut responses = self.stream(proto::WATCH, requests).await?;
+            let first = responses.message().await.map_err(|status| self.call_error(&status))?;
+            Ok((first, WatchStream { responses, _open: open }))
         };
         let begun: Result<(Option<proto::WatchResponse>, _), _> =
             self.with_deadline(deadline, begin).await;
@@ -252,26 +266,61 @@ impl Connection {
         leases: Vec<proto::LeaseRequest>,
         deadline: Instant,
     ) -> Result<Vec<proto::LeaseKeepAliveResponse>, CallError> {
+        if !self.is_proxy.load(Ordering::Relaxed) {
+            let exchange = async {
+                let answers: Streaming<proto::LeaseKeepAliveResponse> =
+                    self.stream(proto::LEASE_KEEP_ALIVE, stream::iter(leases.clone())).await?;
+                // Read to the end: an abandoned stream is reset, and servers limit the number of resets.
+                answers.try_collect().await.map_err(|status| self.call_error(&status))
+            };
+            match self.with_deadline(deadline, exchange).await {
+                Err(CallError::Server(error)) if error.is_cancelled() => {
+                    self.is_proxy.store(true, Ordering::Relaxed);
+                }
+                answers => return answers,
+            }
+        }
+        Box::pin(self.keep_alive_through_proxy(leases, deadline)).await
+    }
+
+    /// The proxy sends keep-alives of its own. It passes their responses on in any order, and one may
+    /// be older than our request, so only the TTL that is read afterwards counts.
+    async fn keep_alive_through_proxy(
+        &self,
+        leases: Vec<proto::LeaseRequest>,
+        deadline: Instant,
+    ) -> Result<Vec<proto::LeaseKeepAliveResponse>, CallError> {
         let exchange = async {
-            let answers: Streaming<proto::LeaseKeepAliveResponse> =
-                self.stream(proto::LEASE_KEEP_ALIVE, leases).await?;
-            // Read to the end: an abandoned stream is reset, and servers limit the number of resets.
-            answers.try_collect().await.map_err(|status| self.call_error(&status))
+            let (requests, _open) = held_open(leases.clone());
+            let mut responses: Streaming<proto::Nothing> =
+                self.stream(proto::LEASE_KEEP_ALIVE, requests).await?;
+            for _ in &leases {
+                responses.message().await.map_err(|status| self.call_error(&status))?;
+            }
+            Ok(responses)
         };
-        self.with_deadline(deadline, exchange).await
+        let mut responses = self.with_deadline(deadline, exchange).await?;
+        let read_ttl = |lease: proto::LeaseRequest| async move {
+            let proto::LeaseTimeToLiveResponse { ttl, granted_ttl } =
+                self.unary(proto::LEASE_TIME_TO_LIVE, lease, deadline).await?;
+            // Around an election, etcd can report more than it granted.
+            Ok(proto::LeaseKeepAliveResponse { id: lease.id, ttl: ttl.min(granted_ttl) })
+        };
+        let end = timeout_at(deadline, responses.message());
+        join(try_join_all(leases.into_iter().map(read_ttl)), end).await.0
     }
 
     /// Sends `messages`, and returns the stream of responses.
     async fn stream<Q, A>(
         &self,
         path: &'static str,
-        messages: Vec<Q>,
+        messages: impl Stream<Item = Q> + Send + 'static,
     ) -> Result<Streaming<A>, CallError>
     where
         Q: Message + 'static,
         A: Message + Default + 'static,
     {
-        let request = self.request(path, stream::iter(messages));
+        let request = self.request(path, messages);
         let mut client = Grpc::new(self.channel.clone());
         client.ready().await.map_err(|error| self.not_ready(&error))?;
         let path = PathAndQuery::from_static(path);
@@ -357,6 +406,13 @@ impl Connection {
     pub(crate) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Relaxed)
     }
+}
+
+/// Returns a stream of `messages` that ends only when the sender is dropped. `etcd grpc-proxy` cancels
+/// a call as soon as its requests end.
+fn held_open<Q>(messages: Vec<Q>) -> (impl Stream<Item = Q>, oneshot::Sender<()>) {
+    let (open, closed) = oneshot::channel();
+    (stream::iter(messages).chain(stream::pending().take_until(closed)), open)
 }
 
 #[cfg(test)]

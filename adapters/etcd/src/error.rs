@@ -46,6 +46,11 @@ impl ServerError {
         Status::read(self.code, &self.message)
     }
 
+    /// The code is `Cancelled` or `Unknown`, depending on the release.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.message.contains("context canceled")
+    }
+
     pub(crate) fn is_auth_disabled(&self) -> bool {
         self.message.contains("authentication is not enabled")
     }

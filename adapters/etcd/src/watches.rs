@@ -12,9 +12,8 @@ use tenure_core::Nonce;
 use tenure_store::Notices;
 use tenure_support::{locked, timeouts::WatchCheck};
 use tokio::task::JoinHandle;
-use tonic::Streaming;
 
-use crate::{connection::Connection, proto::WatchResponse};
+use crate::connection::{Connection, WatchStream};
 
 /// The watches under way, each by its attempt.
 #[derive(Default)]
@@ -37,7 +36,7 @@ impl Watches {
         &self,
         nonce: Nonce,
         connection: &Arc<Connection>,
-        events: Streaming<WatchResponse>,
+        events: WatchStream,
         notices: Notices,
     ) {
         let heard = Arc::new(AtomicBool::new(false));
@@ -91,8 +90,8 @@ impl Watches {
     }
 }
 
-async fn wait(mut events: Streaming<WatchResponse>) {
-    while let Ok(Some(said)) = events.message().await {
+async fn wait(mut events: WatchStream) {
+    while let Ok(Some(said)) = events.responses.message().await {
         if said.canceled || !said.events.is_empty() {
             return;
         }

@@ -60,6 +60,15 @@ pub fn start_learner(of: &Server) -> Result<Server> {
     Server::start(Etcd { flags: owned(&["--initial-cluster-state=existing"]), part })
 }
 
+/// Starts `etcd grpc-proxy` in front of the server on this port.
+///
+/// # Errors
+///
+/// It does not start.
+pub fn start_proxy(etcd_port: u16) -> Result<Server> {
+    Server::start(GrpcProxy { etcd_port })
+}
+
 /// `etcdctl`, set up for the server on this port.
 #[must_use]
 pub fn etcdctl(port: u16) -> Command {
@@ -117,8 +126,7 @@ impl Recipe for Etcd {
         let tls = self.flags.iter().any(|flag| flag.starts_with("--cert-file"));
         let client = format!("{}://127.0.0.1:{}", if tls { "https" } else { "http" }, place.port);
         let peer = self.peer(place);
-        let mut server =
-            Command::new(chosen::folder(chosen::ETCD).unwrap_or_default().join("etcd"));
+        let mut server = program();
         server.args(["--name", &self.name(), "--logger", "zap", "--data-dir"]);
         server.arg(place.folder.join("data"));
         server.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
@@ -161,6 +169,30 @@ impl Etcd {
             Part::Learner { voter, .. } => format!("{}={voter},{own}", member(0)),
         }
     }
+}
+
+struct GrpcProxy {
+    etcd_port: u16,
+}
+
+impl Recipe for GrpcProxy {
+    const NAME: &'static str = "etcd grpc-proxy";
+
+    fn command(&self, place: &Place) -> Command {
+        let (mut proxy, address) = (program(), format!("127.0.0.1:{}", place.port));
+        proxy.args(["grpc-proxy", "start", &format!("--endpoints=127.0.0.1:{}", self.etcd_port)]);
+        proxy.args(["--listen-addr", &address, "--advertise-client-url", &address]);
+        proxy.current_dir(&place.folder);
+        proxy
+    }
+
+    fn serves(&self, _: &Place, said: &str) -> bool {
+        said.contains("started gRPC proxy")
+    }
+}
+
+fn program() -> Command {
+    Command::new(chosen::folder(chosen::ETCD).unwrap_or_default().join("etcd"))
 }
 
 fn member(number: usize) -> String {

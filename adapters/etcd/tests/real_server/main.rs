@@ -5,6 +5,7 @@ mod asking;
 mod cluster;
 mod connection;
 mod fence;
+mod grpc_proxy;
 mod leaders;
 mod lease;
 mod lock;
