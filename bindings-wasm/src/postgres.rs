@@ -167,7 +167,7 @@ fn text(concern: Concern) -> &'static str {
     texts!(
         Standby TooOld Unknown FsyncOff FullPageWritesOff UnloggedTable CrashMarkerLogged
         AsynchronousCommit StrictIsolation SynchronousStandbys Unmaintained NoticesUnseen
-        SynchronousStandbyAway
+        SynchronousStandbyAway ReplicatedStatements
     )
 }
 

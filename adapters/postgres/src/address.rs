@@ -13,6 +13,7 @@ use std::{
 
 use tenure_store::{AtAfterSlash, ConnectError, Rotating, StoreAddress, StoreUrl, UrlError};
 use tenure_support::{connecting, timeouts};
+use tokio::sync::OnceCell;
 use tokio_postgres::config::{Config, Host, TargetSessionAttrs};
 
 use self::pgpass::PasswordFile;
@@ -53,6 +54,8 @@ pub(crate) struct Address {
     passwords: Vec<Rotating<Option<Vec<u8>>>>,
     /// The place of the one that answered last.
     answered: Arc<AtomicUsize>,
+    /// Whether it leads to Pgpool-II, once one of the store's connections has asked.
+    pub(crate) is_pgpool: Arc<OnceCell<bool>>,
     pub(crate) tls: Tls,
     /// For each host's look-up and login, as in libpq.
     pub(crate) connect_timeout: Duration,
@@ -172,6 +175,7 @@ impl Address {
             hosts,
             passwords,
             answered: Arc::default(),
+            is_pgpool: Arc::default(),
             tls,
             connect_timeout,
             advisory,

@@ -3,6 +3,7 @@
 mod address;
 mod advisory;
 mod announced_pid;
+mod backend_info;
 mod converse;
 mod environment;
 mod errors;
@@ -13,6 +14,7 @@ mod lease;
 mod login;
 mod notices;
 mod parameter;
+mod pgpool;
 mod pinning;
 mod scope;
 mod self_check;

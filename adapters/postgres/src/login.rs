@@ -3,6 +3,7 @@
 use std::{future::poll_fn, io, pin::pin, sync::Mutex, task::Poll, time::Duration};
 
 use futures_util::future::{Either, select};
+use tenure_dialects::postgres::ON_PRIMARY;
 use tenure_store::StoreError;
 use tenure_support::{locked, race_connect};
 use tokio::{
@@ -19,7 +20,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use crate::{
     address::Address,
     errors::{not_connected, unreachable, wrong_kind_of_host},
-    socket::{Peer, Socket, UserTimeout},
+    socket::{Ends, Peer, Socket, UserTimeout},
 };
 
 /// How long a host, or one of its addresses, may be silent before the next one is tried as well.
@@ -34,6 +35,7 @@ pub(crate) struct Login {
     pub(crate) connection: Connection,
     pub(crate) server: Server,
     pub(crate) user_timeout: UserTimeout,
+    pub(crate) ends: Ends,
 }
 
 /// The server that a connection leads to.
@@ -103,7 +105,7 @@ impl Server {
     async fn log_in(self, mut tls: MakeRustlsConnect) -> Result<Login, LoginError> {
         let socket = self.peer.connect(&self.host).await.map_err(LoginError::Unreachable)?;
         let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, self.name());
-        let user_timeout = socket.user_timeout.clone();
+        let (user_timeout, ends) = (socket.user_timeout.clone(), socket.ends(&self.host));
         let (client, mut connection) =
             self.host.connect_raw(socket, tls).await.map_err(LoginError::Failed)?;
         let wanted = self.host.get_target_session_attrs();
@@ -113,7 +115,7 @@ impl Server {
                 return Err(LoginError::WrongKind { read_only });
             }
         }
-        Ok(Login { client, connection, server: self, user_timeout })
+        Ok(Login { client, connection, server: self, user_timeout, ends })
     }
 
     /// Returns the name that the server's certificate must have. No certificate has an empty one.
@@ -123,7 +125,9 @@ impl Server {
 }
 
 async fn is_read_only(client: &Client, connection: &mut Connection) -> Result<bool, LoginError> {
-    let mut query = pin!(client.simple_query("SHOW transaction_read_only"));
+    // `random()` avoids a proxy's cache.
+    let text = format!("{ON_PRIMARY}SELECT current_setting('transaction_read_only'), random()");
+    let mut query = pin!(client.simple_query(&text));
     let messages = poll_fn(|cx| {
         if let Poll::Ready(messages) = query.as_mut().poll(cx) {
             return Poll::Ready(messages.map_err(LoginError::Failed));

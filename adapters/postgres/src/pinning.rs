@@ -7,11 +7,12 @@ use std::{
     time::Duration,
 };
 
+use tenure_dialects::postgres::ON_PRIMARY;
 use tenure_store::StoreError;
 use tokio::time::timeout;
-use tokio_postgres::Error;
+use tokio_postgres::{Error, SimpleQueryMessage};
 
-use crate::{announced_pid::announced_pid, errors::not_connected, session::Session};
+use crate::{announced_pid::announced_pid, errors::not_connected, pgpool, session::Session};
 
 /// The channel is named after the backend, so a shared backend is left with at most one. The `DO`
 /// block hides the command from poolers that emulate `LISTEN`.
@@ -23,7 +24,8 @@ const LISTEN: &str =
 ///
 /// A pooler announces a process ID of its own at login, so the backend's ID proves a direct
 /// connection. Behind a pooler, the proof is a notification that arrives while the session is idle:
-/// a pooler that shares backends detaches an idle client, and so cannot deliver one.
+/// a pooler that shares backends detaches an idle client, and so cannot deliver one. Pgpool-II
+/// is asked for its backends instead, unless there is a second pooler and the proof is required.
 pub(crate) async fn is_pinned(session: &Session, pid: Option<i32>) -> Result<bool, StoreError> {
     prove(session, pid, None).await
 }
@@ -51,6 +53,12 @@ async fn prove(
     if pid.is_some() && !has_pooler(session, pid).await {
         return Ok(true);
     }
+    if pgpool::is_pgpool(session).await.map_err(failed)? {
+        let is_only = pgpool::is_only_pooler(session, pid).await.map_err(failed)?;
+        if is_only || limit.is_some() {
+            return Ok(is_only);
+        }
+    }
     let probe = async {
         let sender = Session::open(session.address(), ()).await?;
         hears_while_idle(session, &sender, pid).await.map_err(failed)
@@ -75,7 +83,8 @@ async fn hears_while_idle(
     for wait in [20, 200, 2000].map(Duration::from_millis) {
         let payload = RandomState::new().hash_one(()).to_string();
         let mut heard = session.notifications();
-        let notify = format!("SELECT pg_notify('tenure_v1_probe_{number}', '{payload}')");
+        let notify =
+            format!("{ON_PRIMARY}SELECT pg_notify('tenure_v1_probe_{number}', '{payload}')");
         sender.client().batch_execute(&notify).await?;
         let arrived = timeout(wait, heard.wait_for(|heard| *heard == payload));
         pinned = arrived.await.is_ok_and(|heard| heard.is_ok());
@@ -92,8 +101,12 @@ async fn hears_while_idle(
     Ok(pinned)
 }
 
-/// Returns the process ID of the backend that runs the next statement.
-pub(crate) async fn backend(session: &Session) -> Result<Option<i32>, Error> {
-    let rows = session.client().query_typed("SELECT pg_backend_pid()", &[]).await?;
-    rows.first().map(|row| row.try_get(0)).transpose()
+/// Returns the process ID of the backend that runs the next statement. It is a simple query, which
+/// Pgpool-II can handle beside a notification.
+async fn backend(session: &Session) -> Result<Option<i32>, Error> {
+    let query = format!("{ON_PRIMARY}SELECT pg_backend_pid()");
+    Ok(session.client().simple_query(&query).await?.iter().find_map(|message| {
+        let SimpleQueryMessage::Row(row) = message else { return None };
+        row.try_get(0).ok()??.parse().ok()
+    }))
 }

@@ -5,6 +5,7 @@ use tenure_store::{
 };
 
 use crate::{
+    backend_info::BackendInfo,
     errors::{not_connected, not_initialised},
     parameter::cells,
     pinning::{has_pooler, is_pinned, is_soon_pinned},
@@ -24,6 +25,7 @@ pub(crate) struct Checked {
     pub(crate) guarantees: Guarantees,
     /// The connection is not proven to keep its backend.
     pub(crate) pooled: bool,
+    pub(crate) backend: BackendInfo,
     pub(crate) counter: TokenCounter,
     pub(crate) scope: Scope,
 }
@@ -60,7 +62,7 @@ pub(crate) async fn self_check(
     session: &Session,
     tenancy: Tenancy,
 ) -> Result<Checked, ConnectError> {
-    let (scope, pid, mut settings) =
+    let (scope, backend @ BackendInfo { pid, .. }, mut settings) =
         read_server(session).await.map_err(ConnectError::Unreachable)?;
     if settings.has_synchronous_standbys() {
         let seen = session.sees_notices().await.map_err(ConnectError::Unreachable)?;
@@ -93,13 +95,13 @@ pub(crate) async fn self_check(
     }
     let counter =
         TokenCounter { database: scope.database.clone(), concern: counter_concern(settings) };
-    Ok(Checked { guarantees, pooled, counter, scope })
+    Ok(Checked { guarantees, pooled, backend, counter, scope })
 }
 
 /// Repeats the checks for advisory locks on a new session, which may have reached another server
 /// or pooler. A standby is accepted, because it refuses each request and may be promoted.
 pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
-    let (_, pid, settings) = read_server(session).await?;
+    let (_, BackendInfo { pid, .. }, settings) = read_server(session).await?;
     let settings = settings.advisory(true).pinned(is_pinned(session, pid).await?);
     let refused =
         settings.concerns().find(|concern| concern.is_unsafe() && *concern != Concern::Standby);
@@ -118,16 +120,19 @@ fn counter_concern(settings: Settings) -> Option<Concern> {
     concerns.find(|concern| matches!(concern, Concern::SeveralCounters | Concern::CounterElsewhere))
 }
 
-/// Reads the scope, the backend's process ID and the settings. They share one statement, because a
+/// Reads the scope, the backend and the settings. They share one statement, because a
 /// session must not pipeline until it is proven to be pinned.
-async fn read_server(session: &Session) -> Result<(Scope, Option<i32>, Settings), StoreError> {
+async fn read_server(session: &Session) -> Result<(Scope, BackendInfo, Settings), StoreError> {
+    // `QUERY` relies on Pgpool-II's rewriting, which looks only into the outermost `WITH`.
     let query = format!(
-        "SELECT scope.*, pg_backend_pid(), settings.* FROM ({}) AS scope, ({QUERY}) AS settings",
+        "WITH settings AS ({QUERY}) SELECT scope.*, {}, settings.* FROM ({}) AS scope, settings",
+        BackendInfo::COLUMNS.join(", "),
         scope::QUERY
     );
     let read = session.client().query_typed_one(&query, &[]).await.and_then(|row| {
-        let (scope, pid) = (Scope::from_row(&row)?, row.try_get(Scope::COLUMNS)?);
-        Ok((scope, pid, Settings::read(&cells(&row)[Scope::COLUMNS + 1..])))
+        let backend = BackendInfo::from_row(session, &row, Scope::COLUMNS)?;
+        let settings = Settings::read(&cells(&row)[Scope::COLUMNS + BackendInfo::COLUMNS.len()..]);
+        Ok((Scope::from_row(&row)?, backend, settings))
     });
     read.map_err(|error| not_connected(session.address(), &error))
 }

@@ -33,7 +33,7 @@ use crate::{
     login::{Login, Server},
     notices::{NoticeLog, Received},
     parameter::{Parameter, cells},
-    socket::UserTimeout,
+    socket::{Ends, UserTimeout},
 };
 
 pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
@@ -54,6 +54,7 @@ pub(crate) struct Session {
     client: Client,
     server: Arc<Server>,
     pub(crate) user_timeout: UserTimeout,
+    pub(crate) ends: Ends,
     prepared: Vec<(&'static str, OnceCell<tokio_postgres::Statement>)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
@@ -82,7 +83,7 @@ impl Session {
         listener: impl SessionListener,
     ) -> Result<Self, StoreError> {
         let address = address.with_current_passwords();
-        let Login { client, connection, server, user_timeout } = connect(&address).await?;
+        let Login { client, connection, server, user_timeout, ends } = connect(&address).await?;
         let broken = Arc::new(AtomicBool::new(false));
         let (latest, notifications) = watch::channel(String::new());
         let notices = Arc::new(NoticeLog::default());
@@ -111,6 +112,7 @@ impl Session {
             client,
             server: Arc::new(server),
             user_timeout,
+            ends,
             prepared: Vec::new(),
             opened: Instant::now(),
             broken,

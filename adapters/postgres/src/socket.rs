@@ -3,7 +3,7 @@
 use std::{
     hash::{BuildHasher as _, RandomState},
     io,
-    net::{Shutdown, SocketAddr},
+    net::{IpAddr, Shutdown, SocketAddr},
     pin::Pin,
     process,
     sync::{
@@ -32,7 +32,7 @@ pub(crate) enum Peer {
 impl Peer {
     /// Returns the addresses of the only host in `config`, in the order in which to try them.
     pub(crate) async fn resolve(config: &Config) -> io::Result<Vec<Self>> {
-        let port = config.get_ports().first().copied().unwrap_or(5432);
+        let port = port_of(config);
         match (config.get_hosts(), config.get_hostaddrs()) {
             ([_], [ip]) => Ok(vec![Self::Tcp((*ip, port).into())]),
             ([Host::Tcp(name)], []) => {
@@ -72,6 +72,31 @@ pub(crate) struct Socket {
     stream: Box<dyn Stream>,
     process: u32,
     pub(crate) user_timeout: UserTimeout,
+}
+
+/// The two ends of a socket. A Unix socket has only the server's port, in its name.
+#[derive(Clone, Copy)]
+pub(crate) struct Ends {
+    pub(crate) client_port: Option<u16>,
+    pub(crate) server_ip: Option<IpAddr>,
+    pub(crate) server_port: u16,
+}
+
+impl Socket {
+    pub(crate) fn ends(&self, config: &Config) -> Ends {
+        let socket = self.stream.socket();
+        let [client, server] =
+            [socket.local_addr(), socket.peer_addr()].map(|it| it.ok()?.as_socket());
+        Ends {
+            client_port: client.map(|it| it.port()),
+            server_ip: server.map(|it| it.ip().to_canonical()),
+            server_port: port_of(config),
+        }
+    }
+}
+
+fn port_of(config: &Config) -> u16 {
+    config.get_ports().first().copied().unwrap_or(5432)
 }
 
 /// Changes the `TCP_USER_TIMEOUT` of a socket that the client library owns, at its next write. Only

@@ -1,7 +1,7 @@
 use std::{fmt, time::Duration};
 
 use tenure_core::{Reply, Token};
-use tenure_dialects::postgres::advisory;
+use tenure_dialects::postgres::{ON_PRIMARY, advisory};
 use tenure_store::{LockName, StoreError};
 use tokio_postgres::{Client, Row, Transaction, types::ToSql};
 
@@ -82,7 +82,8 @@ impl<'t> PgRowLock<'t> {
         let selected = async { tx.query_portal(&tx.bind(select, params).await?, 1).await };
         let rows = selected.await.map_err(|failed| statement_failed(&AT, &failed))?;
         let Some(row) = rows.into_iter().next() else { return Ok(None) };
-        let backend = tx.query_typed("SELECT pg_backend_pid()::bigint", &[]).await;
+        let backend =
+            tx.query_typed(&format!("{ON_PRIMARY}SELECT pg_backend_pid()::bigint"), &[]).await;
         let backend = backend.and_then(|rows| rows.first().map_or(Ok(0), |row| row.try_get(0)));
         let backend = backend.map_err(|failed| statement_failed(&AT, &failed))?;
         Ok(Some((Self(Held { client: tx.client(), backend }), row)))

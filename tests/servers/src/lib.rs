@@ -16,6 +16,7 @@ pub mod mariadb;
 pub mod mysql;
 mod node;
 mod output;
+pub mod pgpool;
 pub mod postgres;
 pub mod redis;
 pub mod redis_cluster;

@@ -182,7 +182,7 @@ fn create_data(program: &Path, args: &[&str], folder: &Path) -> Result<()> {
 }
 
 /// Gives a file or folder to the user that the servers run as.
-fn give(path: &Path) -> Result<()> {
+pub(crate) fn give(path: &Path) -> Result<()> {
     if system::is_root() {
         let owned = Command::new("chown").arg("postgres:").arg(path).status()?;
         anyhow::ensure!(owned.success(), "there is no user postgres");
@@ -191,7 +191,7 @@ fn give(path: &Path) -> Result<()> {
 }
 
 /// PostgreSQL refuses to run as root.
-fn unprivileged(program: &Path) -> Command {
+pub(crate) fn unprivileged(program: &Path) -> Command {
     if !system::is_root() {
         return Command::new(program);
     }

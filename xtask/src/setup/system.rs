@@ -20,8 +20,11 @@ pub(crate) enum Probe {
 const VERSION: &[&str] = &["--version"];
 
 pub(super) const REDIS: &[Package] = &[("redis-server", Runs("redis-server", VERSION))];
-pub(super) const POSTGRES: &[Package] =
-    &[("postgresql", File("/usr/lib/postgresql")), ("pgbouncer", File("/usr/sbin/pgbouncer"))];
+pub(super) const POSTGRES: &[Package] = &[
+    ("postgresql", File("/usr/lib/postgresql")),
+    ("pgbouncer", File("/usr/sbin/pgbouncer")),
+    ("pgpool2", File("/usr/sbin/pgpool")),
+];
 pub(super) const PROCESS_TOOLS: &[Package] =
     &[("procps", File("/bin/ps")), ("tini", Runs("tini", VERSION))];
 pub(super) const HAPROXY: &[Package] = &[("haproxy", File("/usr/sbin/haproxy"))];

@@ -1,5 +1,6 @@
 //! Lists locks, records their holders in the table `tenure_v1_holder`, and breaks leases.
 
+use super::routing::on_primary;
 use crate::sql::{AdminStatements, HolderTexts};
 
 /// `$pruned` is the condition under which the lock of the row `holder` has left nothing else behind.
@@ -7,7 +8,7 @@ use crate::sql::{AdminStatements, HolderTexts};
 macro_rules! holders {
     ($kind:literal, $pruned:literal) => {
         HolderTexts {
-            select: concat!(
+            select: on_primary!(
                 "SELECT key, token, info FROM tenure_v1_holder\n",
                 "WHERE key BETWEEN $1::bytea AND $2::bytea AND kind = '", $kind, "'",
             ),
@@ -32,8 +33,8 @@ macro_rules! holders {
 
 /// The statements for the [lease table](super::lease).
 pub const LEASES: AdminStatements = AdminStatements {
-    locks: Ok(include_str!("list.sql")),
-    readers: Some(include_str!("list_readers.sql")),
+    locks: Ok(on_primary!(include_str!("list.sql"))),
+    readers: Some(on_primary!(include_str!("list_readers.sql"))),
     break_lock: Ok(include_str!("break.sql")),
     reset_fence: include_str!("fence_reset.sql"),
     holders: holders!("lease", "NOT EXISTS (SELECT FROM tenure_v1_lease WHERE key = holder.key)"),

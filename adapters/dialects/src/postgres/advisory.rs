@@ -20,6 +20,7 @@ use tenure_core::{Failure, Nonce, Promise, Reply, Token};
 use super::{
     error_codes::{LOCK_NOT_AVAILABLE, read},
     lease::millis,
+    routing::on_primary,
 };
 use crate::sql::{
     Answer, Conversation, ErrorReply, Key, Param, Statement, Step, Trouble, lease::token,
@@ -40,7 +41,7 @@ pub const LEARN_RESERVE: &str = include_str!("advisory_learn_reserve.sql");
 /// anything; the others are spared the setting, which is slow.
 macro_rules! draw {
     ($(where $condition:literal,)? first $first:literal) => {
-        concat!("SELECT CASE ", $first, "\n", include_str!("advisory_draw.sql"), $("WHERE ", $condition)?)
+        on_primary!("SELECT CASE ", $first, "\n", include_str!("advisory_draw.sql"), $("WHERE ", $condition)?)
     };
 }
 
@@ -54,19 +55,21 @@ const TRY_LOCK: &str = draw!(
     where "pg_try_advisory_lock($1::bigint)",
     first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
 );
-const WANT: &str = "SELECT set_config('tenure.wanted', $1::bigint::text, false), \
-                    set_config('tenure.wait', $2::bigint::text, false)";
+const WANT: &str = on_primary!(
+    "SELECT set_config('tenure.wanted', $1::bigint::text, false), \
+                    set_config('tenure.wait', $2::bigint::text, false)"
+);
 const WAIT: &str = include_str!("advisory_wait.sql");
 /// Returns no row unless [`WAIT`] took the lock.
 const CLAIM: &str = draw!(
     where "current_setting('tenure.wanted') = ''",
     first "WHEN $1::bigint IS NULL THEN NULL"
 );
-const NEXT_TOKEN: &str = include_str!("advisory_next_token.sql");
-const HOLDER: &str = include_str!("advisory_inspect.sql");
-const PROBE: &str = "SELECT pg_backend_pid()";
-const UNLOCK: &str = include_str!("advisory_unlock.sql");
-const UNDO: &str = include_str!("advisory_undo.sql");
+const NEXT_TOKEN: &str = on_primary!(include_str!("advisory_next_token.sql"));
+const HOLDER: &str = on_primary!(include_str!("advisory_inspect.sql"));
+const PROBE: &str = on_primary!("SELECT pg_backend_pid()");
+const UNLOCK: &str = on_primary!(include_str!("advisory_unlock.sql"));
+const UNDO: &str = on_primary!(include_str!("advisory_undo.sql"));
 
 /// The statements that take a lock in one mode.
 #[derive(Debug)]
@@ -160,8 +163,9 @@ pub fn release(key: Key, token: Token) -> (Release, Step<'static, Reply>) {
 /// Like [`release`], for a reader.
 #[must_use]
 pub fn release_shared(key: Key, token: Token) -> (Release, Step<'static, Reply>) {
-    let text =
-        "SELECT pg_advisory_unlock_shared($1::bigint), pg_advisory_unlock_shared($2::bigint)";
+    let text = on_primary!(
+        "SELECT pg_advisory_unlock_shared($1::bigint), pg_advisory_unlock_shared($2::bigint)"
+    );
     (Release, Step::Send(Statement::new(text, [key.number().into(), mark(key, token.get())])))
 }
 
@@ -179,7 +183,7 @@ pub fn undo(key: Key) -> (Release, Step<'static, Reply>) {
 pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i64>>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(
-            "SELECT pg_try_advisory_xact_lock($1::bigint), pg_backend_pid()",
+            on_primary!("SELECT pg_try_advisory_xact_lock($1::bigint), pg_backend_pid()"),
             [key.number().into()],
         )),
         Err(trouble) => Step::Done(Err(trouble)),
@@ -192,7 +196,9 @@ pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i
 /// throughout.
 #[must_use]
 pub fn draw() -> (Draw, Step<'static, Token>) {
-    let text = "SELECT tenure_next_token() WHERE set_config('client_min_messages', 'warning', true) IS NOT NULL";
+    let text = on_primary!(
+        "SELECT tenure_next_token() WHERE set_config('client_min_messages', 'warning', true) IS NOT NULL"
+    );
     (Draw, Step::Send(Statement::new(text, [])))
 }
 

@@ -13,7 +13,7 @@ use core::time::Duration;
 
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
-use super::{error_codes::read, lease::millis};
+use super::{error_codes::read, lease::millis, routing::on_primary};
 pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
 
@@ -68,7 +68,10 @@ pub fn install_read(
 #[must_use]
 pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
-        Statement::new(include_str!("fence_admit_read.sql"), [key.into(), token.into()])
+        Statement::new(
+            on_primary!(include_str!("fence_admit_read.sql")),
+            [key.into(), token.into()],
+        )
     })
 }
 
@@ -92,7 +95,9 @@ impl<'a> Conversation<'a> for Offer {
             Answer::Done { .. } if !self.refused => {
                 self.refused = true;
                 Step::Send(Statement::new(
-                    "SELECT token FROM tenure_v1_fence WHERE key = $1::bytea AND random() >= 0",
+                    on_primary!(
+                        "SELECT token FROM tenure_v1_fence WHERE key = $1::bytea AND random() >= 0"
+                    ),
                     [self.key.into()],
                 ))
             }

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use tenure_core::Leader;
 
-use super::lease::millis;
+use super::{lease::millis, routing::on_primary};
 pub use crate::sql::leader::{Look, Proclaim};
 use crate::sql::{Key, Param, Statement, Step};
 
@@ -26,7 +26,7 @@ macro_rules! held {
     (lease, $then:literal) => {
         concat!(
             "WITH seen (token, remaining) AS (\n",
-            include_str!("inspect.sql"),
+            on_primary!(include_str!("inspect.sql")),
             "), held AS (SELECT 'lease' AS kind, token, remaining FROM seen)\n",
             include_str!($then)
         )
@@ -34,7 +34,7 @@ macro_rules! held {
     (advisory, $then:literal) => {
         concat!(
             "WITH seen (backend, token) AS (\n",
-            include_str!("advisory_inspect.sql"),
+            on_primary!(include_str!("advisory_inspect.sql")),
             "), held AS (SELECT 'advisory' AS kind, token, NULL::bigint AS remaining FROM seen)\n",
             include_str!($then)
         )

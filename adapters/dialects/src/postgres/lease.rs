@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use tenure_core::{Nonce, Reply, RequestKind};
 
-use super::error_codes::read;
+use super::{error_codes::read, routing::on_primary};
 use crate::compact::compact;
 pub use crate::sql::lease::{Look, Sight};
 use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::reply, micros};
@@ -15,7 +15,7 @@ pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 const ACQUIRE: &str = compact!(include_str!("acquire.sql"));
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
-const INSPECT: &str = include_str!("inspect.sql");
+const INSPECT: &str = on_primary!(include_str!("inspect.sql"));
 const INSPECT_OWN: &str = compact!(include_str!("inspect_own.sql"));
 
 /// Starts executing a state machine's `request` for `lock`.

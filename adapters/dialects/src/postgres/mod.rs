@@ -40,11 +40,11 @@
 //! | `a` | -3848465438864589366 |
 //! | `größe` (UTF-8) | -3219050744914661377 |
 //!
-//! # Caches
+//! # Caches and load balancers
 //!
 //! A proxy such as Cloudflare Hyperdrive answers a `SELECT` from its cache unless the text names a
 //! function that it knows to be volatile. So each `SELECT` that decides about a lease or a fence
-//! calls `random()`.
+//! calls `random()`. It also has a locking clause, for which Pgpool-II sends it to the primary.
 //!
 //! # Example
 //!
@@ -80,11 +80,14 @@ pub mod permit;
 pub mod prune;
 pub mod renewals;
 pub mod replication;
+mod routing;
 pub mod settings;
 pub mod shared;
 pub mod ticket;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};
+#[doc(hidden)]
+pub use routing::ON_PRIMARY;
 
 use crate::sql::{ErrorCode, ErrorReply};
 

@@ -47,6 +47,7 @@ struct Server {
     counters: i64,
     own_counter: bool,
     waits_for_absent_standby: bool,
+    replicates_statements: bool,
 }
 
 impl Settings {
@@ -89,6 +90,7 @@ impl Settings {
         [
             (is(|s| s.standby), Concern::Standby),
             (is(|s| s.major < 12), Concern::TooOld),
+            (is(|s| s.replicates_statements), Concern::ReplicatedStatements),
             (advisory && !pinned, Concern::NotPinned),
             (advisory && is(|s| s.counters > 1), Concern::SeveralCounters),
             (advisory && is(|s| s.counters > 0 && !s.own_counter), Concern::CounterElsewhere),
@@ -175,8 +177,9 @@ impl Server {
             intact_logged: flag(next())?,
             counters: next()?.integer()?,
             own_counter: flag(next())?,
-            // The query of an earlier release ends before this column.
+            // The query of an earlier release ends before these columns.
             waits_for_absent_standby: flag(next()) == Some(true) && commit != b"local",
+            replicates_statements: flag(next()) == Some(true),
         })
     }
 }
@@ -220,6 +223,8 @@ pub enum Concern {
     NoticesUnseen,
     /// Fewer synchronous standbys are connected than a commit waits for.
     SynchronousStandbyAway,
+    /// Pgpool-II runs each statement on several servers.
+    ReplicatedStatements,
 }
 
 impl Concern {
@@ -230,6 +235,7 @@ impl Concern {
             self,
             Self::Standby
                 | Self::TooOld
+                | Self::ReplicatedStatements
                 | Self::NotPinned
                 | Self::SeveralCounters
                 | Self::CounterElsewhere
@@ -245,6 +251,11 @@ impl Concern {
                  with every host in the address"
             }
             Self::TooOld => "PostgreSQL 12 or later is needed",
+            Self::ReplicatedStatements => {
+                "Pgpool-II's modes native_replication and snapshot_isolation run each statement on \
+                 several servers, whose holders and tokens can differ: use streaming_replication, \
+                 or keep the locks on another server"
+            }
             Self::NotPinned => {
                 "a pooler may run each transaction of this connection in another session \
                  (PgBouncer's pool_mode transaction or statement), so an advisory lock could be \

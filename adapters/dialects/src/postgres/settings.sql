@@ -1,3 +1,5 @@
+-- The locking clause keeps this on the primary. If Pgpool-II replicates statements, it replaces the call with a constant.
+WITH on_primary AS (SELECT now() FOR SHARE)
 SELECT pg_is_in_recovery() AS standby, current_setting('server_version_num')::integer AS version,
     current_setting('fsync') = 'on' AS fsync, current_setting('full_page_writes') = 'on' AS full_page_writes,
     current_setting('synchronous_commit') AS synchronous_commit,
@@ -16,5 +18,6 @@ SELECT pg_is_in_recovery() AS standby, current_setting('server_version_num')::in
     (SELECT names <> '' AND coalesce(substring(names FROM '^ *(?:first|any)? *([0-9]+) *[(]')::numeric, 1) > (
         SELECT count(*) FROM pg_stat_replication WHERE coalesce(sync_state <> 'async',
             strpos(names, '*') > 0 OR strpos(names, lower(application_name)) > 0))
-        FROM lower(current_setting('synchronous_standby_names')) AS names) AS standby_away
+        FROM lower(current_setting('synchronous_standby_names')) AS names) AS standby_away,
+    current_query() ~ '"timestamptz"[(]' AS replicates_statements
 WHERE random() >= 0

@@ -7,7 +7,10 @@ use core::time::Duration;
 
 use tenure_core::{Reply, RequestKind, Token};
 
-use super::lease::{Lease, millis};
+use super::{
+    lease::{Lease, millis},
+    routing::on_primary,
+};
 use crate::sql::{Key, Statement, Step};
 
 /// Selects `$columns` of a call of the function.
@@ -16,7 +19,7 @@ use crate::sql::{Key, Statement, Step};
 /// the first call. An argument is evaluated before that, also behind a pooler.
 macro_rules! share {
     ($columns:literal, $request:literal, $arguments:literal) => {
-        concat!(
+        on_primary!(
             "SELECT ",
             $columns,
             " FROM tenure_v1_share(CASE set_config('standard_conforming_strings', 'on', true) WHEN 'on' THEN ",

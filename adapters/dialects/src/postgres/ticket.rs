@@ -4,17 +4,20 @@ use core::time::Duration;
 
 use tenure_core::{Detached, LeaseConfig, Reply, RequestKind};
 
-use super::lease::{self, Lease, Look, Sight};
+use super::{
+    lease::{self, Lease, Look, Sight},
+    routing::on_primary,
+};
 use crate::compact::compact;
 use crate::sql::{Answer, Conversation, Step};
 
 /// Returns one row with the database and the schema of a [`Scope`](crate::ticket::Scope). The schema
 /// is NULL if the search path leads to no lease table.
-pub const SCOPE: &str = compact!(
+pub const SCOPE: &str = compact!(on_primary!(
     "SELECT current_database()::text AS database,
     (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('tenure_v1_lease')) AS schema
     WHERE random() >= 0"
-);
+));
 
 /// Starts making `grant` last for at least `ttl` from now. The reply is its remaining TTL, or `None`
 /// if it has ended. `timeout` is as for [`lease::start`].

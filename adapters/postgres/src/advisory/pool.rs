@@ -11,7 +11,10 @@ use foldhash::HashMap;
 use futures_util::future::join5;
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
-    postgres::advisory::{self, STATEMENTS},
+    postgres::{
+        ON_PRIMARY,
+        advisory::{self, STATEMENTS},
+    },
     sql::Key,
 };
 use tenure_store::{ConnectError, Notices, StoreError, Tenancy};
@@ -338,7 +341,8 @@ impl heartbeat::Sessions for Pool {
         if self.state().entry(connection).is_some_and(has_locks) {
             // An error is an answer too, and the listener reports a connection that has ended.
             let _ = self.fit_silence_limit(connection).await;
-            let _ = connection.session.client().batch_execute("SELECT 1").await;
+            let _ =
+                connection.session.client().batch_execute(&format!("{ON_PRIMARY}SELECT 1")).await;
         }
     }
 

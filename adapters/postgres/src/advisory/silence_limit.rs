@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tenure_dialects::postgres::ON_PRIMARY;
 use tenure_store::StoreError;
 use tenure_support::sql::silence::{self, DEFAULT_LIMIT, MAX_DETECTION};
 use tokio::sync::Mutex;
@@ -52,7 +53,7 @@ fn statement(limit: Duration) -> String {
     let (seconds, interval, count) = (limit.as_secs(), 5, 3);
     let idle = seconds.saturating_sub(interval * count).min(MAX_IDLE_SECONDS);
     format!(
-        "SELECT set_config(name, value, false) FROM (VALUES \
+        "{ON_PRIMARY}SELECT set_config(name, value, false) FROM (VALUES \
          ('tcp_keepalives_idle', '{idle}'), ('tcp_keepalives_interval', '{interval}'), \
          ('tcp_keepalives_count', '{count}'), ('tcp_user_timeout', '{seconds}s')\
          ) AS wanted (name, value) JOIN pg_settings USING (name)"

@@ -16,8 +16,10 @@ use tokio::{runtime::Handle, sync::OnceCell};
 use super::batches::execute_batch;
 use crate::{
     address::Address,
+    backend_info::BackendInfo,
     errors::not_connected,
-    pinning::{backend, is_soon_pinned},
+    pgpool::is_pgpool,
+    pinning::is_soon_pinned,
     self_check::{Checked, self_check},
     session::{READ_ONLY, Session, SessionListener},
 };
@@ -50,7 +52,8 @@ pub(super) enum Waiter {
 pub(super) struct Connection {
     pub(super) session: Session,
     runtime: Handle,
-    pinned: bool,
+    /// `None` unless the session is proven to keep it.
+    backend: Option<BackendInfo>,
     listening: OnceCell<()>,
 }
 
@@ -63,7 +66,8 @@ impl LeaseConnector {
         let session = Session::open(address, Wakeups(Arc::clone(&waiters))).await;
         let session = session.map_err(ConnectError::Unreachable)?;
         let checked = self_check(&session, Tenancy::Term).await?;
-        let connection = Connection::set_up(session, !checked.pooled).await;
+        let backend = (!checked.pooled).then_some(checked.backend);
+        let connection = Connection::set_up(session, backend).await;
         let connector = Self { address: address.clone(), pooled: checked.pooled, waiters };
         Ok((connector, connection.map_err(ConnectError::Unreachable)?, checked))
     }
@@ -71,13 +75,14 @@ impl LeaseConnector {
     /// Opens a connection that does not listen yet.
     pub(super) async fn open(&self) -> Result<Connection, StoreError> {
         let session = Session::open(&self.address, Wakeups(Arc::clone(&self.waiters))).await?;
+        if self.pooled {
+            return Connection::set_up(session, None).await;
+        }
         // A new connection may lead through a pooler although the first one did not.
-        let pinned = !self.pooled && {
-            let pid = backend(&session).await;
-            let pid = pid.map_err(|error| not_connected(session.address(), &error))?;
-            is_soon_pinned(&session, pid).await?
-        };
-        Connection::set_up(session, pinned).await
+        let backend = BackendInfo::read(&session).await;
+        let backend = backend.map_err(|error| not_connected(session.address(), &error))?;
+        let pinned = is_soon_pinned(&session, backend.pid).await?;
+        Connection::set_up(session, pinned.then_some(backend)).await
     }
 }
 
@@ -86,7 +91,7 @@ impl Connector for LeaseConnector {
 
     async fn connect(&self) -> Result<Connection, StoreError> {
         let connection = self.open().await?;
-        if connection.pinned && !self.waiters.is_empty() {
+        if connection.backend.is_some() && !self.waiters.is_empty() {
             connection.listen().await?;
             // Releases may have been missed.
             self.waiters.wake_all();
@@ -110,8 +115,11 @@ impl fmt::Display for LeaseConnector {
 }
 
 impl Connection {
-    async fn set_up(mut session: Session, pinned: bool) -> Result<Self, StoreError> {
-        if pinned {
+    async fn set_up(
+        mut session: Session,
+        backend: Option<BackendInfo>,
+    ) -> Result<Self, StoreError> {
+        if backend.is_some() {
             session.prepare_on_first_use(&[&lease::STATEMENTS, batches::STATEMENTS].concat());
             let (prepared, set) =
                 join(session.prepare_now(), session.client().batch_execute(SETTINGS)).await;
@@ -121,17 +129,18 @@ impl Connection {
         } else {
             session.stop_pipelining();
         }
-        Ok(Self { session, runtime: Handle::current(), pinned, listening: OnceCell::new() })
+        Ok(Self { session, runtime: Handle::current(), backend, listening: OnceCell::new() })
     }
 
-    /// Starts listening for releases, unless it already does.
+    /// Starts listening for releases, unless it already does or a pooler rules it out. Waiters also poll.
     pub(super) async fn listen(&self) -> Result<(), StoreError> {
         const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };
-        if !self.pinned {
-            // Waiters also poll.
-            return Ok(());
-        }
+        let Some(backend) = self.backend else { return Ok(()) };
         let listen = || async {
+            let has_asked = self.session.address().is_pgpool.initialized();
+            if (has_asked || backend.is_proxied) && is_pgpool(&self.session).await? {
+                return Ok(());
+            }
             match self.session.client().batch_execute("LISTEN tenure_v1").await {
                 // A standby cannot listen. The next connection tries again.
                 Err(error) if error.code() == Some(&READ_ONLY) => {

@@ -13,6 +13,7 @@ mod leaders;
 mod lease;
 mod migrations;
 mod permits;
+mod pgpool;
 mod pooler;
 mod prune;
 mod readers;

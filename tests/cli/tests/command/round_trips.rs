@@ -48,7 +48,7 @@ async fn postgres_advisory_lock_behind_pgbouncer() {
         ("client_tls_key_file", &file("server.key")),
     ];
     let pooler = postgres::pool(server.port(), &settings).unwrap();
-    check("pgbouncer", &pooler, &format!("postgres+advisory://{POSTGRES_TLS}"), [21, 23]).await;
+    check("pgbouncer", &pooler, &format!("postgres+advisory://{POSTGRES_TLS}"), [22, 24]).await;
 }
 
 #[tokio::test]
