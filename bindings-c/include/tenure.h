@@ -817,7 +817,8 @@ tenure_result tenure_redis_lock_init(tenure_redis_lock *lock,
 // Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED, and
 // TENURE_ERROR_DRIFT or TENURE_ERROR_NO_ROOM_TO_RENEW if the bound leaves too little of the TTL. The
 // lock then keeps its previous bound.
-tenure_result tenure_redis_lock_set_drift(tenure_redis_lock *lock, uint32_t ppm);
+tenure_result tenure_redis_lock_set_drift(tenure_redis_lock *lock,
+                                          uint32_t ppm);
 
 // Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
 // TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
