@@ -1,7 +1,8 @@
 // Slow connects and silent connections.
 import assert from "node:assert/strict";
 import dns from "node:dns";
-import { Socket } from "node:net";
+import { once } from "node:events";
+import { Socket, connect, createServer } from "node:net";
 import { env } from "node:process";
 import { after, describe, test } from "node:test";
 
@@ -31,6 +32,19 @@ const take = (store, name, options = {}) =>
 function ask(store, lock, timeout = 60_000) {
   const request = { kind: "acquire", nonce: 1n, term: 60e6, block: false };
   return store.ask({ lock, request, signal: AbortSignal.timeout(timeout) });
+}
+
+/** Leads to Redis, but adds each `command` to `delayed`, as a function that forwards it. */
+async function delaying(t, command) {
+  const [delayed, sockets] = [[], []];
+  const proxy = createServer((client) => {
+    const server = connect(cache.port, "127.0.0.1").on("error", ignore);
+    sockets.push(server, server.pipe(client).on("error", ignore));
+    client.on("data", (data) => (data.includes(command) ? delayed.push(() => server.write(data)) : server.write(data)));
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => (proxy.close(), sockets.forEach((socket) => socket.destroy())));
+  return { url: `redis://127.0.0.1:${proxy.address().port}/1?connect_timeout=0`, delayed };
 }
 
 const postgresUrl = ({ host }) => `postgres://postgres@${host}/postgres`;
@@ -111,6 +125,25 @@ describe("a slow connect", { concurrency: true }, () => {
     link.holding = false;
     assert.ok(await taken);
   });
+
+  for (const query of ["INFO", "PUBSUB"]) {
+    test(`that hangs at ${query} does not keep Redis from making another`, limit, async (t) => {
+      const { url, delayed } = await delaying(t, query);
+      const taken = take(url, `hung ${query}`, { signal: t.signal });
+      await until(() => delayed.length > 0);
+      delayed.push = (forward) => forward();
+      assert.ok(await taken);
+    });
+
+    test(`whose ${query} outlasts an attempt serves a later one`, limit, async (t) => {
+      const { url, delayed } = await delaying(t, query);
+      const taken = take(url, `slow ${query}`, { signal: t.signal });
+      // The second attempt has made another connection, which is even slower.
+      await until(() => delayed.length > 1);
+      delayed[0]();
+      assert.ok(await taken);
+    });
+  }
 
   test("to one address of a name goes on while the others are tried", limit, async (t) => {
     const [{ paths, pem }, port] = [await certificates(), await freePort()];

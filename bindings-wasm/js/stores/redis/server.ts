@@ -223,7 +223,8 @@ export class RedisServer {
       // The check may have revealed a cluster, which has other keys.
       this.#lastCommands.clear();
     } catch (error) {
-      connection.rejected?.();
+      // If only this request has run out of time, the check continues, and a later attempt uses the connection.
+      if (!timeout.signal.aborted) connection.rejected?.();
       throw error;
     }
   }

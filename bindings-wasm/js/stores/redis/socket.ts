@@ -21,7 +21,11 @@ const READ_ONLY = /^(@user_script: \d+: -)?READONLY /;
 /** All sockets share it, because a chunk is decoded as soon as it is read. */
 let readBuffer: Buffer | undefined;
 
+/** The commands of the server check, which change nothing. */
+const QUERY = /^(INFO|CONFIG|PUBSUB|HELLO)$/;
+
 interface Pending {
+  command: Command | undefined;
   resolve(answer: Answer): void;
   reject(error: StoreError): void;
   /** Removes the abort listener. It is `undefined` once the caller has given up. */
@@ -75,6 +79,12 @@ export class RedisSocket implements Connection {
     return Math.floor(performance.now() - this.#created);
   }
 
+  /** The query of the server check whose reply is next, if any. */
+  get pendingQuery(): Command | undefined {
+    const command = this.#pending[0]?.command;
+    return command && QUERY.test(`${command[0]}`) ? command : undefined;
+  }
+
   send(command: Command, timeout?: Timeout): Promise<Answer> {
     if (this.refusal) return Promise.resolve(this.refusal);
     const socket = this.#socket;
@@ -91,7 +101,7 @@ export class RedisSocket implements Connection {
       });
     }
     socket.write(this.#resp.encode(command));
-    return this.#nextReply(timeout);
+    return this.#nextReply(command, timeout);
   }
 
   rejected(): void {
@@ -151,9 +161,9 @@ export class RedisSocket implements Connection {
     }
   }
 
-  #nextReply(timeout?: Timeout): Promise<Answer> {
+  #nextReply(command?: Command, timeout?: Timeout): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      const pending: Pending = { resolve, reject, settle: noop };
+      const pending: Pending = { command, resolve, reject, settle: noop };
       this.#pending.push(pending);
       if (!timeout) return;
       const remove = onAbort(timeout, () => {

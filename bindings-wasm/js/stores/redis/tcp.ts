@@ -10,7 +10,7 @@ import type { Answer, Connection, Location, Timeout, Transport } from "./transpo
 interface Node {
   endpoint: Endpoint;
   socket?: RedisSocket;
-  /** A second connect, beside a `socket` that is slow to open. */
+  /** A second connect, beside a `socket` that is slow to open or to answer the server check. */
   spare?: RedisSocket | undefined;
 }
 
@@ -34,8 +34,12 @@ export class TcpTransport implements Transport {
 
   connect(name: string, timeout: Timeout): Connection | Promise<Connection> {
     const node = (this.#owners.size > 0 && this.#owners.get(wasm().redis_slot(name))) || this.#nodes[0]!;
-    if (node.socket?.isOpen && !node.socket.retired) return node.socket;
-    return unlessAborted(timeout.signal, () => timedOut(node.endpoint.name, false), this.#open(node));
+    if (!isUsable(node.socket)) {
+      return unlessAborted(timeout.signal, () => timedOut(node.endpoint.name, false), this.#open(node));
+    }
+    if (node.socket.pendingQuery) this.#rivalIfSlow(node);
+    else if (node.spare) this.#keep(node, node.socket);
+    return node.socket;
   }
 
   moved(name: string, error: string): void {
@@ -59,30 +63,42 @@ export class TcpTransport implements Transport {
   }
 
   #open(node: Node): Promise<Connection> {
-    if (node.spare?.retired) node.spare = undefined;
     if (!node.socket || node.socket.retired) {
       if (node.socket) this.#demote(node);
       node.socket = this.#start(node);
     }
-    if ((node.spare ?? node.socket).age > SLOW_CONNECT) {
-      this.#demote(node);
-      node.spare?.destroy();
-      node.spare = this.#start(node);
-    }
+    this.#rivalIfSlow(node);
     // The first connect decides, unless a rival has replaced it.
     return node.socket.opened.catch((error: unknown) => (node.socket!.isOpen ? node.socket! : Promise.reject(error)));
   }
 
-  /** The first of a node's connects to open ends the other. */
+  #rivalIfSlow(node: Node): void {
+    if (node.spare?.retired) node.spare = undefined;
+    if ((node.spare ?? node.socket!).age <= SLOW_CONNECT) return;
+    this.#demote(node);
+    node.spare?.destroy();
+    node.spare = this.#start(node);
+  }
+
+  /** The first of a node's connects to open ends the other. If both are open, the first to answer the same query does. */
   #start(node: Node): RedisSocket {
     const socket = new RedisSocket(node.endpoint);
-    const won = () => {
-      for (const other of [node.socket, node.spare]) if (other !== socket) other?.destroy();
-      [node.socket, node.spare] = [socket, undefined];
+    const opened = async () => {
+      const query = node.socket?.pendingQuery;
+      if (query) {
+        await socket.send(query, { signal: AbortSignal.timeout(Math.max(this.connectTimeout - socket.age, 0)) });
+      }
+      const isStuck = query && query === node.socket?.pendingQuery;
+      this.#keep(node, isUsable(node.socket) && !isStuck ? node.socket : socket);
     };
     // Overlapping connects would keep the process alive for as long as a release is retried.
-    socket.opened.then(won, () => node.socket === socket && node.spare?.destroy());
+    socket.opened.then(opened, () => node.socket === socket && node.spare?.destroy()).catch(() => socket.destroy());
     return socket;
+  }
+
+  #keep(node: Node, socket: RedisSocket): void {
+    for (const other of [node.socket, node.spare]) if (other !== socket) other?.destroy();
+    [node.socket, node.spare] = [socket, undefined];
   }
 
   /** A node that lost its connection may have been replaced, so others are asked about its slots. */
@@ -90,4 +106,8 @@ export class TcpTransport implements Transport {
     this.#nodes.push(...this.#nodes.splice(this.#nodes.indexOf(node), 1));
     for (const [slot, owner] of this.#owners) if (owner === node) this.#owners.delete(slot);
   }
+}
+
+function isUsable(socket: RedisSocket | undefined): socket is RedisSocket & { isOpen: true } {
+  return socket !== undefined && socket.isOpen && !socket.retired;
 }
