@@ -161,6 +161,23 @@ export async function startPostgres(extra = [], primary = undefined) {
   });
 }
 
+/** Starts Pgpool-II in front of one server, and resolves to its URL. */
+export function startPgpool(backendPort, mode) {
+  const cwd = folder();
+  return onFreePorts(async (port, pcpPort) => {
+    const settings = [
+      ...["socket_dir", "unix_socket_directories", "pcp_socket_dir", "logdir"].map((name) => [name, cwd]),
+      ...["listen_addresses", "pcp_listen_addresses", "backend_hostname0"].map((name) => [name, "127.0.0.1"]),
+      ...Object.entries({ port, pcp_port: pcpPort, backend_port0: backendPort, backend_clustering_mode: mode }),
+      ...Object.entries({ pid_file_name: join(cwd, "pid"), pool_passwd: "", sr_check_user: "postgres" }),
+    ];
+    const file = join(cwd, "pgpool.conf");
+    writeFileSync(file, settings.map(([name, value]) => `${name} = '${value}'\n`).join(""));
+    await start(["/usr/sbin/pgpool", "-n", "-f", file, "-F", "/dev/null"], cwd, /successfully started/, "SIGQUIT");
+    return `postgres://postgres@127.0.0.1:${port}/postgres`;
+  });
+}
+
 /** Creates a CA, and one certificate for 127.0.0.1 that servers and clients can use. */
 export async function certificates() {
   const cwd = folder();

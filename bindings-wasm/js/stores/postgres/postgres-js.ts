@@ -3,6 +3,7 @@ import { whenAborted } from "../../abort.js";
 import { wasm } from "../../module.js";
 import { permanent } from "../failures.js";
 import type { Subscribe } from "../waiters.js";
+import { BACKEND, PoolerCheck } from "./poolers.js";
 
 /** The `sql` function of the package `postgres`. For a fence, it can also be that of `sql.begin`. */
 export interface PostgresJs {
@@ -56,12 +57,11 @@ export function asPg(client: PostgresJs) {
 export function postgresJsSubscriber(client: PostgresJs): Subscribe | undefined {
   const sql = client as Sql;
   if (!sql.listen) return undefined;
+  const poolers = new PoolerCheck(true);
   return async ({ message, signal }) => {
-    // A pooler announces a process ID of its own, and would pass the listening session on to other clients.
-    const backend = await sql.unsafe("SELECT pg_backend_pid()").raw();
-    if (Number(parse(backend[0]![0]!, 0)) !== backend.state.pid) {
-      throw permanent("other", "a pooler is in front of PostgreSQL");
-    }
+    const backend = await sql.unsafe(BACKEND).raw();
+    const row = backend[0]!.map((cell) => cell && parse(cell, 0));
+    await poolers.refuse(row, backend.state.pid, { remotePort: sql.options?.port?.[0] }, (text) => sql.unsafe(text));
     signal.throwIfAborted();
     const { unlisten } = await sql.listen!(wasm().postgres_channel(), message);
     whenAborted(signal, () => unlisten().catch(() => {}));
