@@ -163,6 +163,7 @@ const LONG: [(&str, Steps); 26] = [
     ("servers", |report, _| {
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
+        command_tests(report, "proxies::", "tests: the command behind Pgpool-II and etcd's proxy");
     }),
     ("embedded", |report, _| embedded(report)),
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
@@ -237,10 +238,15 @@ fn protocol(report: &mut Report, length: Length) {
 }
 
 fn command(report: &mut Report) {
+    command_tests(report, "long::", "tests: the command's periods, long lists and process 1");
+}
+
+/// Runs the ignored tests of one `module`.
+fn command_tests(report: &mut Report, module: &str, step: &str) {
     report.step("build: the command", || shell::build(&["tenure"]));
     let mut tests = cargo_test(&shell::selection(&["--package=tenure-cli-tests".into()]));
-    tests.args(["--test=command", "--", "--ignored", "long::"]);
-    report.tests("tests: the command's periods, long lists and process 1", &mut tests);
+    tests.args(["--test=command", "--", "--ignored", module]);
+    report.tests(step, &mut tests);
 }
 
 fn embedded(report: &mut Report) {

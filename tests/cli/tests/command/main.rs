@@ -24,6 +24,7 @@ mod operators;
 mod outages;
 mod period_reset;
 mod postgres;
+mod proxies;
 mod recipes;
 mod record_stores;
 mod redis;
