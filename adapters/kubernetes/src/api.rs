@@ -14,7 +14,7 @@ use tenure_support::{
     server_text,
 };
 
-use crate::{config::Source, login::Login, name::lease_name};
+use crate::{config::Source, login::Login, name::lease_name, plugin::Occasion};
 
 /// The API server of one cluster.
 pub(crate) struct Api {
@@ -44,7 +44,9 @@ impl Api {
         let server = config.cluster_url.clone();
         let host = server.authority().map_or("", |host| host.as_str());
         let mut client = HttpClient::new(host, None)?.with_connect_timeout(source.connect_timeout);
-        let first = Login::load(config.clone()).await.map_err(ConnectError::Unreachable)?;
+        let first = Login::load(config.clone(), Occasion::Connect)
+            .await
+            .map_err(ConnectError::Unreachable)?;
         if let Some(tls) = &first.0.tls {
             client = client.with_tls_config(ClientConfig::clone(tls), config.tls_server_name);
         }

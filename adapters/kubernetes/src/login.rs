@@ -15,7 +15,10 @@ use tenure_support::{blocking_pool::spawn_blocking, http::Validity, server_text,
 use tokio::runtime::Handle;
 use tower::{BoxError, Layer as _, ServiceExt as _, service_fn};
 
-use crate::{config::Source, plugin};
+use crate::{
+    config::Source,
+    plugin::{self, Occasion},
+};
 
 /// What identifies the client to the API server.
 pub(crate) struct Login {
@@ -28,10 +31,13 @@ pub(crate) struct Login {
 
 impl Login {
     /// Runs any plugin, and reads the files that `config` names.
-    pub(crate) async fn load(mut config: Config) -> Result<(Self, Validity), StoreError> {
+    pub(crate) async fn load(
+        mut config: Config,
+        occasion: Occasion,
+    ) -> Result<(Self, Validity), StoreError> {
         let loaded = spawn_blocking(move || {
             read_token_file(&mut config.auth_info);
-            let validity = run_plugin(&mut config.auth_info)?;
+            let validity = run_plugin(&mut config.auth_info, occasion)?;
             let (certificates, mut tls) = (certificates(&config), None);
             if config.cluster_url.scheme() != Some(&Scheme::HTTP) {
                 tls::install_default_provider();
@@ -52,7 +58,7 @@ impl Login {
         if config.cluster_url != server {
             return Err(login_error("the kubeconfig now names another server"));
         }
-        Self::load(config).await
+        Self::load(config, Occasion::Refresh).await
     }
 }
 
@@ -72,14 +78,14 @@ fn read_token_file(user: &mut AuthInfo) {
 }
 
 /// Replaces the plugin by its result, unless the user has credentials that take precedence.
-fn run_plugin(user: &mut AuthInfo) -> Result<Validity, StoreError> {
+fn run_plugin(user: &mut AuthInfo, occasion: Occasion) -> Result<Validity, StoreError> {
     let has_token =
         user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
     let has_password = user.username.is_some() && user.password.is_some();
     let Some(plugin) = user.exec.take().filter(|_| !has_token && !has_password) else {
         return Ok(Validity::UntilChanged);
     };
-    let expiry = plugin::log_in(&plugin, user).map_err(|cause| login_error(&cause))?;
+    let expiry = plugin::log_in(&plugin, user, occasion).map_err(|cause| login_error(&cause))?;
     Ok(expiry.map_or(Validity::UntilRejected, |expiry| {
         Validity::For(expiry.duration_since(Timestamp::now()).try_into().unwrap_or_default())
     }))

@@ -12,6 +12,7 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use tenure_servers::kubernetes::{self, LOCKER};
 
 use crate::support::{Home, Running, program};
 
@@ -150,4 +151,33 @@ fn a_scheduled_job_that_is_stopped_does_not_hide_the_watchdogs_death() {
     }
     kill(Pid::from_raw(watchdog.parse().unwrap()), Signal::SIGKILL).unwrap();
     assert_eq!(terminal.line().trim_end(), "code 71");
+}
+
+#[test]
+fn a_kubeconfigs_plugin_gets_the_input_only_on_a_terminal_and_at_connect() {
+    let ([_etcd, api], home) = (kubernetes::start().unwrap(), Home::new());
+    let file = |name: &str| home.folder.path().join(name);
+    // The token has expired, so the first renewal runs the plugin again.
+    let plugin = format!(
+        "[ -t 0 ] && input=terminal || input=\"<$(cat)>\"
+        echo $input $(echo $KUBERNETES_EXEC_INFO | grep -oE 'true|false') >>runs
+        echo 'status: {{token: {LOCKER}, expirationTimestamp: \"2000-01-01T00:00:00Z\"}}'"
+    );
+    fs::write(file("plugin"), plugin).unwrap();
+    let refreshed = "run -c 'until [ $(wc -l <runs) -gt 1 ]; do sleep 0.1; done'";
+    for (mode, line, expected) in [
+        ("IfAvailable", "echo data | run grep data", "<> false\n"),
+        ("Always", "echo data | run grep data", "<> false\n"),
+        ("Never", "run true", "<> false\n"),
+        ("IfAvailable", refreshed, "terminal true\n<> false\n"),
+    ] {
+        let user = format!("exec: {{command: sh, args: [plugin], interactiveMode: {mode}}}");
+        kubernetes::write_kubeconfig(&file("config"), &kubernetes::cluster(api.port()), &user)
+            .unwrap();
+        let run = r#"run() { $TENURE run --store k8s://?kubeconfig=config --ttl 12s n "$@"; }"#;
+        let lines = format!("cd $XDG_STATE_HOME; : >runs; {run}; {line}");
+        let mut terminal = on_a_terminal(&home, &lines);
+        let (shown, runs) = (terminal.rest(), fs::read_to_string(file("runs")).unwrap());
+        assert!(terminal.code() == 0 && runs.starts_with(expected), "{line}: {runs}{shown:?}");
+    }
 }
